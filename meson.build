@@ -28,11 +28,12 @@ uv_dep = dependency(static_exe ? 'libuv-static' : 'libuv', static: static_exe)
 lmdb_dep = dependency('lmdb', static: static_exe)
 crypto_dep = dependency('libcrypto', static: static_exe)
 ssl_dep = dependency('libssl', static: static_exe)
+nghttp2_dep = dependency('libnghttp2', static: static_exe)
 seccomp_dep = dependency('libseccomp', static: static_exe)
 cap_dep = dependency('libcap', static: static_exe)
 cgroup_dep = dependency('libcgroup', static: static_exe)
 cares_dep = dependency('libcares', static: static_exe)
-nl_dep = [dependency('libnl-route-3.0', static: static_exe), dependency('libnl-3.0', static: static_exe)]
+nl_dep = [dependency('libnl-route-3.0', static: static_exe), dependency('libnl-genl-3.0', static: static_exe), dependency('libnl-3.0', static: static_exe)]
 zlib_dep = dependency('zlib', static: static_exe)
 zstd_dep = dependency('libzstd', static: static_exe)
 # pkg-config would pull libxml2 and ICU (35 MB) into a static link; only tar, gzip and zstd are used.
@@ -45,9 +46,9 @@ shoal_inc = include_directories('include')
 # The order is the layering: a module can only name what stands above its line. See src/README.md.
 foreach module : [
     'base',                                                 # 0
-    'effect', 'wire', 'spec', 'seal', 'dirtree', 'dns', 'proxy', 'dockerfile', 'websocket', 'spdy',  # 1
+    'effect', 'wire', 'spec', 'seal', 'dirtree', 'tarball', 'dns', 'proxy', 'dockerfile', 'websocket', 'spdy', 'dashboard',  # 1
     'member', 'gossip', 'store', 'register', 'place', 'service', 'control', 'brain', # 2: the pure core
-    'net', 'disk', 'runtime', 'image', 'podnet', 'http', 'tls', 'registry', 'api', 'cli', 'sim', 'edge', 'build', 'loop', # 3: shells
+    'tls', 'net', 'disk', 'runtime', 'image', 'podnet', 'http', 'registry', 'api', 'composefile', 'cli', 'sim', 'edge', 'build', 'device', 'volume', 'loop', # 3: shells
     'cmd',                                                  # 4
   ]
   subdir('src' / module)

@@ -2,8 +2,8 @@
 add_test_setup('patient', is_default: true, env: ['CK_TIMEOUT_MULTIPLIER=5'])
 
 # One folder a module: tests/<module>/meson.build; cross-module checks stand here.
-foreach module : ['base', 'effect', 'wire', 'spec', 'seal', 'dirtree', 'dns', 'proxy', 'dockerfile', 'websocket', 'spdy', 'member', 'gossip', 'store', 'register', 'place', 'service', 'control', 'brain',
-                  'net', 'disk', 'runtime', 'image', 'podnet', 'http', 'tls', 'registry', 'api', 'cli', 'sim', 'edge', 'build', 'loop', 'cmd']
+foreach module : ['base', 'effect', 'wire', 'spec', 'seal', 'dirtree', 'tarball', 'dns', 'proxy', 'dockerfile', 'websocket', 'spdy', 'member', 'gossip', 'store', 'register', 'place', 'service', 'control', 'brain',
+                  'net', 'disk', 'runtime', 'image', 'podnet', 'http', 'tls', 'registry', 'api', 'composefile', 'cli', 'sim', 'edge', 'build', 'device', 'volume', 'loop', 'cmd']
   if fs.exists(module / 'meson.build')
     subdir(module)
   endif

@@ -9,7 +9,7 @@ WORKDIR /srv/model
 COPY train.py ./
 RUN python3 train.py
 
-COPY server.py ./
+COPY server.py apply.py ./
 USER nobody
 EXPOSE 8080
 CMD ["python3", "server.py"]

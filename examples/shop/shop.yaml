@@ -119,6 +119,13 @@ spec:
         resources: {requests: {cpu: 20m, memory: 40Mi}, limits: {memory: 64Mi}}
         securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 ---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: database, namespace: shop}
+spec:
+  accessModes: [ReadWriteOnce]
+  resources: {requests: {storage: 1Gi}}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: database, namespace: shop}
@@ -145,6 +152,6 @@ spec:
         - {name: schema, mountPath: /srv/schema}
         - {name: tmp, mountPath: /tmp}
       volumes:
-      - {name: data, emptyDir: {}}
+      - {name: data, persistentVolumeClaim: {claimName: database}}
       - {name: schema, configMap: {name: schema}}
       - {name: tmp, emptyDir: {}}

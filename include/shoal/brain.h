@@ -28,6 +28,7 @@
 #include "base/time.h"
 #include "effect/effects.h"
 #include "seal/signer.h"
+#include "service/policy.h"
 #include "service/service.h"
 #include "wire/wire.h"
 
@@ -52,7 +53,11 @@ struct brain_config {
     struct address seeds[BRAIN_SEEDS_MAX];
     size_t seeds_count;
     uint32_t forbidden; /* privileges that no pod gets here (spec/podsecurity.h) */
-    bool joining;       /* there are peers to be found, even if no seed's address is known yet */
+    /* Why no pod can have users of its own (hostUsers: false) here; "": they can. */
+    char no_own_users[BRAIN_PRESSURE_BYTES_MAX];
+    bool joining; /* there are peers to be found, even if no seed's address is known yet */
+    /* Of the machines, for HTTP and HTTPS to Ingresses, while there are some; 0: none. */
+    uint16_t ingress_ports[2];
     size_t objects_max; /* 0: 20,000 */
     size_t claims_max;  /* 0: 200,000 */
     /* Where the immutable records are kept that other brains of this process hold, too; outlives
@@ -93,8 +98,8 @@ enum event_kind {
     EVENT_MOVED,      /* address: from now on others reach this node there */
     EVENT_POD_SUBNET, /* payload: from now on the node's pods have addresses of it, as in its member
                          record */
-    EVENT_MARKED,     /* payload: an encoded wire_member, whose labels, taints and cordon this node
-                         has from now on */
+    EVENT_MARKED,     /* payload: an encoded wire_member, whose labels, taints, cordon and devices
+                         this node has from now on */
     EVENT_REQUEST,    /* request */
     EVENT_POD_ADOPTED, /* payload = tag given with EFFECT_POD_START; pod */
     EVENT_ADOPTION_DONE,
@@ -104,7 +109,7 @@ enum event_kind {
     EVENT_PRESSURE,
     /* payload: why the node's pods do not reach other machines, likewise; empty: they do */
     EVENT_CUT_OFF,
-    EVENT_USAGE,     /* uses: what this node's pods use, every 15 s */
+    EVENT_USAGE,     /* usage: what this node's pods use and its proxy passes on, every 15 s */
     EVENT_PERSISTED, /* sequence: everything up to it is on disk */
 };
 
@@ -190,7 +195,8 @@ struct brain_request {
                                         the current version */
     const uint8_t *precondition_uid; /* 16 bytes or NULL */
     bool dry_run;
-    bool orphans; /* with delete: what the object owns stays, without an owner */
+    bool orphans;    /* with delete: what the object owns stays, without an owner */
+    bool foreground; /* with delete: the object stays until what it owns is gone */
     /* Of BRAIN_DELETE: how long the containers of the pod have to end; 0: as long as its spec says.
      * A pod that ends already only ends sooner. */
     uint32_t grace_ms;
@@ -215,8 +221,7 @@ struct event {
     uint64_t sequence;
     const struct address *seeds;
     size_t seeds_count;
-    const struct wire_pod_use *uses;
-    size_t uses_count;
+    const struct wire_usage *usage;
     struct brain_request request;
     struct brain_pod pod;
 };
@@ -268,6 +273,9 @@ void brain_each_version(const struct brain *brain, const char *key, brain_versio
 bool brain_synced(const struct brain *brain);
 /* The newest version seen: a list's resourceVersion. */
 uint64_t brain_hlc(const struct brain *brain);
+
+/* The object of that uid was deleted, and that is still remembered. */
+bool brain_is_deleted(const struct brain *brain, const char *key, const uint8_t uid[static 16]);
 
 enum brain_member_status {
     BRAIN_MEMBER_UNKNOWN, /* heard of, has not answered yet */
@@ -352,6 +360,15 @@ struct bytes brain_claim_body(struct brain *brain, const struct wire_claim *clai
 const char *brain_why_pending(struct brain *brain, const uint8_t workload_uid[static 16],
                               uint32_t ordinal, char *text, size_t text_bytes_max);
 
+/* What `shoal why` shows of a workload, or of one of its pods (a claim; NULL: of all): an array,
+ * see control_explain. Owned by the caller. */
+json_t *brain_explain(struct brain *brain, const uint8_t workload_uid[static 16],
+                      const struct wire_claim *pod);
+
+/* What writing a workload would do to pods (control_plan); nothing is changed. Owned by the caller.
+ */
+json_t *brain_plan(struct brain *brain, const char *key, struct bytes body);
+
 /* The `status` of a workload's object, as JSON, which is the same at every peer that has heard the
  * same: counts of pods, conditions, and why slots have none. {}: the workload is not known here.
  * Owned by the caller. O(claims of the workload). */
@@ -363,6 +380,8 @@ json_t *brain_workload_status(struct brain *brain, const uint8_t workload_uid[st
  * it returns true: it looks at `steps_max` objects and workloads at most. */
 bool brain_refresh_services(struct brain *brain, size_t steps_max);
 const struct services *brain_services(struct brain *brain);
+/* What NetworkPolicies come to for the pods of this node (service/policy.h); lies in `arena`. */
+struct policy_result brain_fences(struct brain *brain, struct arena *arena);
 
 #define BRAIN_KEYS_MAX 8
 

@@ -131,8 +131,8 @@ page() {
     machine_exec "$1" curl -sSf -m 5 "http://$2:8080/" </dev/null
 }
 
-# load_begin NAME [--keep] RATE URL...: requests from that machine (requests.py) until load_end NAME, which prints what went
-# wrong last and "N requests, M failed".
+# load_begin NAME [--keep] [--patience SECONDS] RATE URL...: requests from that machine (requests.py) until load_end NAME,
+# which prints what went wrong last and "N requests, M failed".
 load_begin() {
     cp -- "$SHOAL_ROOT/scripts/lib/requests.py" "$MACHINES_DIR/shared/"
     : >"$(machine_log "$1" load)"

@@ -61,11 +61,12 @@ quietly() {
     return "$status"
 }
 
-# build_release: makes $SHOAL_BUILD_RELEASE/src/cmd/shoal, the static file that ships; fast when nothing changed.
+# build_release [SETUP_OPTION...]: makes $SHOAL_BUILD_RELEASE/src/cmd/shoal, the static file that ships; fast when nothing
+# changed.
 build_release() {
     if [[ ! -f $SHOAL_BUILD_RELEASE/build.ninja ]]; then
         quietly "$SHOAL_BUILD_RELEASE/setup.log" meson setup "$SHOAL_BUILD_RELEASE" "$SHOAL_ROOT" \
-            -Dstatic_exe=true --buildtype=release -Dstrip=true
+            -Dstatic_exe=true --buildtype=release -Dstrip=true "$@"
     fi
     quietly "$SHOAL_BUILD_RELEASE/ninja.log" ninja -C "$SHOAL_BUILD_RELEASE" src/cmd/shoal
 }

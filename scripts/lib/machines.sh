@@ -60,15 +60,19 @@ machines_list_runs() {
     return 0
 }
 
-# machines_sweep: destroys the runs whose owner died without doing so itself and did not ask to keep them.
+# machines_sweep: destroys the runs whose owner died without doing so itself and did not ask to keep them. One sweeps at a time.
 machines_sweep() {
-    local run pid birth
+    local run pid birth lock
+    [[ -d $MACHINES_HOME ]] || return 0
+    exec {lock}<"$MACHINES_HOME"
+    flock "$lock"
     for run in $(machines_list_runs); do
         [[ -e $MACHINES_HOME/$run/keep ]] && continue
         read -r pid birth <"$MACHINES_HOME/$run/owner"
         [[ $(_process_birth "$pid") == "$birth" ]] && continue
         (machines_open "$run" && machines_destroy)
     done
+    exec {lock}<&-
 }
 
 _machines_on_exit() {
@@ -115,7 +119,11 @@ machine_names() {
         [[ ! -d $dir ]] || basename -- "$dir"
     done
 }
-machine_address() { printf '10.77.0.%d' $((10 + ${1#m})); }
+machine_address() {
+    local link=77
+    [[ ! -e $(machine_dir "$1")/far ]] || link=78
+    printf '10.%d.0.%d' "$link" $((10 + ${1#m}))
+}
 # A network card keeps its number over a reboot; neighbours remember it.
 machine_mac() { printf '02:73:68:6f:61:%02x' $((10 + ${1#m})); }
 machine_dir() { printf '%s/machines/%s' "$MACHINES_DIR" "$1"; }
@@ -284,6 +292,25 @@ machine_link_down() { printf 'link set port-%s down\n' "$1" | _switch_ip; }
 machine_link_up() {
     printf 'link set port-%s up\n' "$1" | _switch_ip
     await 5 _port_forwards "$1"
+}
+
+# machines_far NAME...: from now on these hang on a second switch, 10.78.0.0/24, with a router between the two. Before agents
+# run there: they get other addresses.
+machines_far() {
+    local name
+    _switch_ip <<'IP'
+link add name far type bridge forward_delay 0 mcast_snooping 0
+address add 10.78.0.1/24 dev far
+link set far up
+IP
+    nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
+    for name in "$@"; do
+        printf 'link set port-%s master far\n' "$name" | _switch_ip
+        printf 'address flush dev eth0\n' | _machine_ip "$name"
+        : >"$(machine_dir "$name")/far"
+        printf 'address add %s/24 dev eth0\nroute add default via 10.78.0.1\n' "$(machine_address "$name")" | _machine_ip "$name"
+        await 5 _port_forwards "$name"
+    done
 }
 
 # machines_part NAME...: these hang on a switch of their own: they reach each other and nobody else. machines_join

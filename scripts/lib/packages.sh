@@ -42,6 +42,16 @@ packages_unpack() {
     rm -rf -- "$debs"
 }
 
+# packages_unpack_for ARCHITECTURE FOLDER NAME...: the same for another processor than this machine's, with all that they
+# depend on. The machine's own package lists do not learn of it.
+packages_unpack_for() {
+    local architecture=$1 folder=$2 names
+    names=$(IFS=, && printf '%s' "${*:3}")
+    packages_install mmdebstrap
+    quietly "$SHOAL_CACHE/mmdebstrap-$architecture.log" mmdebstrap --variant=extract --architectures="$architecture" \
+        --include="$names" bookworm "$folder"
+}
+
 # package_depends NAME: the first package that NAME, a name that only points at the current version, depends on.
 package_depends() {
     _apt_lists_present || _apt_update

@@ -53,5 +53,19 @@ registry_push() {
         "$2" "docker://$REGISTRY_HOST/$3"
 }
 
+# registry_index NAME REPOSITORY:TAG: lets the tag mean an index with the image that it meant, and one for a processor that nobody
+# here has. Prints the index's digest.
+registry_index() {
+    local url=https://$REGISTRY_HOST/v2/${2%:*}/manifests/${2##*:} type=application/vnd.oci.image file=$MACHINES_DIR/shared/index
+    local -a curl=(machine_exec "$1" curl -sSfk -u shoal:secret)
+    "${curl[@]}" -H "Accept: $type.manifest.v1+json" -o "$file.manifest" "$url"
+    jq -nj --arg type "$type" --arg digest "$(_digest "$file.manifest")" --argjson size "$(stat -c %s "$file.manifest")" '
+        {schemaVersion: 2, mediaType: ($type + ".index.v1+json"), manifests: ["s390x", "amd64" | {
+            mediaType: ($type + ".manifest.v1+json"), digest: $digest, size: $size, platform: {os: "linux", architecture: .}}]}' >"$file"
+    "${curl[@]}" -X PUT -H "Content-Type: $type.index.v1+json" --data-binary "@$file" "$url"
+    _digest "$file"
+}
+_digest() { printf 'sha256:%s' "$(sha256sum -- "$1" | cut -c-64)"; }
+
 # registry_log NAME: what it was asked, a request a line.
 registry_log() { cat -- "$(machine_log "$1" registry)"; }

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Sends requests to URLs until SIGTERM, at a steady rate; then says how many there were and how many failed. Arguments:
-[--keep] RATE URL... With --keep half of the clients keep their connections, as browsers do: for servers that say when they
-close one."""
+"""Sends requests to URLs until SIGTERM, at a steady rate; then says how many there were and how many failed. Each failure
+is told at once, with the time when its request began."""
 
+import argparse
 import collections
 import http.client
 import signal
@@ -12,26 +12,26 @@ import time
 import urllib.parse
 
 THREADS = 10
-ANSWER_S_MAX = 20
 
 
 class Client(threading.Thread):
     """Asks for one URL; every second request has a body."""
 
-    def __init__(self, number, url, pause_s, keeps):
+    def __init__(self, number, url, pause_s, keeps, patience_s):
         super().__init__(daemon=True)
-        self.url, self.pause_s, self.keeps = url, pause_s, keeps
+        self.url, self.pause_s, self.keeps, self.patience_s = url, pause_s, keeps, patience_s
         self.due = time.monotonic() + number * pause_s / THREADS
         self.count, self.failures, self.ended = 0, collections.Counter(), False
 
     def run(self):
         url, due = self.url, self.due
-        connection = http.client.HTTPConnection(url.hostname, url.port or 80, timeout=ANSWER_S_MAX)
+        connection = http.client.HTTPConnection(url.hostname, url.port or 80, timeout=self.patience_s)
         while not self.ended:
+            began = time.time()
             wrong = self.ask(connection, url)
             if wrong is not None:
                 self.failures[f"{url.netloc}: {wrong}"] += 1
-                print(f"{time.time():.3f} {url.netloc}: {wrong}", flush=True)
+                print(f"{began:.3f} {url.netloc}: {wrong}", flush=True)
             if wrong is not None or not self.keeps:
                 connection.close()
             self.count += 1
@@ -50,11 +50,15 @@ class Client(threading.Thread):
 
 
 def main():
-    keep = sys.argv[1] == "--keep"
-    rate, *urls = sys.argv[2 if keep else 1 :]
-    urls = [urllib.parse.urlsplit(url) for url in urls]
-    clients = [Client(number, urls[number % len(urls)], THREADS / float(rate), keep and number % 2 == 0)
-               for number in range(THREADS)]
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--keep", action="store_true", help="half of the clients keep their connections, as browsers do: "
+                        "for servers that say when they close one")
+    parser.add_argument("--patience", type=float, default=20, metavar="SECONDS", help="for one answer")
+    parser.add_argument("rate", type=float, help="requests a second, of all clients together")
+    parser.add_argument("urls", nargs="+", type=urllib.parse.urlsplit)
+    options = parser.parse_args()
+    clients = [Client(number, options.urls[number % len(options.urls)], THREADS / options.rate,
+                      options.keep and number % 2 == 0, options.patience) for number in range(THREADS)]
     ending = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: ending.set())
     for client in clients:

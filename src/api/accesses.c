@@ -5,6 +5,7 @@
 
 #include "access.h"
 #include "base/memory.h"
+#include "kinds.h"
 #include "seal/digest.h"
 
 #define TOKEN_BYTES   32

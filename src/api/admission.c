@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "access.h"
+#include "kinds.h"
 #include "spec/pod.h"
 #include "spec/podsecurity.h"
 #include "spec/workload.h"
@@ -39,7 +40,8 @@ static bool makes_no_pods(struct bytes before, struct bytes after)
         return false;
     bool none = spec_workload_decode(after, &new, &ignored) == 0;
     if (none) {
-        none = old.template_hash == new.template_hash &&new.replicas <= old.replicas;
+        none = old.template_hash == new.template_hash &&new.replicas <=
+                                        old.replicas &&new.run.parallelism <= old.run.parallelism;
         spec_workload_fini(&new);
     }
     spec_workload_fini(&old);
@@ -139,6 +141,37 @@ static bool user_may_have(struct api_connection *connection, const struct spec_o
 
 /* ---- an object with pods */
 
+static void warn_of_priority(struct api_connection *connection, struct bytes body)
+{
+    struct spec_workload workload;
+    struct error ignored = ERROR_INIT;
+    if (spec_workload_decode(body, &workload, &ignored) < 0)
+        return;
+    priorityclasses_check(connection, workload.priority_class);
+    spec_workload_fini(&workload);
+}
+
+/* Each as if the user wrote it. False: answered. */
+static bool jobs_are_allowed(struct api_connection *connection, const struct spec_object *object)
+{
+    json_t *json = json_loadb(object->canonical, object->size_bytes, 0, NULL);
+    json_t *jobs = spec_kind_info(object->key.kind)->jobs(json);
+    bool allowed = true;
+    for (size_t i = 0; i < json_array_size(jobs) && allowed; i++) {
+        char key[SPEC_KEY_TEXT_BYTES_MAX];
+        struct spec_object job;
+        struct spec_issues issues;
+        if (spec_load_json(json_array_get(jobs, i), NULL, &job, &issues) == 0) {
+            allowed = admission_allows(connection, spec_key_format(&job.key, key), &job);
+            spec_object_fini(&job);
+        }
+        spec_issues_fini(&issues);
+    }
+    json_decref(jobs);
+    json_decref(json);
+    return allowed;
+}
+
 bool admission_allows(struct api_connection *connection, const char *key,
                       const struct spec_object *object)
 {
@@ -147,7 +180,14 @@ bool admission_allows(struct api_connection *connection, const char *key,
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
     if (info->kind == SPEC_KIND_NAMESPACE)
         warn_of_existing(connection, object, after);
-    if (info->pod_keys == NULL || makes_no_pods(object_body(api, key), after))
+    if (info->pod_keys != NULL && makes_no_pods(object_body(api, key), after))
+        return true;
+    if (info->namespaced &&
+        (!limitranges_allow(connection, object) || !quotas_allow(connection, key, object)))
+        return false;
+    if (info->jobs != NULL)
+        return jobs_are_allowed(connection, object);
+    if (info->pod_keys == NULL)
         return true;
     if (!user_may_have(connection, object, after))
         return false;
@@ -159,6 +199,7 @@ bool admission_allows(struct api_connection *connection, const char *key,
     if (allowed) {
         (void)spec_pod_security_check(after, &warned, true, &issues);
         respond_warnings(connection, &issues);
+        warn_of_priority(connection, after);
     } else {
         respond_issues(connection, 403, "Forbidden", &issues);
     }

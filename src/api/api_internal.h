@@ -11,6 +11,7 @@
 #include "permits.h"
 #include "spec/kind.h"
 #include "spec/load.h"
+#include "spec/owner.h"
 #include "spec/query.h"
 
 #define PATH_PARTS_MAX 12
@@ -47,6 +48,12 @@ struct absent {
     uint64_t node, generation;
 };
 
+/* A pod whose eviction a PodDisruptionBudget allowed here, see budgets.c. */
+struct evicted {
+    char pod_uid[SPEC_UID_TEXT_BYTES];
+    boot_ms_t until_boot_ms; /* then it counts again */
+};
+
 /* All that were given out, by hash. */
 struct accesses {
     struct access_user *users;
@@ -77,6 +84,8 @@ struct api {
     struct keyset endpoints; /* hashes of the keys of Endpoints and EndpointSlices that there are */
     struct absent *absent;
     size_t absent_count, absent_capacity;
+    struct evicted *evicted;
+    size_t evicted_count, evicted_capacity;
     bool changed;              /* behind what the watches were told */
     boot_ms_t watches_boot_ms; /* they are told not before */
     struct works work;
@@ -227,6 +236,21 @@ void respond_issues(struct api_connection *connection, int status, const char *r
                     const struct spec_issues *issues);
 void respond_warning(struct api_connection *connection, const char *text);
 void respond_warnings(struct api_connection *connection, const struct spec_issues *issues);
+
+/* ---- limitranges.c */
+/* Adds to a document that is about to be checked what the LimitRanges of its namespace say. */
+void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json);
+/* False: answered. */
+bool limitranges_allow(struct api_connection *connection, const struct spec_object *object);
+
+/* ---- quotas.c */
+/* Whether the object fits into the ResourceQuotas of its namespace. False: answered. */
+bool quotas_allow(struct api_connection *connection, const char *key,
+                  const struct spec_object *object);
+json_t *quota_status(struct api *api, const struct brain_object *object);
+
+/* ---- budgets.c */
+json_t *budget_status(struct api *api, const struct brain_object *object);
 
 /* ---- admission.c: whether the object's namespace allows its pods; false: answered. */
 bool admission_allows(struct api_connection *connection, const char *key,
@@ -383,7 +407,16 @@ void leave_handle(struct api_connection *connection);
 void leases_handle(struct api_connection *connection);
 void roster_reset_handle(struct api_connection *connection);
 void logs_handle(struct api_connection *connection, const struct resource_path *path);
+/* Of a pod that ran here and is gone. */
+void logs_serve_ended(struct api_connection *connection, const struct resource_path *path);
+/* logs_ended.c: for a name that no pod has now: answers with what its node has kept, if any has. */
+void logs_find_ended(struct api_connection *connection, const struct resource_path *path);
+void logs_ended_handle(struct api_connection *connection);
 void exec_handle(struct api_connection *connection, const struct resource_path *path);
+/* Adds to a pod's spec what was added to it while it runs. */
+void ephemeral_show(const struct wire_claim *claim, json_t *spec);
+void ephemeral_handle(struct api_connection *connection, const struct resource_path *path);
+void attach_handle(struct api_connection *connection, const struct resource_path *path);
 void portforward_handle(struct api_connection *connection, const struct resource_path *path);
 /* No node has the pod, or there is none: answers, with what follows from it. */
 void pods_refuse_unplaced(struct api_connection *connection, const struct resource_path *path,
@@ -413,10 +446,26 @@ void bans_list(struct api_connection *connection);
 void bans_put(struct api_connection *connection);
 void bans_delete(struct api_connection *connection);
 void metrics_handle(struct api_connection *connection);
+/* ---- requests.c: to Ingresses, at all machines, and at this one */
+void requests_list(struct api_connection *connection);
+void requests_here(struct api_connection *connection);
+/* ---- volumes_list.c: the data of claims on all machines, and on this one */
+void volumes_list(struct api_connection *connection);
+void volumes_here(struct api_connection *connection);
+/* ---- volumes_move.c */
+void volumes_move(struct api_connection *connection);
+void volumes_copy(struct api_connection *connection);
+void volumes_data(struct api_connection *connection);
 /* ---- usage.c: of this node's pods, and of all */
 void usage_handle(struct api_connection *connection);
 void usage_all_handle(struct api_connection *connection);
 void history_handle(struct api_connection *connection, const struct resource_path *path);
+
+/* ---- plan.c */
+void plan_handle(struct api_connection *connection, const struct resource_path *path);
+
+/* ---- why.c */
+void why_handle(struct api_connection *connection, const struct resource_path *path);
 void backup_handle(struct api_connection *connection);
 void health_handle(struct api_connection *connection);
 void version_handle(struct api_connection *connection);
@@ -436,98 +485,5 @@ enum reseal_step {
     RESEAL_REMOVE,  /* of `ret_key`, which nothing needs any more */
 };
 enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key);
-
-/* ---- present.c, pod_status.c, pods.c, nodes.c: new references */
-/* `spec`: of the version that the pod runs. */
-json_t *pod_status(const struct wire_claim *claim, const json_t *spec);
-/* The canonical object. Sealed values are opened; those that do not open stay as they are, which is
- * no valid base64. */
-json_t *present_body(struct api *api, const struct brain_object *object);
-json_t *present_object(struct api *api, const struct brain_object *object,
-                       const struct spec_kind_info *kind);
-/* What its controller wrote down. */
-json_t *cronjob_status(struct api *api, const struct brain_object *object);
-json_t *workload_status(struct api *api, const struct brain_object *object);
-json_t *present_time(wall_ms_t wall_ms);
-/* Text from the cluster. Never NULL: bytes that are no UTF-8 (a program's last words) become '?'.
- */
-json_t *present_text(struct bytes text);
-bool pods_each(struct api *api, const char *namespace_name, struct list_place *place, list_item add,
-               void *context);
-/* The pod of that name in a slot. */
-bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *name,
-                  struct wire_claim *ret_claim);
-/* "deployments.apps/default/web" -> kind, namespace, name. */
-bool pods_workload_key(const struct wire_claim *claim, struct spec_key *key);
-/* NULL: the claim is of no known kind. */
-json_t *pods_present(struct api *api, const struct wire_claim *claim);
-json_t *pods_find(struct api *api, const char *namespace_name, const char *name);
-/* The spec of the version that the claim's pod runs; NULL: it is no longer held. */
-json_t *pods_spec(struct api *api, const struct wire_claim *claim);
-bool pods_claim(struct api *api, const char *namespace_name, const char *name,
-                struct wire_claim *ret_claim);
-bool nodes_each(struct api *api, const char *namespace_name, struct list_place *place,
-                list_item add, void *context);
-json_t *nodes_find(struct api *api, const char *namespace_name, const char *name);
-void nodes_write(struct api_connection *connection, const struct resource_path *path);
-void nodes_lease_handle(struct api_connection *connection);
-bool namespaces_each(struct api *api, const char *namespace_name, struct list_place *place,
-                     list_item add, void *context);
-json_t *namespaces_find(struct api *api, const char *namespace_name, const char *name);
-json_t *namespace_status(struct api *api, const struct brain_object *object);
-json_t *ingress_status(struct api *api, const struct brain_object *object);
-bool namespace_exists(struct api *api, const char *name);
-bool serviceaccounts_each(struct api *api, const char *namespace_name, struct list_place *place,
-                          list_item add, void *context);
-json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name);
-void serviceaccounts_token_handle(struct api_connection *connection,
-                                  const struct resource_path *path);
-
-/* ---- kinds.c */
-struct api_kind {
-    /* Those of a namespace ("": of all), and one by its name; new references. NULL: the objects of
-     * the store. */
-    bool (*each)(struct api *api, const char *namespace_name, struct list_place *place,
-                 list_item add, void *context);
-    json_t *(*find)(struct api *api, const char *namespace_name, const char *name);
-    /* Answers every GET, where the cluster has to be asked first. */
-    void (*read)(struct api_connection *connection, const struct resource_path *path);
-    /* Answers every other request for objects that are not in the store. */
-    void (*write)(struct api_connection *connection, const struct resource_path *path);
-    /* New reference; NULL: the kind has no status. */
-    json_t *(*status)(struct api *api, const struct brain_object *object);
-    /* Sets those members of an item that follow from its status. NULL: none do. */
-    void (*complete)(json_t *item);
-    /* What `find` shows without an object, as the namespace "default", is made by its first change.
-     */
-    bool implied;
-    bool (*is_builtin)(const char *name); /* nobody writes it; NULL: none is */
-    /* Puts into `json`, the object as it was written, what the cluster made of it. NULL: nothing.
-     */
-    void (*enrich)(struct api *api, const struct brain_object *object, json_t *json);
-    /* Adds to a document that is about to be checked and written what this peer chooses for it.
-     * False: answered. NULL: nothing. */
-    bool (*choose)(struct api_connection *connection, const struct resource_path *path,
-                   json_t *json);
-};
-const struct api_kind *api_kind(const struct spec_kind_info *info);
-const char *nodes_name(struct api *api, uint64_t node, char text[static 256]);
-
-/* ---- services.c: for struct api_kind */
-json_t *service_status(struct api *api, const struct brain_object *object);
-/* ---- autoscalers.c */
-void scaled_enrich(struct api *api, const struct brain_object *object, json_t *json);
-json_t *autoscaler_status(struct api *api, const struct brain_object *object);
-void service_enrich(struct api *api, const struct brain_object *object, json_t *json);
-bool service_choose(struct api_connection *connection, const struct resource_path *path,
-                    json_t *json);
-
-/* ---- endpoints.c: for struct api_kind */
-bool endpoints_each(struct api *api, const char *namespace_name, struct list_place *place,
-                    list_item add, void *context);
-json_t *endpoints_find(struct api *api, const char *namespace_name, const char *name);
-bool endpointslices_each(struct api *api, const char *namespace_name, struct list_place *place,
-                         list_item add, void *context);
-json_t *endpointslices_find(struct api *api, const char *namespace_name, const char *name);
 
 #endif

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "kinds.h"
 #include "spec/managed.h"
 
 /* ---- who writes */

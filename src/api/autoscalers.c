@@ -1,5 +1,6 @@
 /* What autoscalers have decided, as part of what they scale and as their own status. */
 #include "api_internal.h"
+#include "kinds.h"
 #include "spec/field.h"
 #include "spec/scaling.h"
 

@@ -6,6 +6,7 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "kinds.h"
 
 /* ---- reading */
 

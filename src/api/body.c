@@ -5,6 +5,7 @@
 #include "api_internal.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "kinds.h"
 #include "spec/document.h"
 #include "spec/field.h"
 #include "spec/protobuf.h"
@@ -200,6 +201,7 @@ bool body_check(struct api_connection *connection, const struct resource_path *p
     if (api_kind(path->kind)->choose != NULL &&
         !api_kind(path->kind)->choose(connection, path, json))
         return false;
+    limitranges_complete(connection->api, path, json);
     if (spec_load_json_as(json, namespace_name, unknown, &object, &issues) < 0) {
         respond_issues(connection, 422, "Invalid", &issues);
     } else if (!is_what_url_names(path, &object.key)) {

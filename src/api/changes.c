@@ -9,6 +9,7 @@
 #include "access.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "kinds.h"
 #include "recorder.h"
 #include "spec/owner.h"
 #include "spec/scaling.h"

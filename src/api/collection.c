@@ -100,6 +100,7 @@ static void submit(struct collection *collection)
             .key = key,
             .grace_ms = collection->options.grace_ms,
             .orphans = collection->options.orphans,
+            .foreground = collection->options.foreground,
             .dry_run = collection->options.dry_run,
         };
         host->submit(host->context, &request, on_reply, collection);

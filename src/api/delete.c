@@ -1,5 +1,6 @@
 /* Deleting, with what goes along. */
 #include "delete.h"
+#include "kinds.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -10,8 +11,7 @@
 
 #define GRACE_S_MAX 86400
 
-/* What becomes of the objects that this one owns. Background and Foreground are one here: they go
- * at once, and are waited for by nobody but clients. */
+/* What becomes of the objects that this one owns. */
 static bool take_propagation(struct api_connection *connection, const struct spec_kind_info *kind,
                              const json_t *json, struct delete_options *options)
 {
@@ -19,6 +19,7 @@ static bool take_propagation(struct api_connection *connection, const struct spe
     if (policy[0] == '\0' && request_query(&connection->request, "propagationPolicy") != NULL)
         policy = request_query(&connection->request, "propagationPolicy");
     options->orphans = strcmp(policy, "Orphan") == 0 || field_true(json, "orphanDependents");
+    options->foreground = strcmp(policy, "Foreground") == 0;
     if (!options->orphans && policy[0] != '\0' && strcmp(policy, "Background") != 0 &&
         strcmp(policy, "Foreground") != 0) {
         respond_failure(connection, 422, "Invalid", NULL,
@@ -99,16 +100,16 @@ void delete_submit(struct api_connection *connection, const struct resource_path
         respond_failure(connection, 400, "BadRequest", NULL, "this is not a name");
         return;
     }
-    if (path->kind->kind == SPEC_KIND_NAMESPACE &&
-        strcmp(path->name, SPEC_NAMESPACE_DEFAULT) == 0) {
-        respond_failure(connection, 403, "Forbidden", NULL,
-                        "the namespace default cannot be deleted");
+    if (path->kind->kind == SPEC_KIND_NAMESPACE && namespace_is_given(path->name)) {
+        respond_failure(connection, 403, "Forbidden", NULL, "the namespace %s cannot be deleted",
+                        path->name);
         return;
     }
     request.key = spec_key_format(&key, text);
     request.dry_run = request.dry_run || options->dry_run;
     request.grace_ms = options->grace_ms;
     request.orphans = options->orphans;
+    request.foreground = options->foreground;
     request.precondition_hlc = options->preconditions.hlc;
     request.precondition_uid = options->preconditions.has_uid ? options->preconditions.uid : NULL;
     write_submit(connection, path->kind, &request, present);

@@ -8,6 +8,7 @@ struct delete_options {
     struct preconditions preconditions;
     uint32_t grace_ms; /* for pods to end; 0: as long as their specs say */
     bool orphans;      /* what it owns stays */
+    bool foreground;   /* it stays until what it owns is gone */
     bool dry_run;
 };
 

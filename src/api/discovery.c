@@ -2,6 +2,8 @@
  * understands. */
 #include <string.h>
 
+#include "base/architecture.h"
+#include "kinds.h"
 #include "route.h"
 #include "spec/absent.h"
 
@@ -20,7 +22,8 @@ void version_handle(struct api_connection *connection)
                  json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "major", "1",
                            "minor", "31", "gitVersion", buf_text(&git), "gitCommit", "",
                            "gitTreeState", "clean", "buildDate", "", "goVersion", "", "compiler",
-                           "gcc", "platform", "linux/amd64", "shoalVersion", api->host.version));
+                           "gcc", "platform", "linux/" ARCHITECTURE, "shoalVersion",
+                           api->host.version));
     buf_fini(&git);
 }
 

@@ -1,21 +1,18 @@
 /*
- * Endpoints and EndpointSlices: the pods behind Services, to look at. Pods that have other numbers
- * for the Service's ports than the rest, as in the middle of an update, are a subset, or a slice,
- * of their own.
+ * Endpoints and EndpointSlices: what is behind Services. Those of Services with a selector are made
+ * from the pods, to look at; pods that have other numbers for the Service's ports than the rest, as
+ * in the middle of an update, are a subset, or a slice, of their own. Others users write.
  */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/address.h"
 #include "base/hash.h"
-#include "service/service.h"
+#include "endpoints.h"
+#include "kinds.h"
 #include "spec/field.h"
 #include "spec/owner.h"
-
-/* Versions of one workload whose ports differ, and that run at the same time. */
-#define SLICES_MAX 10
 
 /* ---- one endpoint */
 
@@ -58,9 +55,17 @@ static json_t *ports_of(const struct service *service, const struct service_endp
     return list;
 }
 
-static bool has_ports_of(const struct service *service, size_t a, size_t b)
+/* Beside the pods of a selector, addresses that users wrote are shown as they wrote them. */
+static bool is_shown(const struct service *service, size_t index)
 {
-    return memcmp(service->endpoints[a].ports, service->endpoints[b].ports,
+    return service->spec->selector.count == 0 || service->endpoints[index].pod_name[0] != '\0';
+}
+
+/* Both are shown, with the same ports. */
+static bool goes_with(const struct service *service, size_t index, size_t first)
+{
+    return is_shown(service, index) && is_shown(service, first) &&
+           memcmp(service->endpoints[index].ports, service->endpoints[first].ports,
                   service->spec->ports_count * sizeof(uint16_t)) == 0;
 }
 
@@ -68,9 +73,9 @@ static bool has_ports_of(const struct service *service, size_t a, size_t b)
 static bool is_first(const struct service *service, size_t index)
 {
     for (size_t i = 0; i < index; i++)
-        if (has_ports_of(service, i, index))
+        if (goes_with(service, i, index))
             return false;
-    return true;
+    return is_shown(service, index);
 }
 
 /* As Kubernetes counts: one that ends is not Ready, though it may have to serve on. */
@@ -116,7 +121,7 @@ static json_t *subset_of(const struct service *service, size_t first)
     json_t *ready = json_array(), *others = json_array();
     for (size_t i = first; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
-        if (!has_ports_of(service, i, first) ||
+        if (!goes_with(service, i, first) ||
             (endpoint->terminating && !is_ready(service, endpoint)))
             continue;
         json_t *address = json_pack("{s:o, s:o}", "ip", address_of(endpoint), "targetRef",
@@ -139,7 +144,7 @@ static json_t *subset_of(const struct service *service, size_t first)
     return subset;
 }
 
-static json_t *present_endpoints(struct api *api, const struct service *service, size_t index)
+json_t *endpoints_present(struct api *api, const struct service *service, size_t index)
 {
     (void)index; /* there is one */
     json_t *subsets = json_array();
@@ -172,11 +177,15 @@ static json_t *endpoint_in_slice(struct api *api, const struct service *service,
                                  const struct service_endpoint *endpoint)
 {
     char node[256];
-    json_t *json = json_pack(
-        "{s:[o], s:{s:b, s:b, s:b}, s:s, s:o}", "addresses", address_of(endpoint), "conditions",
-        "ready", (int)is_ready(service, endpoint), "serving", (int)endpoint->serving, "terminating",
-        (int)endpoint->terminating, "nodeName", nodes_name(api, endpoint->node, node), "targetRef",
-        reference_of(service, endpoint));
+    json_t *json = json_pack("{s:[o], s:{s:b, s:b, s:b}}", "addresses", address_of(endpoint),
+                             "conditions", "ready", (int)is_ready(service, endpoint), "serving",
+                             (int)endpoint->serving, "terminating", (int)endpoint->terminating);
+    const char *node_name =
+        endpoint->node != 0 ? nodes_name(api, endpoint->node, node) : endpoint->node_name;
+    if (node_name[0] != '\0')
+        (void)json_object_set_new(json, "nodeName", json_string(node_name));
+    if (endpoint->pod_name[0] != '\0')
+        (void)json_object_set_new(json, "targetRef", reference_of(service, endpoint));
     if (endpoint->hostname[0] != '\0')
         (void)json_object_set_new(json, "hostname", json_string(endpoint->hostname));
     return json;
@@ -201,14 +210,14 @@ static json_t *slice_metadata(struct api *api, const struct service *service, si
     return metadata;
 }
 
-static json_t *present_slice(struct api *api, const struct service *service, size_t index)
+json_t *endpoints_present_slice(struct api *api, const struct service *service, size_t index)
 {
     json_t *endpoints = json_array();
     size_t first = first_of(service, index);
     json_t *ports = first < service->endpoints_count ? ports_of(service, &service->endpoints[first])
                                                      : json_array();
     for (size_t i = first; i < service->endpoints_count; i++)
-        if (has_ports_of(service, i, first))
+        if (goes_with(service, i, first))
             (void)json_array_append_new(endpoints,
                                         endpoint_in_slice(api, service, &service->endpoints[i]));
     return json_pack("{s:s, s:s, s:o, s:s, s:o, s:o}", "apiVersion", "discovery.k8s.io/v1", "kind",
@@ -216,173 +225,10 @@ static json_t *present_slice(struct api *api, const struct service *service, siz
                      "addressType", "IPv4", "endpoints", endpoints, "ports", ports);
 }
 
-/* "web-0": their number says which ports they have in common. */
-static size_t slices_count(const struct service *service)
+size_t endpoints_slices_count(const struct service *service)
 {
     size_t count = 0;
     for (size_t i = 0; i < service->endpoints_count; i++)
         count += is_first(service, i);
-    return count == 0 ? 1 : count < SLICES_MAX ? count : SLICES_MAX;
-}
-
-/* ---- for struct api_kind */
-
-struct listing {
-    struct api *api;
-    struct list_place *place;
-    list_item add;
-    void *context;
-    json_t *(*present)(struct api *api, const struct service *service, size_t index);
-    size_t (*count)(const struct service *service);
-    bool stopped;
-};
-
-/* `place` has "namespace/name index" of the last one. */
-static bool is_behind(const struct list_place *place, const struct service *service, size_t index)
-{
-    char namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1] = "", name[SPEC_NAME_CHARS_MAX + 1] = "";
-    unsigned long last = 0;
-    if (sscanf(place->after, "%63[^/]/%253s %lu", namespace_name, name, &last) != 3)
-        return true;
-    int order = strcmp(service->namespace_name, namespace_name);
-    if (order == 0)
-        order = strcmp(service->name, name);
-    return order > 0 || (order == 0 && index > last);
-}
-
-static bool add_items(void *context, const struct service *service)
-{
-    struct listing *listing = context;
-    size_t count = service->spec->type == SPEC_SERVICE_EXTERNAL_NAME ? 0 : listing->count(service);
-    for (size_t i = 0; i < count && !listing->stopped; i++) {
-        if (!is_behind(listing->place, service, i))
-            continue;
-        listing->stopped =
-            !listing->add(listing->context, listing->present(listing->api, service, i));
-        if (!listing->stopped)
-            (void)snprintf(listing->place->after, sizeof(listing->place->after), "%s/%s %zu",
-                           service->namespace_name, service->name, i);
-    }
-    return !listing->stopped;
-}
-
-static bool each(struct listing *listing, const char *namespace_name)
-{
-    services_each(brain_services(listing->api->host.brain(listing->api->host.context)),
-                  namespace_name[0] != '\0' ? namespace_name : NULL, add_items, listing);
-    return !listing->stopped;
-}
-
-static size_t one(const struct service *service)
-{
-    (void)service;
-    return 1;
-}
-
-bool endpoints_each(struct api *api, const char *namespace_name, struct list_place *place,
-                    list_item add, void *context)
-{
-    struct listing listing = {.api = api,
-                              .place = place,
-                              .add = add,
-                              .context = context,
-                              .present = present_endpoints,
-                              .count = one};
-    return each(&listing, namespace_name);
-}
-
-bool endpointslices_each(struct api *api, const char *namespace_name, struct list_place *place,
-                         list_item add, void *context)
-{
-    struct listing listing = {.api = api,
-                              .place = place,
-                              .add = add,
-                              .context = context,
-                              .present = present_slice,
-                              .count = slices_count};
-    return each(&listing, namespace_name);
-}
-
-/* NULL: there is none, or it has no endpoints. */
-static const struct service *find(struct api *api, const char *namespace_name, const char *name)
-{
-    const struct service *service =
-        services_find(brain_services(api->host.brain(api->host.context)), namespace_name, name);
-    return service != NULL && service->spec->type != SPEC_SERVICE_EXTERNAL_NAME ? service : NULL;
-}
-
-json_t *endpoints_find(struct api *api, const char *namespace_name, const char *name)
-{
-    const struct service *service = find(api, namespace_name, name);
-    return service != NULL ? present_endpoints(api, service, 0) : NULL;
-}
-
-json_t *endpointslices_find(struct api *api, const char *namespace_name, const char *name)
-{
-    char service_name[SPEC_NAME_CHARS_MAX + 1];
-    const char *dash = strrchr(name, '-');
-    if (dash == NULL || dash[1] < '0' || dash[1] > '9' || strlen(dash) > 4)
-        return NULL;
-    (void)snprintf(service_name, sizeof(service_name), "%.*s", (int)(dash - name), name);
-    const struct service *service = find(api, namespace_name, service_name);
-    size_t index = strtoul(dash + 1, NULL, 10);
-    return service != NULL && index < slices_count(service) ? present_slice(api, service, index)
-                                                            : NULL;
-}
-
-/* ---- what watches are told */
-
-/* `there`: it is shown now. */
-static void note(struct api *api, enum spec_kind kind, const char *namespace_name, const char *name,
-                 bool there)
-{
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    if (!spec_key_set(&key, kind, namespace_name, name))
-        return;
-    (void)spec_key_format(&key, text);
-    uint64_t hash = hash64(text, strlen(text), 0);
-    bool was = keyset_has(&api->endpoints, hash);
-    if (there != was)
-        keyset_set(&api->endpoints, hash, there);
-    if (api->services_known && (there || was))
-        (void)change_note(api, text,
-                          !there ? EFFECT_VANISHED
-                          : was  ? EFFECT_CHANGED
-                                 : EFFECT_APPEARED,
-                          (struct bytes){.data = NULL});
-}
-
-static bool note_service(void *context, const struct service *service)
-{
-    struct api *api = context;
-    bool there = service->spec != NULL && service->spec->type != SPEC_SERVICE_EXTERNAL_NAME;
-    size_t count = there ? slices_count(service) : 0;
-    note(api, SPEC_KIND_ENDPOINTS, service->namespace_name, service->name, there);
-    for (size_t i = 0; i < SLICES_MAX; i++) {
-        struct buf name = BUF_INIT;
-        buf_printf(&name, "%s-%zu", service->name, i);
-        note(api, SPEC_KIND_ENDPOINTSLICE, service->namespace_name, buf_text(&name), i < count);
-        buf_fini(&name);
-    }
-    /* Its machines, or its address. */
-    if (api->services_known && there &&
-        (service->spec->type == SPEC_SERVICE_LOAD_BALANCER || service->address_taken ||
-         service->port_taken)) {
-        char text[SPEC_KEY_TEXT_BYTES_MAX];
-        struct spec_key key;
-        if (spec_key_set(&key, SPEC_KIND_SERVICE, service->namespace_name, service->name))
-            (void)change_note(api, spec_key_format(&key, text), EFFECT_CHANGED,
-                              (struct bytes){.data = NULL});
-    }
-    return true;
-}
-
-void api_services_changed(struct api *api)
-{
-    const struct services *services = brain_services(api->host.brain(api->host.context));
-    if (!services_each_changed(services, api->services_revision, note_service, api))
-        services_each(services, NULL, note_service, api);
-    api->services_revision = services_revision(services);
-    api->services_known = true;
+    return count == 0 ? 1 : count < ENDPOINTS_SLICES_MAX ? count : ENDPOINTS_SLICES_MAX;
 }

@@ -7,6 +7,7 @@
 #include "api_internal.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "kinds.h"
 
 struct entry {
     const struct spec_kind_info *kind, *owner_kind;

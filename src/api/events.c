@@ -15,10 +15,12 @@
 
 #define EVENTS_SHOWN_MAX   1000 /* the newest of all members together */
 #define EVENTS_OF_PEER_MIN 20
-/* Between two rounds of a watch; each asks every member, so that large clusters are asked less
- * often. */
-#define WATCH_PAUSE_MS        1000
-#define WATCH_PAUSE_MEMBER_MS 20
+/* Between two rounds of a watch: people see an event within a second. Each round asks every member,
+ * so that large clusters are asked less often. */
+#define WATCH_PAUSE_MS        250
+#define WATCH_PAUSE_MEMBER_MS 10
+/* A watch asks each member for so many of its newest, and for all once more if all were new. */
+#define WATCH_LAST 50
 
 struct reading {
     struct view view;
@@ -28,6 +30,8 @@ struct reading {
     json_t *known;
     uint64_t since;
     bool told;
+    bool marks_beginning; /* a bookmark follows what there was already */
+    bool brief, missed;   /* this round asks for the newest alone; there may be more */
 };
 
 static void reading_free(void *state)
@@ -101,10 +105,20 @@ static int compare(const void *a, const void *b)
     return strcmp(field_text(first, "metadata.name"), field_text(second, "metadata.name"));
 }
 
+static bool is_known(const struct reading *reading, const json_t *event)
+{
+    const json_t *revision = json_object_get(reading->known, field_text(event, "metadata.name"));
+    return revision != NULL && (uint64_t)json_integer_value(revision) == revision_of(event);
+}
+
 static void take(void *state, const json_t *answer)
 {
     struct reading *reading = state;
     const json_t *items = json_object_get(answer, "items");
+    size_t count = json_array_size(items);
+    if (reading->brief && count >= WATCH_LAST &&
+        !is_known(reading, json_array_get(items, count - 1)))
+        reading->missed = true;
     for (size_t i = 0; i < json_array_size(items) && i < EVENT_RING_COUNT_MAX; i++)
         if (json_is_object(json_array_get(items, i)))
             (void)json_array_append(reading->events, json_array_get(items, i));
@@ -187,24 +201,40 @@ static void tell(struct reading *reading, struct api_connection *connection, con
 }
 
 /* What the client had when it asked is known from the start; from then on names count, since the
- * members' clocks differ. */
+ * members' clocks differ. A round that asks for all forgets what no member has any more. */
 static void tell_changes(struct reading *reading, struct api_connection *connection)
 {
-    json_t *events = sorted_events(reading), *known = json_object();
+    json_t *events = sorted_events(reading);
+    json_t *known = reading->brief ? json_incref(reading->known) : json_object();
     for (size_t i = 0; i < json_array_size(events); i++) {
         json_t *event = json_array_get(events, i);
         const char *name = field_text(event, "metadata.name");
-        const json_t *before = json_object_get(reading->known, name);
-        bool old = before == NULL && revision_of(event) <= reading->since;
-        bool same = before != NULL && (uint64_t)json_integer_value(before) == revision_of(event);
-        if (!old && !same)
-            tell(reading, connection, before == NULL ? "ADDED" : "MODIFIED", event);
+        bool first = json_object_get(reading->known, name) == NULL;
+        if (first ? revision_of(event) > reading->since : !is_known(reading, event))
+            tell(reading, connection, first ? "ADDED" : "MODIFIED", event);
         (void)json_object_set_new(known, name, json_integer((json_int_t)revision_of(event)));
     }
     json_decref(reading->known);
     json_decref(events);
     reading->known = known;
     reading->since = 0;
+    reading->brief = !reading->missed && json_object_size(known) < 2 * EVENTS_SHOWN_MAX;
+    reading->missed = false;
+}
+
+static void mark_beginning(struct reading *reading, struct api_connection *connection)
+{
+    const struct brain *brain = connection->api->host.brain(connection->api->host.context);
+    const struct view *view = &reading->view;
+    char line[320];
+    int chars =
+        snprintf(line, sizeof(line),
+                 "{\"type\":\"BOOKMARK\",\"object\":{\"kind\":\"Event\",\"apiVersion\":\"%s\","
+                 "\"metadata\":{\"resourceVersion\":\"%" PRIu64 "\",\"annotations\":{"
+                 "\"k8s.io/initial-events-end\":\"true\"}}}}\n",
+                 view->former != NULL ? view->former->api_version : "v1", brain_hlc(brain));
+    respond_chunk(connection, (struct bytes){(const uint8_t *)line, (size_t)chars});
+    reading->marks_beginning = false;
 }
 
 static void begin_round(struct api_connection *connection, struct reading *reading);
@@ -251,6 +281,8 @@ static void go_on(void *state, struct api_connection *connection)
     const struct api_host *host = &connection->api->host;
     struct reading *reading = state;
     tell_changes(reading, connection);
+    if (reading->marks_beginning)
+        mark_beginning(reading, connection);
     struct pause *pause = MEM_NEW(struct pause);
     pause->connection = connection;
     pause->reading = mem_dup(reading, sizeof(*reading));
@@ -279,12 +311,15 @@ static void begin_round(struct api_connection *connection, struct reading *readi
     struct buf path = BUF_INIT;
     if (of_peer_max < EVENTS_OF_PEER_MIN)
         of_peer_max = EVENTS_OF_PEER_MIN;
+    if (reading->brief)
+        of_peer_max = WATCH_LAST;
     buf_printf(&path, "/shoal/v1/events/%s?last=%zu%s%s",
                namespace_name[0] != '\0' ? namespace_name : "-", of_peer_max,
                query != NULL ? "&" : "", query != NULL ? query + 1 : "");
     reading->events = json_array();
     gather(connection, buf_text(&path),
-           own_events(connection->api, &reading->view.query, namespace_name, EVENT_RING_COUNT_MAX),
+           own_events(connection->api, &reading->view.query, namespace_name,
+                      reading->brief ? WATCH_LAST : EVENT_RING_COUNT_MAX),
            reading->known != NULL ? &watch_handler : &list_handler, reading);
     buf_fini(&path);
 }
@@ -302,6 +337,7 @@ void events_read(struct api_connection *connection, const struct resource_path *
     if (request_flag(&connection->request, "watch")) {
         reading->known = json_object();
         reading->since = version != NULL ? strtoull(version, NULL, 10) : 0;
+        reading->marks_beginning = request_flag(&connection->request, "sendInitialEvents");
         respond_begin(connection, 200, "application/json");
     }
     begin_round(connection, reading);

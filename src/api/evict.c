@@ -1,6 +1,43 @@
-/* policy/v1 Eviction, by which `kubectl drain` ends pods: a deletion that a PodDisruptionBudget may
- * put off. */
+/*
+ * policy/v1 Eviction, by which `kubectl drain` ends pods: a deletion that a PodDisruptionBudget may
+ * put off. One member decides for each budget, so that two drains at different peers do not both
+ * take the last pod that may go (docs/adr/0043).
+ */
+#include "base/hash.h"
+#include "budgets.h"
 #include "delete.h"
+#include "kinds.h"
+#include "spec/field.h"
+
+#include <string.h>
+
+/* A member that has just come may not know yet what the one before it allowed, nor all pods. */
+#define NEWCOMER_MS 3000
+
+/* ---- who decides */
+
+struct decider {
+    const uint8_t *budget_uid;
+    uint64_t score, node;
+    bool self;
+    boot_ms_t since_boot_ms;
+};
+
+/* The first by rendezvous hashing, among those that answer. */
+static bool compare_member(void *context, const struct brain_member *member)
+{
+    struct decider *decider = context;
+    uint64_t score = hash64(decider->budget_uid, 16, member->node);
+    if (member->status != BRAIN_MEMBER_ALIVE || (decider->node != 0 && score <= decider->score))
+        return true;
+    decider->score = score;
+    decider->node = member->node;
+    decider->self = member->self;
+    decider->since_boot_ms = member->since_boot_ms;
+    return true;
+}
+
+/* ---- the answer */
 
 static json_t *success(json_t *object)
 {
@@ -9,14 +46,99 @@ static json_t *success(json_t *object)
                      "status", "Success");
 }
 
+/* In Kubernetes' words, which clients look for before they try again. */
+static void put_off(struct api_connection *connection, const char *cause)
+{
+    respond_failure(connection, 429, "TooManyRequests",
+                    json_pack("[{s:s, s:s}]", "reason", "DisruptionBudget", "message", cause),
+                    "Cannot evict pod as it would violate the pod's disruption budget.");
+}
+
+static void refuse(struct api_connection *connection, const struct covering *covering)
+{
+    struct buf cause = BUF_INIT;
+    buf_printf(&cause, "The disruption budget %s needs %u healthy pods and has %u currently",
+               covering->name, covering->state.desired_healthy, covering->state.healthy);
+    put_off(connection, buf_text(&cause));
+    buf_fini(&cause);
+}
+
+/* False: answered. */
+static bool decide(struct api_connection *connection, const json_t *pod,
+                   const struct covering *covering, bool dry_run)
+{
+    struct api *api = connection->api;
+    const char *uid = field_text(pod, "metadata.uid");
+    bool healthy = budget_pod_is_healthy(api, pod);
+    if (budget_was_evicted(api, uid))
+        return true; /* it counts as missing already; its node may not have heard */
+    if (!spec_budget_allows(&covering->budget, &covering->state, healthy)) {
+        refuse(connection, covering);
+        return false;
+    }
+    if (!healthy || dry_run || budget_note_evicted(api, uid))
+        return true;
+    put_off(connection, "too many evictions are under way");
+    return false;
+}
+
+/* False: answered, or passed on to the member that decides. */
+static bool ask_budget(struct api_connection *connection, const json_t *pod,
+                       const struct covering *covering, bool dry_run)
+{
+    struct api *api = connection->api;
+    struct decider decider = {.budget_uid = covering->uid};
+    if (covering->count > 1) {
+        respond_failure(connection, 500, "InternalError", NULL,
+                        "This pod has more than one PodDisruptionBudget, which the eviction "
+                        "subresource does not support.");
+        return false;
+    }
+    brain_each_member(api->host.brain(api->host.context), compare_member, &decider);
+    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    if (decider.self && now_boot_ms >= decider.since_boot_ms + NEWCOMER_MS)
+        return decide(connection, pod, covering, dry_run);
+    if (decider.self)
+        put_off(connection, "the member that decides for the budget has just started");
+    else if (connection->from_peer)
+        put_off(connection, "members do not agree yet on who decides for the budget");
+    else
+        relay(connection, decider.node, "the member that decides for the pod's disruption budget");
+    return false;
+}
+
+/* What does not run takes nothing away from those that use it. */
+static bool is_free(const json_t *pod)
+{
+    const char *phase = field_text(pod, "status.phase");
+    return strcmp(phase, "Running") != 0 || field_at(pod, "metadata.deletionTimestamp") != NULL;
+}
+
+static bool budgets_allow(struct api_connection *connection, const struct resource_path *path,
+                          bool dry_run)
+{
+    struct covering covering;
+    json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
+    bool allowed = true;
+    if (pod != NULL && !is_free(pod)) {
+        budget_covering(connection->api, pod, &covering);
+        allowed = covering.count == 0 || ask_budget(connection, pod, &covering, dry_run);
+        budget_covering_fini(&covering);
+    }
+    json_decref(pod);
+    return allowed;
+}
+
 void evict_handle(struct api_connection *connection, const struct resource_path *path)
 {
     struct delete_options options;
+    const char *dry_run = request_query(&connection->request, "dryRun");
     json_t *eviction = body_document(connection);
     if (eviction == NULL)
         return;
     if (delete_options_read(connection, path->kind, json_object_get(eviction, "deleteOptions"),
-                            &options))
+                            &options) &&
+        budgets_allow(connection, path, options.dry_run || (dry_run != NULL && dry_run[0] != '\0')))
         delete_submit(connection, path, &options, success);
     json_decref(eviction);
 }

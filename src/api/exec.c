@@ -145,12 +145,15 @@ bool exec_begin(struct exec_talk *talk)
         .on_ended = on_ended,
     };
     struct api_exec_options options = {
+        .kind = talk->kind,
+        .input = request_flag(request, "stdin"),
         .container = request_query(request, "container"),
         .argv = argv,
         .terminal = request_flag(request, "tty"),
     };
-    for (size_t i = 0; i < request->queries_count; i++)
-        if (strcmp(request->queries[i].name, "command") == 0)
+    const char *words = talk->kind == API_EXEC_RUN ? "command" : "path";
+    for (size_t i = 0; i < request->queries_count && talk->kind != API_EXEC_ATTACH; i++)
+        if (strcmp(request->queries[i].name, words) == 0)
             argv[options.argv_count++] = request->queries[i].value;
     bool begun = host->exec_open(host->context, talk->pod_uid, &options, &callbacks, &talk->exec,
                                  &error) == 0;
@@ -164,7 +167,8 @@ bool exec_begin(struct exec_talk *talk)
     return begun;
 }
 
-static void serve_here(struct api_connection *connection, const struct wire_claim *claim)
+static void serve(struct api_connection *connection, const struct wire_claim *claim,
+                  enum api_exec_kind kind)
 {
     static const char *const protocols[] = {"v5.channel.k8s.io", "v4.channel.k8s.io"};
     const struct request *request = &connection->request;
@@ -172,15 +176,18 @@ static void serve_here(struct api_connection *connection, const struct wire_clai
     if (protocol == NULL) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         "this needs a WebSocket or SPDY/3.1 with v4 or v5.channel.k8s.io, which "
-                        "`shoal exec` and `kubectl exec` ask for");
+                        "shoal and kubectl ask for");
         return;
     }
-    if (request_query(request, "command") == NULL) {
-        respond_failure(connection, 400, "BadRequest", NULL, "name a command to run");
+    if (kind != API_EXEC_ATTACH &&
+        request_query(request, kind == API_EXEC_RUN ? "command" : "path") == NULL) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        kind == API_EXEC_RUN ? "name a command to run" : "name a path to copy");
         return;
     }
     struct exec_talk *talk = MEM_NEW(struct exec_talk);
     talk->connection = connection;
+    talk->kind = kind;
     memcpy(talk->pod_uid, claim->pod_uid, sizeof(talk->pod_uid));
     buf_init(&talk->size, SIZE_BYTES_MAX);
     connection->ongoing =
@@ -192,7 +199,29 @@ static void serve_here(struct api_connection *connection, const struct wire_clai
         exec_websocket(talk);
 }
 
+/* Files are copied by whoever may run programs: "copy=out&path=/etc/hosts" (`shoal cp`). */
+static void serve_exec(struct api_connection *connection, const struct wire_claim *claim)
+{
+    const char *copy = request_query(&connection->request, "copy");
+    if (copy == NULL)
+        serve(connection, claim, API_EXEC_RUN);
+    else if (strcmp(copy, "out") == 0 || strcmp(copy, "in") == 0)
+        serve(connection, claim, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
+    else
+        respond_failure(connection, 400, "BadRequest", NULL, "copy is \"in\" or \"out\"");
+}
+
 void exec_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    upgrade_lead(connection, path, "exec", "nothing can run in it", serve_here);
+    upgrade_lead(connection, path, "exec", "nothing can run in it", serve_exec);
+}
+
+static void serve_attach(struct api_connection *connection, const struct wire_claim *claim)
+{
+    serve(connection, claim, API_EXEC_ATTACH);
+}
+
+void attach_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    upgrade_lead(connection, path, "attach", "there is nothing to attach to", serve_attach);
 }

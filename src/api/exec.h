@@ -25,6 +25,7 @@ struct exec_talk {
     const struct exec_wire *wire;
     void *wire_state;
     uint8_t pod_uid[16];
+    enum api_exec_kind kind;
     void *exec;      /* the host's; NULL: not begun */
     struct buf size; /* a message of EXEC_SIZE */
     bool paused;     /* the client, until the program has read */

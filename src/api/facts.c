@@ -7,6 +7,7 @@
 #include "api_internal.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "kinds.h"
 #include "spec/field.h"
 #include "spec/owner.h"
 
@@ -55,6 +56,7 @@ static void note(struct telling *telling, bool warning, const char *reason, uint
 
 /* ---- containers */
 
+/* "": of an ephemeral container, which no spec names. */
 static const char *image_of(const json_t *spec, const char *container)
 {
     static const char *const lists[] = {"containers", "initContainers"};
@@ -102,8 +104,9 @@ static void note_container(struct telling *telling, const struct wire_container_
     char message[WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX + 1];
     telling->event.container = copy(container->name, name, sizeof(name));
     copy(container->message, message, sizeof(message));
-    if (container->image_id.size_bytes > 0)
-        note(telling, false, "Pulled", 0, "Image \"%s\" is on the machine", image_of(spec, name));
+    const char *image = image_of(spec, name);
+    if (container->image_id.size_bytes > 0 && image[0] != '\0')
+        note(telling, false, "Pulled", 0, "Image \"%s\" is on the machine", image);
     if (container->state == WIRE_CONTAINER_STATE_WAITING)
         note_wait(telling, container);
     else if (container->started_wall_ms > 0)
@@ -157,7 +160,7 @@ void facts_of_claim(struct facts *facts, const struct wire_claim *claim, const c
     if (claim->workload_key.size_bytes >= sizeof(key_text) ||
         !spec_key_parse(copy(claim->workload_key, key_text, sizeof(key_text)), &key))
         return;
-    (void)spec_uid_format(claim->pod_uid, uid);
+    (void)pods_uid(claim, key.kind, uid);
     telling.event = (struct api_object_event){
         .kind = &spec_kind_pod,
         .namespace_name = key.namespace_name,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "accounts.h"
+#include "kinds.h"
 
 static json_t *id_of(uint64_t node)
 {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "api_internal.h"
+#include "kinds.h"
 
 struct history {
     struct api *api;

@@ -330,6 +330,7 @@ void api_free(struct api *api)
         free(api->shown[i].text);
     wire_arena_fini(&api->arena);
     mem_free(api->absent);
+    mem_free(api->evicted);
     json_decref(api->rights);
     mem_free(api);
 }

@@ -12,6 +12,7 @@
 #include "access.h"
 #include "api/token.h"
 #include "base/memory.h"
+#include "kinds.h"
 #include "rbac.h"
 #include "seal/digest.h"
 #include "spec/field.h"
@@ -157,7 +158,8 @@ json_t *access_token_claims(struct api *api, const char *token)
     json_t *claims = token_open(&authority, token);
     explicit_bzero(&authority, sizeof(authority));
     if (claims != NULL && field_number(claims, "exp", 0) > now_wall_s &&
-        is_current(api, json_object_get(claims, "kubernetes.io")))
+        is_current(api, json_object_get(claims, "kubernetes.io")) &&
+        secret_holds_token(api, claims))
         return claims;
     json_decref(claims);
     return NULL;

@@ -4,6 +4,7 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "kinds.h"
 
 static void add_image(void *user, const struct api_image *image)
 {

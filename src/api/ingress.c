@@ -8,6 +8,7 @@
 #include "api_internal.h"
 #include "base/address.h"
 #include "base/base64.h"
+#include "kinds.h"
 #include "service/service.h"
 #include "spec/field.h"
 #include "spec/ingress.h"
@@ -20,10 +21,7 @@ bool ingress_is_served(const struct brain *brain, const char *class_name)
     if (class_name[0] == '\0' || !spec_key_set(&key, SPEC_KIND_INGRESSCLASS, "", class_name) ||
         !brain_object(brain, spec_key_format(&key, text), &object))
         return true;
-    json_t *class = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
-    bool served = strcmp(field_text(class, "spec.controller"), SPEC_INGRESS_CONTROLLER) == 0;
-    json_decref(class);
-    return served;
+    return spec_ingress_class_served(object.body);
 }
 
 static bool add_machine(void *context, const struct brain_member *member)
@@ -56,6 +54,15 @@ static void add_problem(json_t *problems, const char *format, ...)
             text.size_bytes = 0;
     if (text.size_bytes > 0)
         (void)json_array_append_new(problems, json_string(buf_text(&text)));
+    buf_fini(&text);
+}
+
+static void check_ports(const struct services *services, json_t *problems)
+{
+    struct buf text = BUF_INIT;
+    services_ingress_ports_taken(services, &text);
+    if (text.size_bytes > 0)
+        add_problem(problems, "%s", buf_text(&text));
     buf_fini(&text);
 }
 
@@ -177,6 +184,12 @@ json_t *ingress_status(struct api *api, const struct brain_object *object)
     } else {
         const struct services *services = brain_services(brain);
         brain_each_member(brain, add_machine, machines);
+        check_ports(services, problems);
+        if (ingress.canary.stopped[0] != '\0')
+            add_problem(problems,
+                        "this canary is stopped: %s. It goes on when its "
+                        "annotation " SPEC_ANNOTATION_CANARY_STOPPED " is taken off",
+                        ingress.canary.stopped);
         for (size_t i = 0; i < ingress.routes_count; i++)
             check_backend(services, ingress.namespace_name, &ingress.routes[i], problems);
         for (size_t i = 0; i < ingress.certificates_count; i++)

@@ -5,6 +5,7 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "kinds.h"
 
 /* ---- reading */
 

@@ -2,7 +2,9 @@
  * entry is a plain object of the store. */
 #include <stdio.h>
 
+#include "kinds.h"
 #include "rbac.h"
+#include "spec/field.h"
 #include "spec/revision.h"
 
 /* Clients go back to a revision by replacing all annotations, so there must be some. */
@@ -22,9 +24,11 @@ static void complete_deployment(json_t *item)
     (void)json_object_set_new(annotations, SPEC_ANNOTATION_REVISION, json_string(text));
 }
 
-/* As many pods as run a version are wanted of it. */
+/* As many pods as run a version of a Deployment are wanted of it. */
 static void complete_replicaset(json_t *item)
 {
+    if (field_at(item, "spec.replicas") != NULL)
+        return;
     json_t *replicas = json_object_get(json_object_get(item, "status"), "replicas");
     (void)json_object_set(json_object_get(item, "spec"), "replicas", replicas);
 }
@@ -35,13 +39,20 @@ static const struct api_kind kinds[SPEC_KINDS_COUNT] = {
     [SPEC_KIND_DEPLOYMENT] = {.status = workload_status,
                               .enrich = scaled_enrich,
                               .complete = complete_deployment},
+    [SPEC_KIND_STATEFULSET] = {.status = workload_status, .enrich = scaled_enrich},
     [SPEC_KIND_DAEMONSET] = {.status = workload_status},
     [SPEC_KIND_HORIZONTALPODAUTOSCALER] = {.status = autoscaler_status},
-    [SPEC_KIND_REPLICASET] = {.status = workload_status, .complete = complete_replicaset},
+    [SPEC_KIND_REPLICASET] = {.status = workload_status,
+                              .enrich = scaled_enrich,
+                              .complete = complete_replicaset},
+    [SPEC_KIND_REPLICATIONCONTROLLER] = {.status = workload_status, .enrich = scaled_enrich},
+    [SPEC_KIND_CONTROLLERREVISION] = {.status = workload_status},
     [SPEC_KIND_EVENT] = {.read = events_read},
     [SPEC_KIND_INGRESS] = {.status = ingress_status},
     [SPEC_KIND_JOB] = {.status = workload_status},
     [SPEC_KIND_CRONJOB] = {.status = cronjob_status},
+    [SPEC_KIND_PIPELINE] = {.status = cronjob_status, .choose = pipeline_choose},
+    [SPEC_KIND_PIPELINERUN] = {.status = pipelinerun_status, .choose = pipelinerun_choose},
     [SPEC_KIND_NAMESPACE] = {.each = namespaces_each,
                              .find = namespaces_find,
                              .status = namespace_status,
@@ -52,11 +63,23 @@ static const struct api_kind kinds[SPEC_KINDS_COUNT] = {
     [SPEC_KIND_CLUSTERROLE] = {.each = clusterroles_each,
                                .find = clusterroles_find,
                                .is_builtin = clusterroles_is_builtin},
+    [SPEC_KIND_PRIORITYCLASS] = {.each = priorityclasses_each,
+                                 .find = priorityclasses_find,
+                                 .is_builtin = priorityclasses_is_builtin},
+    [SPEC_KIND_PODDISRUPTIONBUDGET] = {.status = budget_status},
+    [SPEC_KIND_RESOURCEQUOTA] = {.status = quota_status},
+    [SPEC_KIND_SECRET] = {.choose = secret_choose},
     [SPEC_KIND_SERVICE] = {.status = service_status,
                            .enrich = service_enrich,
                            .choose = service_choose},
-    [SPEC_KIND_ENDPOINTS] = {.each = endpoints_each, .find = endpoints_find},
-    [SPEC_KIND_ENDPOINTSLICE] = {.each = endpointslices_each, .find = endpointslices_find},
+    [SPEC_KIND_PERSISTENTVOLUMECLAIM] = {.status = claim_status, .enrich = claim_enrich},
+    [SPEC_KIND_PERSISTENTVOLUME] = {.status = volume_status},
+    [SPEC_KIND_ENDPOINTS] = {.each = endpoints_each,
+                             .find = endpoints_find,
+                             .choose = endpoints_choose},
+    [SPEC_KIND_ENDPOINTSLICE] = {.each = endpointslices_each,
+                                 .find = endpointslices_find,
+                                 .choose = endpointslices_choose},
 };
 
 const struct api_kind *api_kind(const struct spec_kind_info *info)

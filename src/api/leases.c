@@ -12,6 +12,7 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "kinds.h"
 
 #define API_VERSION   "coordination.k8s.io/v1"
 #define TOKEN         "shoal.dev/fencing-token"

@@ -10,6 +10,7 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "kinds.h"
 
 /* An answer begins to go out when it is so long. */
 #define CHUNK_BYTES ((size_t)64 << 10)

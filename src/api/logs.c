@@ -4,6 +4,8 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "kinds.h"
+#include "spec/when.h"
 
 #define READ_BYTES ((size_t)32 << 10)
 
@@ -141,23 +143,48 @@ static void explain_none(const struct wire_claim *claim, const char *container, 
 
 /* ---- which */
 
-static void serve_here(struct api_connection *connection, const struct wire_claim *claim)
+/* False: the client was told what is wrong with them. */
+static bool read_options(struct api_connection *connection, struct api_log_options *ret_options)
 {
     struct api *api = connection->api;
     const struct request *request = &connection->request;
-    struct error error = ERROR_INIT;
+    const char *since = request_query(request, "sinceTime");
+    wall_ms_t since_wall_ms = 0;
+    if (since != NULL && !when_parse(since, &since_wall_ms)) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "sinceTime is a time such as 2026-01-31T12:00:00Z, not %s", since);
+        return false;
+    }
     int64_t since_s = number(request, "sinceSeconds", 0);
     int64_t limit_bytes = number(request, "limitBytes", 0);
-    const struct api_log_options options = {
+    *ret_options = (struct api_log_options){
         .container = request_query(request, "container"),
         .follow = request_flag(request, "follow"),
         .previous = request_flag(request, "previous"),
         .timestamps = request_flag(request, "timestamps"),
         .tail_lines = number(request, "tailLines", -1),
-        .since_wall_ms =
-            since_s > 0 ? api->host.now(api->host.context).wall_ms - (uint64_t)since_s * 1000 : 0,
+        .since_wall_ms = since_s > 0
+                             ? api->host.now(api->host.context).wall_ms - (uint64_t)since_s * 1000
+                             : since_wall_ms,
         .limit_bytes = limit_bytes > 0 ? (uint64_t)limit_bytes : 0,
     };
+    return true;
+}
+
+static void begin(struct local_log *local)
+{
+    local->connection->ongoing =
+        (struct ongoing){.state = local, .abandon = local_abandon, .writable = local_writable};
+    pump(local);
+}
+
+static void serve_here(struct api_connection *connection, const struct wire_claim *claim)
+{
+    struct api *api = connection->api;
+    struct error error = ERROR_INIT;
+    struct api_log_options options;
+    if (!read_options(connection, &options))
+        return;
     struct local_log *local = MEM_NEW(struct local_log);
     local->connection = connection;
     if (!options.previous)
@@ -172,9 +199,26 @@ static void serve_here(struct api_connection *connection, const struct wire_clai
         mem_free(local);
         return;
     }
-    connection->ongoing =
-        (struct ongoing){.state = local, .abandon = local_abandon, .writable = local_writable};
-    pump(local);
+    begin(local);
+}
+
+void logs_serve_ended(struct api_connection *connection, const struct resource_path *path)
+{
+    struct api *api = connection->api;
+    struct error error = ERROR_INIT;
+    struct api_log_options options;
+    void *log = NULL;
+    if (!read_options(connection, &options))
+        return;
+    if (api->host.log_open_ended(api->host.context, path->namespace_name, path->name, &options,
+                                 &log, &error) < 0) {
+        respond_error(connection, error.code, error.message);
+        return;
+    }
+    struct local_log *local = MEM_NEW(struct local_log);
+    local->connection = connection;
+    local->log = log;
+    begin(local);
 }
 
 /* ---- where? */
@@ -199,7 +243,7 @@ void logs_handle(struct api_connection *connection, const struct resource_path *
 {
     struct wire_claim claim;
     if (!pods_claim(connection->api, path->namespace_name, path->name, &claim))
-        pods_refuse_unplaced(connection, path, "it has no logs");
+        logs_find_ended(connection, path);
     else if (claim.node == relay_self(connection->api))
         serve_here(connection, &claim);
     else if (connection->from_peer)

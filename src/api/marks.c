@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "access.h"
+#include "kinds.h"
 #include "spec/field.h"
 #include "spec/node.h"
 

@@ -11,6 +11,8 @@ static void put_route(struct buf *out, const char *name, const struct api_reques
     metrics_quote(out, requests->host);
     buf_append_text(out, ",path=");
     metrics_quote(out, requests->path);
+    buf_append_text(out, ",service=");
+    metrics_quote(out, requests->service);
 }
 
 static void put_codes(void *user, const struct api_requests *requests)

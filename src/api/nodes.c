@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "kinds.h"
 #include "spec/field.h"
 #include "spec/quantity.h"
 
@@ -106,6 +107,17 @@ static json_t *revision_of(struct api *api, const struct brain_member *member)
     return revision_json(member->records_seq > since ? member->records_seq : since);
 }
 
+/* Its users may have removed the label that names its processor. */
+static json_t *node_info(const struct wire_member *record, const json_t *labels, const char *id)
+{
+    const char *architecture = json_string_value(json_object_get(labels, "kubernetes.io/arch"));
+    return json_pack("{s:o, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "kubeletVersion",
+                     present_text(record->software), "architecture",
+                     architecture != NULL ? architecture : "", "operatingSystem", "linux", "bootID",
+                     "", "machineID", id, "systemUUID", id, "kernelVersion", "", "osImage", "",
+                     "containerRuntimeVersion", "shoal", "kubeProxyVersion", "");
+}
+
 static json_t *present(struct api *api, const struct brain_member *member)
 {
     const struct wire_member *record = member->record;
@@ -117,21 +129,18 @@ static json_t *present(struct api *api, const struct brain_member *member)
     memcpy(address.ip, record->address.ip, sizeof(address.ip));
     (void)address_format(&address, address_text);
     (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+    json_t *labels = pairs(record->labels, record->labels_count);
     char *colon = strrchr(address_text, ':');
     *colon = '\0';
     json_t *spec = json_pack("{s:o}", "taints", taints(record));
     if (record->unschedulable)
         (void)json_object_set_new(spec, "unschedulable", json_true());
-    json_t *status = json_pack(
-        "{s:o, s:o, s:o, s:[{s:s, s:s}, {s:s, s:o}], s:{s:o, s:s, s:s, s:s, s:s, s:s, s:s, s:s, "
-        "s:s, s:s}}",
-        "capacity", resources(&record->capacity), "allocatable", resources(&record->capacity),
-        "conditions", conditions(member, now), "addresses", "type", "InternalIP", "address",
-        address_text, "type", "Hostname", "address", present_text(record->name), "nodeInfo",
-        "kubeletVersion", present_text(record->software), "architecture", "amd64",
-        "operatingSystem", "linux", "bootID", "", "machineID", id, "systemUUID", id,
-        "kernelVersion", "", "osImage", "", "containerRuntimeVersion", "shoal", "kubeProxyVersion",
-        "");
+    json_t *status =
+        json_pack("{s:o, s:o, s:o, s:[{s:s, s:s}, {s:s, s:o}], s:o}", "capacity",
+                  resources(&record->capacity), "allocatable", resources(&record->capacity),
+                  "conditions", conditions(member, now), "addresses", "type", "InternalIP",
+                  "address", address_text, "type", "Hostname", "address",
+                  present_text(record->name), "nodeInfo", node_info(record, labels, id));
     json_t *own = json_pack("{s:s, s:s, s:b, s:I}", "id", id, "state",
                             brain_member_status_name(member->status), "self", (int)member->self,
                             "forMs", (json_int_t)for_ms);
@@ -140,9 +149,9 @@ static json_t *present(struct api *api, const struct brain_member *member)
     (void)json_object_set_new(status, "shoal", own);
     return json_pack("{s:s, s:s, s:{s:o, s:s, s:o, s:o, s:o}, s:o, s:o}", "apiVersion", "v1",
                      "kind", "Node", "metadata", "name", present_text(record->name), "uid", id,
-                     "resourceVersion", revision_of(api, member), "labels",
-                     pairs(record->labels, record->labels_count), "creationTimestamp",
-                     present_time(record->generation * 1000), "spec", spec, "status", status);
+                     "resourceVersion", revision_of(api, member), "labels", labels,
+                     "creationTimestamp", present_time(record->generation * 1000), "spec", spec,
+                     "status", status);
 }
 
 struct node_listing {

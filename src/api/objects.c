@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "delete.h"
+#include "kinds.h"
 
 json_t *object_find(struct api *api, const struct resource_path *path)
 {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "kinds.h"
 #include "openapi.h"
 
 /* Clients ask for "...v2@v1.0+protobuf", but '@' may not stand in a Content-Type (RFC 9110 8.3.1).

@@ -38,7 +38,11 @@ static const struct {
     {"/shoal/v1/gossip/trace", LEVEL_OWNER, LEVEL_OWNER, true},
     {"/shoal/v1/gossip", LEVEL_VIEW, LEVEL_OWNER, true},
     {"/shoal/v1/images", LEVEL_VIEW, LEVEL_OWNER, true},
+    {"/shoal/v1/volumes/data", LEVEL_OWNER, LEVEL_OWNER, true},
+    {"/shoal/v1/volumes", LEVEL_VIEW, LEVEL_OWNER, true},
+    {"/shoal/v1/requests", LEVEL_VIEW, LEVEL_OWNER, true},
     {"/shoal/v1/usage", LEVEL_VIEW, LEVEL_OWNER, true},
+    {"/shoal/v1/ended", LEVEL_VIEW, LEVEL_OWNER, true},
     {"/shoal/v1/keys", LEVEL_VIEW, LEVEL_OWNER, true},
     {"/shoal/v1/leave", LEVEL_OWNER, LEVEL_OWNER, true},
 };
@@ -54,6 +58,12 @@ static const struct {
     /* Labels of a namespace allow privileged pods. */
     {"", "namespaces", LEVEL_VIEW, LEVEL_OWNER, false},
     {"", "nodes", LEVEL_VIEW, LEVEL_OWNER, false},
+    /* They name folders of machines, which pods then have as their own. */
+    {"", "persistentvolumes", LEVEL_VIEW, LEVEL_OWNER, false},
+    {"storage.k8s.io", "storageclasses", LEVEL_VIEW, LEVEL_OWNER, false},
+    /* Machines connect to whatever address stands there (CVE-2021-25740). */
+    {"", "endpoints", LEVEL_VIEW, LEVEL_OWNER, false},
+    {"discovery.k8s.io", "endpointslices", LEVEL_VIEW, LEVEL_OWNER, false},
     /* Whoever writes these gives out rights in the namespace. */
     {"rbac.authorization.k8s.io", "roles", LEVEL_VIEW, LEVEL_ADMIN, false},
     {"rbac.authorization.k8s.io", "rolebindings", LEVEL_VIEW, LEVEL_ADMIN, false},

@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "base/memory.h"
+#include "kinds.h"
 #include "spec/field.h"
 
 static bool is_text(struct bytes bytes, const char *text)
@@ -22,6 +24,16 @@ static void ip_text(struct bytes ip, char text[static ADDRESS_TEXT_BYTES_MAX])
 
 /* ---- containers */
 
+static json_t *whole_message(const struct wire_container_status *status)
+{
+    struct buf text = BUF_INIT;
+    buf_append(&text, status->message.data, status->message.size_bytes);
+    buf_append(&text, status->message_rest.data, status->message_rest.size_bytes);
+    json_t *json = present_text((struct bytes){text.data, text.size_bytes});
+    buf_fini(&text);
+    return json;
+}
+
 static json_t *container_state(const struct wire_container_status *status)
 {
     if (status->state == WIRE_CONTAINER_STATE_RUNNING)
@@ -30,7 +42,7 @@ static json_t *container_state(const struct wire_container_status *status)
     if (status->state == WIRE_CONTAINER_STATE_TERMINATED)
         return json_pack("{s:{s:I, s:o, s:o, s:o, s:o}}", "terminated", "exitCode",
                          (json_int_t)status->exit_code, "reason", present_text(status->reason),
-                         "message", present_text(status->message), "startedAt",
+                         "message", whole_message(status), "startedAt",
                          present_time(status->started_wall_ms), "finishedAt",
                          present_time(status->finished_wall_ms));
     return json_pack("{s:{s:o, s:o}}", "waiting", "reason",
@@ -41,8 +53,8 @@ static json_t *container_state(const struct wire_container_status *status)
 
 static const char *image_of(const json_t *spec, struct bytes name)
 {
-    static const char *const lists[] = {"containers", "initContainers"};
-    for (size_t i = 0; i < 2; i++) {
+    static const char *const lists[] = {"containers", "initContainers", "ephemeralContainers"};
+    for (size_t i = 0; i < 3; i++) {
         const json_t *list = json_object_get(spec, lists[i]);
         for (size_t j = 0; j < json_array_size(list); j++) {
             const json_t *container = json_array_get(list, j);
@@ -75,6 +87,28 @@ static bool is_done(const struct wire_container_status *status, const json_t *sp
                : status->ready;
 }
 
+/* "nvidia.com/gpu=GPU-1,nvidia.com/gpu=GPU-2" as Kubernetes shows who has which device. */
+static json_t *devices_status(struct bytes devices)
+{
+    json_t *json = json_array();
+    char *text = mem_strndup((const char *)devices.data, devices.size_bytes), *rest = NULL;
+    for (char *name = strtok_r(text, ",", &rest); name != NULL; name = strtok_r(NULL, ",", &rest)) {
+        char *equals = strchr(name, '=');
+        if (equals == NULL)
+            continue;
+        *equals = '\0';
+        json_t *kind = field_find(json, "name", name);
+        if (kind == NULL) {
+            kind = json_pack("{s:s, s:[]}", "name", name, "resources");
+            (void)json_array_append_new(json, kind);
+        }
+        (void)json_array_append_new(json_object_get(kind, "resources"),
+                                    json_pack("{s:s}", "resourceID", equals + 1));
+    }
+    mem_free(text);
+    return json;
+}
+
 static json_t *container_status(const struct wire_container_status *status, const json_t *spec)
 {
     const char *image = image_of(spec, status->name);
@@ -83,6 +117,9 @@ static json_t *container_status(const struct wire_container_status *status, cons
         (int)is_done(status, spec), "restartCount", (json_int_t)status->restarts, "image",
         image != NULL ? image : "", "imageID", present_text(status->image_id), "state",
         container_state(status), "started", status->state == WIRE_CONTAINER_STATE_RUNNING);
+    if (status->devices.size_bytes > 0)
+        (void)json_object_set_new(json, "allocatedResourcesStatus",
+                                  devices_status(status->devices));
     if (status->last_reason.size_bytes == 0)
         return json;
     json_t *last = json_pack("{s:I, s:o}", "exitCode", (json_int_t)status->last_exit_code, "reason",
@@ -99,7 +136,7 @@ static json_t *container_statuses(const struct wire_claim *claim, const json_t *
 {
     json_t *json = json_array();
     for (size_t i = 0; i < claim->containers_count; i++)
-        if (claim->containers[i].init == init)
+        if (claim->containers[i].init == init && claim->containers[i].ephemeral.size_bytes == 0)
             (void)json_array_append_new(json, container_status(&claim->containers[i], spec));
     const json_t *containers = json_object_get(spec, init ? "initContainers" : "containers");
     for (size_t i = 0; claim->containers_count == 0 && i < json_array_size(containers); i++) {
@@ -112,6 +149,15 @@ static json_t *container_statuses(const struct wire_claim *claim, const json_t *
         };
         (void)json_array_append_new(json, container_status(&waiting, spec));
     }
+    return json;
+}
+
+static json_t *ephemeral_statuses(const struct wire_claim *claim, const json_t *spec)
+{
+    json_t *json = json_array();
+    for (size_t i = 0; i < claim->containers_count; i++)
+        if (claim->containers[i].ephemeral.size_bytes > 0)
+            (void)json_array_append_new(json, container_status(&claim->containers[i], spec));
     return json;
 }
 
@@ -138,7 +184,7 @@ static json_t *unready_message(const struct wire_claim *claim, const json_t *spe
     size_t begin_bytes = text.size_bytes;
     for (size_t i = 0; i < claim->containers_count; i++) {
         const struct wire_container_status *status = &claim->containers[i];
-        if (status->init != init || is_done(status, spec))
+        if (status->init != init || status->ephemeral.size_bytes > 0 || is_done(status, spec))
             continue;
         if (text.size_bytes > begin_bytes)
             buf_append_byte(&text, ' ');
@@ -222,6 +268,10 @@ json_t *pod_status(const struct wire_claim *claim, const json_t *spec)
     if (json_array_size(init) > 0)
         (void)json_object_set(json, "initContainerStatuses", init);
     json_decref(init);
+    json_t *ephemeral = ephemeral_statuses(claim, spec);
+    if (json_array_size(ephemeral) > 0)
+        (void)json_object_set(json, "ephemeralContainerStatuses", ephemeral);
+    json_decref(ephemeral);
     if (ip[0] != '\0') {
         (void)json_object_set_new(json, "podIP", json_string(ip));
         (void)json_object_set_new(json, "podIPs", json_pack("[{s:s}]", "ip", ip));

@@ -6,7 +6,10 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "kinds.h"
+#include "spec/deletion.h"
 #include "spec/owner.h"
+#include "spec/revision.h"
 
 static bool is_text(struct bytes bytes, const char *text)
 {
@@ -46,6 +49,8 @@ static json_t *spec_of_claim(const struct wire_claim *claim)
     json_t *init_containers = json_array();
     for (size_t i = 0; i < claim->containers_count; i++) {
         const struct wire_container_status *status = &claim->containers[i];
+        if (status->ephemeral.size_bytes > 0)
+            continue;
         (void)json_array_append_new(status->init ? init_containers : containers,
                                     json_pack("{s:o, s:o}", "name", present_text(status->name),
                                               "image", present_text(status->image_id)));
@@ -121,6 +126,28 @@ static json_t *revision_of(struct api *api, const struct wire_claim *claim,
     return revision_json(claim->seq);
 }
 
+/* With the one that names its version, by which a ReplicaSet selects it. A new reference; NULL:
+ * none.
+ */
+static json_t *labels_of(const struct wire_claim *claim, const struct spec_kind_info *kind,
+                         const json_t *template_metadata)
+{
+    json_t *labels = json_object_get(template_metadata, "labels");
+    char hash[SPEC_REVISION_HASH_BYTES];
+    if (kind->revisions == NULL)
+        return json_incref(labels);
+    labels = labels != NULL ? json_copy(labels) : json_object();
+    (void)json_object_set_new(labels, spec_revision_label(kind),
+                              json_string(spec_revision_hash(kind, claim->template_hash, hash)));
+    return labels;
+}
+
+const char *pods_uid(const struct wire_claim *claim, enum spec_kind kind,
+                     char text[static SPEC_UID_TEXT_BYTES])
+{
+    return spec_uid_format(kind == SPEC_KIND_POD ? claim->slot.workload_uid : claim->pod_uid, text);
+}
+
 static json_t *metadata_of(struct api *api, const struct wire_claim *claim,
                            const struct spec_key *key, const json_t *template)
 {
@@ -129,7 +156,7 @@ static json_t *metadata_of(struct api *api, const struct wire_claim *claim,
     json_t *annotations = json_copy(json_object_get(template_metadata, "annotations"));
     json_t *metadata = json_pack(
         "{s:o, s:s, s:s, s:o, s:o}", "name", present_text(claim->pod_name), "namespace",
-        key->namespace_name, "uid", spec_uid_format(claim->pod_uid, uid), "resourceVersion",
+        key->namespace_name, "uid", pods_uid(claim, key->kind, uid), "resourceVersion",
         revision_of(api, claim, key), "creationTimestamp", present_time(claim->created_wall_ms));
     if (annotations == NULL)
         annotations = json_object();
@@ -139,9 +166,9 @@ static json_t *metadata_of(struct api *api, const struct wire_claim *claim,
     if (claim->adopted)
         (void)json_object_set_new(annotations, "shoal.dev/adopted", json_string("true"));
     (void)json_object_set_new(metadata, "annotations", annotations);
-    json_t *labels = json_object_get(template_metadata, "labels");
+    json_t *labels = labels_of(claim, spec_kind_info(key->kind), template_metadata);
     if (labels != NULL)
-        (void)json_object_set(metadata, "labels", labels);
+        (void)json_object_set_new(metadata, "labels", labels);
     if (spec_kind_info(key->kind)->pod_keys[0] != NULL)
         (void)json_object_set_new(
             metadata, "ownerReferences",
@@ -163,6 +190,9 @@ static json_t *present(struct pod_listing *listing, const struct wire_claim *cla
         spec = spec_of_claim(claim);
     (void)json_object_set_new(spec, "nodeName",
                               json_string(nodes_name(listing->api, claim->node, node)));
+    if (json_object_get(spec, "securityContext") == NULL) /* kubectl debug relies on it */
+        (void)json_object_set_new(spec, "securityContext", json_object());
+    ephemeral_show(claim, spec);
     json_t *status = pod_status(claim, spec);
     json_t *pod =
         json_pack("{s:s, s:s, s:o, s:o, s:o}", "apiVersion", "v1", "kind", "Pod", "metadata",
@@ -247,6 +277,14 @@ static bool note_claim(void *context, const struct wire_claim *claim)
 static json_t *present_pending(struct api *api, const struct brain_object *object)
 {
     char why[512];
+    if (spec_deletion_of(object->body).marked) {
+        json_t *ended = present_object(api, object, &spec_kind_pod);
+        (void)json_object_set_new(
+            ended, "status",
+            json_pack("{s:s, s:s}", "phase", "Unknown", "message",
+                      "its containers have ended; it stays until its finalizers are gone"));
+        return ended;
+    }
     (void)brain_why_pending(api->host.brain(api->host.context), object->uid, 0, why, sizeof(why));
     json_t *json = present_object(api, object, &spec_kind_pod);
     (void)json_object_set_new(json, "status",

@@ -6,6 +6,7 @@
 
 #include "api/vault.h"
 #include "api_internal.h"
+#include "kinds.h"
 #include "spec/owner.h"
 
 json_t *present_time(wall_ms_t wall_ms)
@@ -34,20 +35,25 @@ json_t *present_text(struct bytes text)
     return json;
 }
 
-json_t *cronjob_status(struct api *api, const struct brain_object *object)
+json_t *progress_status(struct api *api, const struct brain_object *object, enum spec_kind kind)
 {
     struct spec_key key;
     char text[SPEC_KEY_TEXT_BYTES_MAX];
     struct brain_object progress;
     if (!spec_key_parse(object->key, &key))
         return json_object();
-    spec_progress_key(&key, SPEC_KIND_CRONJOBPROGRESS, object->uid);
+    spec_progress_key(&key, kind, object->uid);
     if (!brain_object(api->host.brain(api->host.context), spec_key_format(&key, text), &progress))
         return json_object();
     json_t *json = present_body(api, &progress);
     json_t *status = json_incref(json_object_get(json, "status"));
     json_decref(json);
     return status != NULL ? status : json_object();
+}
+
+json_t *cronjob_status(struct api *api, const struct brain_object *object)
+{
+    return progress_status(api, object, SPEC_KIND_CRONJOBPROGRESS);
 }
 
 json_t *workload_status(struct api *api, const struct brain_object *object)

@@ -1,4 +1,5 @@
 #include "rbac.h"
+#include "kinds.h"
 
 #include <stdio.h>
 #include <string.h>

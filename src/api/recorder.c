@@ -1,4 +1,5 @@
 #include "recorder.h"
+#include "kinds.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,6 +8,7 @@
 #include "base/memory.h"
 #include "base/tree.h"
 #include "facts.h"
+#include "service/service.h"
 #include "spec/field.h"
 #include "spec/owner.h"
 
@@ -265,8 +267,9 @@ void record_made(struct api *api, const struct brain_object *owner,
     struct spec_key key;
     char text[SPEC_NAME_CHARS_MAX + 80];
     const struct spec_kind_info *kind = spec_key_kind(owner->key);
-    if (kind == NULL || !kind->pods_by_others || object->version.node != relay_self(api) ||
-        !spec_key_parse(object->key, &key) || !spec_kind_is_workload(spec_kind_info(key.kind)))
+    if (kind == NULL || (!kind->pods_by_others && kind->jobs == NULL) ||
+        object->version.node != relay_self(api) || !spec_key_parse(object->key, &key) ||
+        !spec_kind_is_workload(spec_kind_info(key.kind)))
         return;
     (void)snprintf(text, sizeof(text), "Created %s %s", spec_kind_info(key.kind)->singular,
                    key.name);
@@ -289,9 +292,35 @@ static void follow(struct api *api, const char *key)
     };
 }
 
+/* Who wants a port of the machines that another one has. */
+static void tell_port_taken(struct api *api, const struct spec_kind_info *kind,
+                            const struct brain_object *object)
+{
+    const struct services *services = brain_services(api->host.brain(api->host.context));
+    const struct service *service = NULL;
+    struct spec_key key;
+    struct buf text = BUF_INIT;
+    if (kind == &spec_kind_ingress)
+        services_ingress_ports_taken(services, &text);
+    else if (spec_key_parse(object->key, &key))
+        service = services_find(services, key.namespace_name, key.name);
+    if (service != NULL)
+        service_ports_taken(services, service, &text);
+    if (text.size_bytes > 0)
+        tell_workload(api, object, true, "PortTaken", buf_text(&text));
+    buf_fini(&text);
+}
+
+void record_stopped(struct api *api, const struct brain_object *ingress, const char *message)
+{
+    tell_workload(api, ingress, true, "CanaryStopped", message);
+}
+
 void record_written(struct api *api, const struct spec_kind_info *kind,
                     const struct brain_object *object, int64_t before)
 {
+    if (kind == &spec_kind_ingress || kind == &spec_kind_service)
+        tell_port_taken(api, kind, object);
     int64_t after = recorder_replicas(kind, object->body);
     if (after >= 0 && after != before)
         tell_scaled(api, object, before, after);

@@ -3,6 +3,7 @@
 
 #include "access.h"
 #include "delete.h"
+#include "kinds.h"
 #include "route.h"
 #include "spec/absent.h"
 
@@ -60,9 +61,17 @@ static const struct route routes[] = {
     {HTTP_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL},
     {HTTP_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL},
     {HTTP_DELETE, "/shoal/v1/nodes/{name}/ban", bans_delete, NULL},
+    {HTTP_GET, "/shoal/v1/requests", requests_list, NULL},
+    {HTTP_GET, "/shoal/v1/requests/here", requests_here, NULL},
     {HTTP_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL},
     {HTTP_GET, "/shoal/v1/servers", servers_handle, NULL},
     {HTTP_GET, "/shoal/v1/usage", usage_handle, NULL},
+    {HTTP_GET, "/shoal/v1/volumes", volumes_list, NULL},
+    {HTTP_GET, "/shoal/v1/volumes/here", volumes_here, NULL},
+    {HTTP_POST, "/shoal/v1/volumes/move", volumes_move, NULL},
+    {HTTP_POST, "/shoal/v1/volumes/copy", volumes_copy, NULL},
+    {HTTP_GET, "/shoal/v1/volumes/data", volumes_data, NULL},
+    {HTTP_GET, "/shoal/v1/ended", logs_ended_handle, NULL},
 };
 
 /* ---- subresources */
@@ -97,12 +106,21 @@ static void status_handle(struct api_connection *connection, const struct resour
 
 static bool has_status(const struct spec_kind_info *kind)
 {
-    return kind->writable || is_pod(kind);
+    return kind->writable || is_pod(kind) || kind->kind == SPEC_KIND_NODE;
 }
 
 static const struct subresource subresources[] = {
     {"log", is_pod, logs_handle, {HTTP_GET}, 1, "", "", "Pod"},
     {"exec", is_pod, exec_handle, {HTTP_POST, HTTP_GET}, 2, "", "", "PodExecOptions"},
+    {"ephemeralcontainers",
+     is_pod,
+     ephemeral_handle,
+     {HTTP_GET, HTTP_PATCH, HTTP_PUT},
+     3,
+     "",
+     "",
+     "Pod"},
+    {"attach", is_pod, attach_handle, {HTTP_POST, HTTP_GET}, 2, "", "", "PodAttachOptions"},
     {"portforward",
      is_pod,
      portforward_handle,
@@ -129,6 +147,8 @@ static const struct subresource subresources[] = {
      "TokenRequest"},
     {"eviction", is_pod, evict_handle, {HTTP_POST}, 1, "policy", "v1", "Eviction"},
     {"status", has_status, status_handle, {HTTP_GET}, 1, "", "", NULL},
+    {"plan", spec_kind_is_workload, plan_handle, {HTTP_POST}, 1, "", "", NULL},
+    {"why", spec_kind_is_workload, why_handle, {HTTP_GET}, 1, "", "", NULL},
     {"history", is_writable, history_handle, {HTTP_GET}, 1, "", "", NULL},
 };
 #define SUBRESOURCES_COUNT (sizeof(subresources) / sizeof(subresources[0]))
@@ -159,8 +179,13 @@ static void serve_subresource(struct api_connection *connection, const struct re
             found->handle(connection, path);
             return;
         }
-    respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
-                    http_method_str(connection->request.method));
+    if (found->handle == status_handle)
+        respond_failure(connection, 405, "MethodNotAllowed", NULL,
+                        "the status of %s is made from what runs: nobody writes it",
+                        path->kind->plural);
+    else
+        respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
+                        http_method_str(connection->request.method));
 }
 
 /* ---- objects: /api/v1/..., /apis/GROUP/VERSION/... */
@@ -222,7 +247,11 @@ static void refuse_path(struct api_connection *connection)
             ? spec_absent_find_resource(core ? "" : request->parts[1], request->parts[core ? 1 : 2],
                                         request->parts[at])
             : NULL;
-    if (absent != NULL)
+    const char *instead = absent != NULL ? spec_absent_instead(absent->name) : NULL;
+    if (instead != NULL)
+        respond_failure(connection, 404, "NotFound", NULL, "Shoal does not offer %s: %s",
+                        absent->plural, instead);
+    else if (absent != NULL)
         respond_failure(connection, 404, "NotFound", NULL, "Shoal does not offer %s yet",
                         absent->plural);
     else

@@ -10,7 +10,7 @@ static void put_selector(const json_t *workload, struct buf *text)
 {
     const char *key = NULL;
     json_t *value = NULL;
-    json_object_foreach(field_at(workload, "spec.selector.matchLabels"), key, value)
+    json_object_foreach(field_selector(workload), key, value)
     {
         const char *label = json_string_value(value);
         buf_printf(text, "%s%s=%s", text->size_bytes > 0 ? "," : "", key,

@@ -4,6 +4,7 @@
 
 #include "access.h"
 #include "api/token.h"
+#include "kinds.h"
 #include "spec/field.h"
 
 #define DEFAULT_NAME "default"
@@ -55,18 +56,20 @@ static bool add_default(void *context, json_t *namespace)
     return goes_on;
 }
 
-/* Parts 0 and 1: the accounts that nobody made, in the parts of the list of namespaces. */
+/* First the accounts that nobody made, in the parts of the list of namespaces. */
+#define PART_MADE (NAMESPACES_GIVEN_COUNT + 1)
+
 bool serviceaccounts_each(struct api *api, const char *namespace_name, struct list_place *place,
                           list_item add, void *context)
 {
     struct listing listing = {.api = api, .add = add, .context = context};
     bool whole = namespace_name[0] == '\0';
-    if (place->part < 2 &&
+    if (place->part < PART_MADE &&
         !(whole ? namespaces_each(api, "", place, add_default, &listing)
                 : add_default(&listing, namespaces_find(api, "", namespace_name))))
         return false;
-    if (place->part < 2)
-        *place = (struct list_place){.part = 2};
+    if (place->part < PART_MADE)
+        *place = (struct list_place){.part = PART_MADE};
     return objects_each(api, &spec_kind_serviceaccount, namespace_name, place, add, context);
 }
 

@@ -8,6 +8,7 @@
 
 #include "api_internal.h"
 #include "base/address.h"
+#include "kinds.h"
 #include "service/service.h"
 #include "spec/field.h"
 
@@ -59,11 +60,16 @@ struct machines {
     json_t *ingress;
 };
 
-static bool has_endpoint(const struct service *service, uint64_t node)
+static bool has_endpoint(const struct service *service, const struct brain_member *member)
 {
-    for (size_t i = 0; i < service->endpoints_count; i++)
-        if (service->endpoints[i].node == node && service->endpoints[i].ready)
+    const struct bytes name = member->record->name;
+    for (size_t i = 0; i < service->endpoints_count; i++) {
+        const struct service_endpoint *endpoint = &service->endpoints[i];
+        bool named = strlen(endpoint->node_name) == name.size_bytes &&
+                     memcmp(endpoint->node_name, name.data, name.size_bytes) == 0;
+        if (endpoint->ready && (endpoint->node == member->node || named))
             return true;
+    }
     return false;
 }
 
@@ -73,7 +79,7 @@ static bool add_machine(void *context, const struct brain_member *member)
     char text[ADDRESS_TEXT_BYTES_MAX];
     struct address address = {.port = 0};
     if (member->status != BRAIN_MEMBER_ALIVE || member->banned ||
-        (machines->service->spec->external_local && !has_endpoint(machines->service, member->node)))
+        (machines->service->spec->external_local && !has_endpoint(machines->service, member)))
         return true;
     memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
     (void)address_format(&address, text);
@@ -103,16 +109,7 @@ static void add_conditions(const struct services *services, const struct service
     if (service_why(services, service, &why))
         add_condition(status, "Available", "NoEndpoints", buf_text(&why));
     buf_clear(&why);
-    for (size_t i = 0; i < service->spec->ports_count && service->port_taken; i++) {
-        uint16_t port = service->spec->ports[i].port;
-        const struct service *other =
-            services_at_port(services, service->spec->ports[i].protocol, port);
-        if (service->spec->type == SPEC_SERVICE_LOAD_BALANCER && service->balancer_ports[i] == 0 &&
-            other != NULL)
-            buf_printf(&why, "%sport %u of the machines leads to Service %s/%s",
-                       why.size_bytes > 0 ? ", " : "", (unsigned)port, other->namespace_name,
-                       other->name);
-    }
+    service_ports_taken(services, service, &why);
     if (why.size_bytes > 0)
         add_condition(status, "LoadBalancerPortsError", "PortTaken", buf_text(&why));
     buf_fini(&why);

@@ -1,5 +1,6 @@
 /* The difference between an object as it is stored and as clients read it. */
 #include "api_internal.h"
+#include "kinds.h"
 #include "spec/field.h"
 
 /* Maps in which the cluster adds members of its own. */

@@ -62,6 +62,8 @@ static json_t *payload_of(const struct token_claims *claims)
         (void)json_object_set_new(
             about, "pod",
             json_pack("{s:s, s:s}", "name", claims->pod_name, "uid", claims->pod_uid));
+    if (claims->secret_name != NULL)
+        (void)json_object_set_new(about, "secret", json_pack("{s:s}", "name", claims->secret_name));
     return json_pack("{s:s, s:o, s:I, s:I, s:I, s:o, s:o}", "iss", TOKEN_ISSUER, "aud", audiences,
                      "iat", (json_int_t)claims->issued_wall_s, "nbf",
                      (json_int_t)claims->issued_wall_s, "exp", (json_int_t)claims->expires_wall_s,

@@ -11,6 +11,7 @@
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "kinds.h"
 
 /* Every one costs a line for each message; more are not needed to look at a node. */
 #define TRACES_MAX 16

@@ -1,4 +1,5 @@
 #include "upgrade.h"
+#include "kinds.h"
 
 #include <string.h>
 #include <strings.h>

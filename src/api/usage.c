@@ -5,10 +5,12 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
 #include "gather.h"
+#include "kinds.h"
 #include "spec/field.h"
 
 #define API_VERSION "metrics.k8s.io/v1beta1"
@@ -41,8 +43,42 @@ static void add_window(json_t *item, const struct usage *usage)
     (void)json_object_set_new(item, "window", json_string(window));
 }
 
+/* Whose last hour is asked for, beside what all use now. */
+struct past {
+    uint64_t seconds;                 /* 0: nobody's */
+    const char *namespace_name, *pod; /* pod NULL: a node's */
+    const char *node;
+};
+
+struct own {
+    const struct api_host *host;
+    const struct past *past;
+    json_t *pods;
+};
+
+/* As [time, thousandths of a core, KiB, bytes received, bytes sent a second], oldest first. */
+static void add_hour(const struct own *own, const char *pod, json_t *item)
+{
+    const struct api_host *host = own->host;
+    struct usage_point *points = MEM_NEW_ARRAY(struct usage_point, USAGE_POINTS_MAX);
+    uint64_t now_s = host->now(host->context).wall_ms / 1000;
+    uint64_t since_s = now_s > own->past->seconds ? now_s - own->past->seconds : 0;
+    size_t count =
+        host->usage_hour(host->context, own->past->namespace_name, pod, (uint32_t)since_s, points);
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(
+            list, json_pack("[I, I, I, I, I]", (json_int_t)points[i].at_s,
+                            (json_int_t)points[i].cpu_milli, (json_int_t)points[i].memory_kib,
+                            (json_int_t)points[i].received, (json_int_t)points[i].sent));
+    (void)json_object_set_new(item, "hour", list);
+    mem_free(points);
+}
+
 static void add_pod(void *user, const struct pod_usage *usage)
 {
+    const struct own *own = user;
+    const struct past *past = own->past;
     json_t *containers = json_array();
     json_t *item =
         json_pack("{s:{s:s, s:s}, s:{s:I, s:I}}", "metadata", "name", usage->name, "namespace",
@@ -56,29 +92,46 @@ static void add_pod(void *user, const struct pod_usage *usage)
     }
     add_window(item, &usage->containers[0]);
     (void)json_object_set_new(item, "containers", containers);
-    (void)json_array_append_new(user, item);
+    if (past->seconds > 0 && past->pod != NULL && strcmp(past->pod, usage->name) == 0 &&
+        strcmp(past->namespace_name, usage->namespace_name) == 0)
+        add_hour(own, past->pod, item);
+    (void)json_array_append_new(own->pods, item);
 }
 
 /* {"node": NodeMetrics, "pods": [PodMetrics]}; new reference. */
-static json_t *usage_own(const struct api *api)
+static json_t *usage_own(const struct api *api, const struct past *past)
 {
     const struct api_host *host = &api->host;
     struct usage machine = host->usage_machine(host->context);
-    json_t *pods = json_array();
-    json_t *json = json_pack("{s:o}", "pods", pods);
-    host->usage_each(host->context, add_pod, pods);
+    struct own own = {.host = host, .past = past, .pods = json_array()};
+    json_t *json = json_pack("{s:o}", "pods", own.pods);
+    host->usage_each(host->context, add_pod, &own);
     if (machine.window_ms > 0) {
         json_t *node = json_pack("{s:{s:s}, s:o, s:o}", "metadata", "name", host->node_name,
                                  "usage", amounts(&machine), "peak", peak(&machine));
         add_window(node, &machine);
+        if (past->seconds > 0 && past->node != NULL && strcmp(past->node, host->node_name) == 0)
+            add_hour(&own, NULL, node);
         (void)json_object_set_new(json, "node", node);
     }
     return json;
 }
 
+static uint64_t seconds_of(const struct request *request)
+{
+    const char *text = request_query(request, "sinceSeconds");
+    return text != NULL ? strtoull(text, NULL, 10) : 0;
+}
+
 void usage_handle(struct api_connection *connection)
 {
-    respond_json(connection, 200, usage_own(connection->api));
+    const struct request *request = &connection->request;
+    const char *namespace_name = request_query(request, "namespace");
+    const struct past past = {.seconds = seconds_of(request),
+                              .namespace_name = namespace_name != NULL ? namespace_name : "",
+                              .pod = request_query(request, "pod"),
+                              .node = request_query(request, "node")};
+    respond_json(connection, 200, usage_own(connection->api, &past));
 }
 
 /* ---- of all */
@@ -175,7 +228,37 @@ static void finish(void *state, struct api_connection *connection)
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = wanted_free};
 
-/* nodes[/NAME], pods, namespaces/NS/pods[/NAME] behind /apis/metrics.k8s.io/v1beta1. */
+/* Names of objects need no escaping (RFC 3986 2.3); nothing else has an hour. */
+static bool is_name(const char *text)
+{
+    return text[0] != '\0' &&
+           text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                             "0123456789.-_")] == '\0';
+}
+
+static void ask_all(struct api_connection *connection, struct wanted *wanted)
+{
+    struct past past = {.seconds = seconds_of(&connection->request)};
+    struct buf path = BUF_INIT;
+    bool is_node = wanted->kind->kind == SPEC_KIND_NODE;
+    buf_append_text(&path, "/shoal/v1/usage");
+    if (!is_name(wanted->name) || (!is_node && !is_name(wanted->namespace_name)))
+        past.seconds = 0;
+    if (past.seconds > 0 && is_node) {
+        past.node = wanted->name;
+        buf_printf(&path, "?sinceSeconds=%" PRIu64 "&node=%s", past.seconds, wanted->name);
+    } else if (past.seconds > 0) {
+        past.pod = wanted->name;
+        past.namespace_name = wanted->namespace_name;
+        buf_printf(&path, "?sinceSeconds=%" PRIu64 "&namespace=%s&pod=%s", past.seconds,
+                   wanted->namespace_name, wanted->name);
+    }
+    gather(connection, buf_text(&path), usage_own(connection->api, &past), &handler, wanted);
+    buf_fini(&path);
+}
+
+/* nodes[/NAME], pods, namespaces/NS/pods[/NAME] behind /apis/metrics.k8s.io/v1beta1. One pod or
+ * node comes with its last hour if sinceSeconds is given. */
 void usage_all_handle(struct api_connection *connection)
 {
     struct request *request = &connection->request;
@@ -202,5 +285,5 @@ void usage_all_handle(struct api_connection *connection)
         respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
         return;
     }
-    gather(connection, "/shoal/v1/usage", usage_own(connection->api), &handler, wanted);
+    ask_all(connection, wanted);
 }

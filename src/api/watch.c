@@ -312,8 +312,10 @@ static void begin(void *state)
 static void on_writable(void *state)
 {
     struct watch *watch = state;
-    if (!watch->begun)
-        begin(watch);
+    if (watch->begun)
+        return;
+    work_cancel(watch->connection->api, &watch->work); /* it would begin again */
+    begin(watch);
 }
 
 /* ---- what the request says */

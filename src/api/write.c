@@ -6,9 +6,12 @@
 #include "api/vault.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "kinds.h"
 #include "recorder.h"
 #include "spec/field.h"
+#include "spec/owner.h"
 #include "spec/patch.h"
+#include "spec/revision.h"
 
 /* ---- a write under way */
 
@@ -224,6 +227,14 @@ static bool update_allowed(struct api_connection *connection, const char *key,
     struct spec_issues issues = {.items = NULL};
     if (!brain_object(connection->api->host.brain(connection->api->host.context), key, &current))
         return true;
+    if (spec_is_revision(key, current.body)) {
+        struct spec_owner owners[SPEC_OWNERS_MAX];
+        (void)spec_owners_of(current.body, owners);
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "%s \"%s\" is a version of %s and never changes; change that one",
+                        spec_kind_info(object->key.kind)->plural, object->key.name, owners[0].key);
+        return false;
+    }
     struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
     json_t *json = present_body(connection->api, &current);
     char *before = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);

@@ -31,6 +31,7 @@ static struct control *new_control(const struct brain_config *config)
         .seed = hash64_pair(config->seed, 3),
         .capacity = config->self.capacity,
         .forbidden = config->forbidden,
+        .no_own_users = config->no_own_users,
     };
     return control_new(&control);
 }
@@ -106,7 +107,7 @@ static int restore_object(struct brain *brain, struct bytes payload, struct erro
         return error_set(error, ERROR_CORRUPT, "an object on disk does not decode: %s",
                          wire_verdict_name(verdict));
     (void)store_apply(brain->store, brain->now, STORE_DISK, &message, &change);
-    if (change.object != NULL && change.object->body.size_bytes > 0 && is_workload_key(change.key))
+    if (is_workload(change.object))
         control_object_changed(brain->control, change.object->uid, change.key, brain->now.boot_ms);
     if (change.key != NULL)
         control_object_written(brain->control, brain->store, change.key, false, brain->now);
@@ -243,7 +244,7 @@ static void metered(struct brain *brain, const struct event *event)
 {
     struct control_view view = control_view_of(brain);
     struct control_output output = control_output_of(brain);
-    control_metered(brain->control, &view, event->uses, event->uses_count, &output);
+    control_metered(brain->control, &view, event->usage, &output);
 }
 
 static void note(char text[static BRAIN_PRESSURE_BYTES_MAX + 1], struct bytes reason)

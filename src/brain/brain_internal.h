@@ -210,7 +210,13 @@ void records_restate_status(struct brain *brain);
 void records_say_complete(struct brain *brain);
 /* control_holder_changed, now. */
 void records_mark_holder(struct brain *brain, uint64_t node);
-bool is_workload_key(const char *key);
+/* Turns a deletion into a mark while somebody waits for it, keeps the mark in what is written
+ * later, and turns the write that ends the waiting into the deletion. `body` is what `write` points
+ * to then.
+ */
+int deletion_shape(const struct brain *brain, const struct store_object *current, bool foreground,
+                   struct store_request *write, struct buf *body, struct error *error);
+bool is_workload(const struct store_object *object); /* NULL: false */
 /* By datagram if it fits, else by stream; nothing to ourselves or to who is not known. */
 void tell(struct brain *brain, uint64_t node, struct bytes payload);
 
@@ -256,6 +262,10 @@ bool strong_restore(struct brain *brain, struct bytes key, struct bytes payload)
 void strong_start(struct brain *brain);
 bool strong_receive(struct brain *brain, uint64_t node, const struct wire_message *message);
 void strong_request(struct brain *brain, const struct brain_request *request);
+/* For struct control_output. */
+void strong_write(void *context, uint64_t number, const char *name, struct bytes value,
+                  uint64_t sequence);
+void strong_lease(struct brain *brain, const struct control_lease_request *request);
 void strong_persisted(struct brain *brain);
 void strong_timer(struct brain *brain);
 /* ---- keys.c */

@@ -200,8 +200,7 @@ static bool take(struct brain *brain, uint64_t node, const struct address *addre
         take_offer(brain, &message->as.offer);
         return true;
     case WIRE_MESSAGE_USAGE:
-        control_usage_heard(brain->control, message->as.usage.uses, message->as.usage.uses_count,
-                            brain->now.boot_ms);
+        control_usage_heard(brain->control, node, &message->as.usage, brain->now.boot_ms);
         return true;
     case WIRE_MESSAGE_EVICT:
         take_evict(brain, &message->as.evict);

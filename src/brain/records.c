@@ -5,6 +5,7 @@
 #include "brain_internal.h"
 #include "spec/changed.h"
 #include "spec/kind.h"
+#include "spec/revision.h"
 
 /* ---- what control sees and may ask for */
 
@@ -95,11 +96,16 @@ static bool write_object(void *context, const struct control_write *write)
         .body = write->body,
         .spec_changed = current != NULL && write->body.size_bytes > 0 &&
                         spec_changed(current->body, write->body),
+        .no_client = !spec_key_kind(write->key)->writable,
     };
+    struct buf body = BUF_INIT;
     memcpy(request.new_uid, write->uid, sizeof(request.new_uid));
     if (current == NULL && request.verb == STORE_DELETE)
         return true;
-    if (store_write(brain->store, brain->now, &request, &change, &error) < 0) {
+    bool written = deletion_shape(brain, current, false, &request, &body, &error) == 0 &&
+                   store_write(brain->store, brain->now, &request, &change, &error) == 0;
+    if (!written) {
+        buf_fini(&body);
         effects_trace(brain->effects, "a controller's write failed: %s", error.message);
         return false;
     }
@@ -108,6 +114,7 @@ static bool write_object(void *context, const struct control_write *write)
         memcpy(uid, change.object->uid, sizeof(uid));
     record_changed(brain, &change);
     control_submitted(brain->control, uid, brain->now.boot_ms);
+    buf_fini(&body);
     return true;
 }
 
@@ -134,11 +141,13 @@ static void publish_status(void *context, const struct wire_resources *allocated
     record_changed(brain, &change);
 }
 
-/* The object travels with the offers, so that the node can act at once. */
+/* The object travels with the offers, so that the node can act at once. `again`: a datagram may
+ * have been lost. */
 static void send_offers(void *context, uint64_t node, const char *workload_key,
-                        const struct wire_offer *offers, size_t offers_count)
+                        const struct wire_offer *offers, size_t offers_count, bool again)
 {
     struct brain *brain = context;
+    struct address address;
     const struct store_object *object = store_object(brain->store, workload_key);
     if (object == NULL)
         return;
@@ -146,20 +155,27 @@ static void send_offers(void *context, uint64_t node, const char *workload_key,
     store_put_current(brain->store, workload_key, &payload);
     for (size_t i = 0; i < offers_count; i++)
         wire_put_offer(&payload, &offers[i]);
-    tell(brain, node, (struct bytes){payload.data, payload.size_bytes});
+    if (again && swim_address(brain, node, &address))
+        effects_stream(brain->effects, node, &address,
+                       (struct bytes){payload.data, payload.size_bytes});
+    else
+        tell(brain, node, (struct bytes){payload.data, payload.size_bytes});
     buf_fini(&payload);
 }
 
-static void send_usage(void *context, uint64_t node, const struct wire_pod_use *uses,
-                       size_t uses_count)
+static void send_usage(void *context, uint64_t node, const struct wire_usage *usage)
 {
     struct buf payload = BUF_INIT;
-    struct wire_pod_use copies[WIRE_USAGE_USES_COUNT_MAX];
-    ASSERT(uses_count <= WIRE_USAGE_USES_COUNT_MAX);
-    memcpy(copies, uses, uses_count * sizeof(copies[0]));
-    wire_put_usage(&payload, &(struct wire_usage){.uses = copies, .uses_count = uses_count});
+    ASSERT(usage->uses_count <= WIRE_USAGE_USES_COUNT_MAX &&
+           usage->rates_count <= WIRE_USAGE_RATES_COUNT_MAX);
+    wire_put_usage(&payload, usage);
     tell(context, node, (struct bytes){payload.data, payload.size_bytes});
     buf_fini(&payload);
+}
+
+static void ask_lease(void *context, const struct control_lease_request *request)
+{
+    strong_lease(context, request);
 }
 
 struct control_output control_output_of(struct brain *brain)
@@ -170,6 +186,8 @@ struct control_output control_output_of(struct brain *brain)
         .publish_claim = publish_claim,
         .keep_past = keep_past,
         .write_object = write_object,
+        .write_register = strong_write,
+        .ask_lease = ask_lease,
         .publish_decline = publish_decline,
         .publish_status = publish_status,
         .send_usage = send_usage,
@@ -218,18 +236,19 @@ static void spread(struct brain *brain, const struct store_change *change)
     buf_fini(&record);
 }
 
-bool is_workload_key(const char *key)
+bool is_workload(const struct store_object *object)
 {
-    const struct spec_kind_info *info = spec_key_kind(key);
-    return info != NULL && spec_kind_is_workload(info);
+    const struct spec_kind_info *info =
+        object != NULL && object->body.size_bytes > 0 ? spec_key_kind(object->key) : NULL;
+    return info != NULL && spec_kind_is_workload(info) &&
+           !spec_is_revision(object->key, object->body);
 }
 
 static void mark(struct brain *brain, const struct store_change *change)
 {
     boot_ms_t now_boot_ms = brain->now.boot_ms;
     if (change->type == WIRE_MESSAGE_OBJECT) {
-        if (change->object != NULL && change->object->body.size_bytes > 0 &&
-            is_workload_key(change->key)) {
+        if (is_workload(change->object)) {
             control_object_changed(brain->control, change->object->uid, change->key, now_boot_ms);
             services_workload_changed(brain->services, change->object->uid);
         }

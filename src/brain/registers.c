@@ -126,9 +126,73 @@ static void put_answer(struct brain *brain, const struct register_result *result
     wire_register_answer_encode(&answer, payload);
 }
 
+/* Numbers of what this node's own controller asks, and of its leases; those of requests are small.
+ */
+#define OWN_QUESTION (UINT64_C(1) << 63)
+#define OWN_LEASE    (UINT64_C(1) << 62)
+
+static void answer_own(struct brain *brain, const struct register_result *result)
+{
+    struct control_answer answer = {.number = result->id & ~OWN_QUESTION,
+                                    .value = result->value.body,
+                                    .sequence = result->value.sequence};
+    if (result->outcome == REGISTER_DONE)
+        answer.kind = CONTROL_ANSWER_WRITTEN;
+    else if (result->outcome == REGISTER_CONFLICT)
+        answer.kind = CONTROL_ANSWER_CONFLICT;
+    control_register_answered(brain->control, &answer, brain->now.boot_ms);
+}
+
+/* Holders of pods' leases begin with the id of their node (control/leases.c); 0: this one does not.
+ */
+static uint64_t node_of(struct bytes holder)
+{
+    uint64_t node = 0;
+    for (size_t i = 0; i < 16 && i < holder.size_bytes; i++) {
+        const char *digits = "0123456789abcdef";
+        const char *digit = strchr(digits, holder.data[i]);
+        if (digit == NULL || *digit == '\0')
+            return 0;
+        node = node << 4 | (uint64_t)(digit - digits);
+    }
+    return node;
+}
+
+/* Also of one that is dead. */
+static struct bytes holder_name(const struct brain *brain, struct bytes holder)
+{
+    struct member_view view;
+    bool known = member_find(brain->members, node_of(holder), &view) && view.record != NULL;
+    return known && view.record->name.size_bytes > 0 ? view.record->name : holder;
+}
+
+static void answer_lease(struct brain *brain, const struct register_result *result)
+{
+    struct control_lease_answer answer = {.ticket = result->id & ~OWN_LEASE};
+    if (result->outcome == REGISTER_DONE) {
+        answer.outcome = CONTROL_LEASE_GRANTED;
+        answer.token = result->value.lease.token;
+        answer.until_boot_ms = result->holds_until_boot_ms;
+    } else if (result->outcome == REGISTER_CONFLICT) {
+        answer.outcome = CONTROL_LEASE_TAKEN;
+        if (result->has_value && result->value.has_lease)
+            answer.holder = holder_name(brain, result->value.lease.holder);
+    }
+    if (answer.ticket != 0)
+        control_leased(brain->control, &answer, brain->now.boot_ms);
+}
+
 static void reply(void *context, const struct register_result *result)
 {
     struct brain *brain = context;
+    if ((result->id & OWN_QUESTION) != 0) {
+        answer_own(brain, result);
+        return;
+    }
+    if ((result->id & OWN_LEASE) != 0) {
+        answer_lease(brain, result);
+        return;
+    }
     struct buf payload = BUF_INIT;
     put_answer(brain, result, &payload);
     effects_reply(brain->effects, result->id, codes[result->outcome],
@@ -148,6 +212,20 @@ static struct register_output output_of(struct brain *brain)
 }
 
 /* ---- what it is asked */
+
+void strong_write(void *context, uint64_t number, const char *name, struct bytes value,
+                  uint64_t sequence)
+{
+    struct brain *brain = context;
+    struct register_output output = output_of(brain);
+    const struct register_request asked = {.id = number | OWN_QUESTION,
+                                           .verb = REGISTER_WRITE,
+                                           .key = {(const uint8_t *)name, strlen(name)},
+                                           .body = value,
+                                           .check_sequence = true,
+                                           .sequence = sequence};
+    registers_submit(brain->registers, brain->now, &asked, &output);
+}
 
 bool strong_restore(struct brain *brain, struct bytes key, struct bytes payload)
 {
@@ -179,6 +257,25 @@ void strong_timer(struct brain *brain)
     registers_timer(brain->registers, brain->now, &output);
 }
 
+/* Shorter than a client's: what is asked again must not wait for what is lost. */
+#define CONTROL_TIMEOUT_MS 2000
+
+void strong_lease(struct brain *brain, const struct control_lease_request *request)
+{
+    static const enum register_verb verbs[] = {[CONTROL_LEASE_ACQUIRE] = REGISTER_ACQUIRE,
+                                               [CONTROL_LEASE_RENEW] = REGISTER_RENEW,
+                                               [CONTROL_LEASE_RELEASE] = REGISTER_RELEASE};
+    struct register_output output = output_of(brain);
+    const struct register_request asked = {.id = request->ticket | OWN_LEASE,
+                                           .verb = verbs[request->verb],
+                                           .key = request->name,
+                                           .holder = request->holder,
+                                           .token = request->token,
+                                           .duration_ms = request->duration_ms,
+                                           .timeout_ms = CONTROL_TIMEOUT_MS};
+    registers_submit(brain->registers, brain->now, &asked, &output);
+}
+
 void strong_request(struct brain *brain, const struct brain_request *request)
 {
     static const enum register_verb verbs[] = {
@@ -189,7 +286,7 @@ void strong_request(struct brain *brain, const struct brain_request *request)
     };
     const struct brain_register_request *strong = request->strong;
     struct register_output output = output_of(brain);
-    ASSERT(strong != NULL);
+    ASSERT(strong != NULL && request->id < OWN_LEASE);
     if (strong->verb == BRAIN_ROSTER_RESET) {
         registers_reset(brain->registers, brain->now, &output);
         reply(brain,

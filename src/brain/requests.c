@@ -250,16 +250,25 @@ void request_take(struct brain *brain, const struct brain_request *request)
         .dry_run = request->dry_run,
     };
     struct store_change change;
+    struct buf body = BUF_INIT;
     make_uid(brain, write.new_uid);
-    if (store_write(brain->store, brain->now, &write, &change, &error) < 0) {
+    bool written =
+        deletion_shape(brain, current, request->foreground, &write, &body, &error) == 0 &&
+        store_write(brain->store, brain->now, &write, &change, &error) == 0;
+    if (!written) {
+        buf_fini(&body);
         reply_error(brain, request->id, &error);
         return;
     }
     struct buf payload = BUF_INIT;
     const struct store_object *result =
-        request->verb == BRAIN_DELETE && change.before != NULL ? change.before : change.object;
-    if (result != NULL)
-        object_encode(result, &payload);
+        write.verb == STORE_DELETE && change.before != NULL ? change.before : change.object;
+    if (result != NULL) {
+        struct store_object last = *result;
+        if (request->verb != BRAIN_DELETE && write.verb == STORE_DELETE)
+            last.body = (struct bytes){body.data, body.size_bytes}; /* as the client wrote it */
+        object_encode(&last, &payload);
+    }
     if (!request->dry_run) {
         uint8_t uid[16] = {0};
         if (result != NULL)
@@ -276,5 +285,6 @@ void request_take(struct brain *brain, const struct brain_request *request)
         wait_for_others(brain, request, &change, &payload);
     else
         reply_when_durable(brain, request->id, &payload);
+    buf_fini(&body);
     replies_release(brain);
 }

@@ -247,6 +247,9 @@ void swim_marked(struct brain *brain, struct bytes encoded)
         record.taints = marked.taints;
         record.taints_count = marked.taints_count;
         record.unschedulable = marked.unschedulable;
+        record.capacity.devices = marked.capacity.devices;
+        record.capacity.devices_count = marked.capacity.devices_count;
+        control_set_devices(brain->control, &marked.capacity);
         member_update_self(brain->members, brain->now, &record, &brain->member_output);
         swim_carry_out(brain);
         if (place_repels(&record)) { /* our pods may have to go */

@@ -33,6 +33,11 @@ bool brain_object(const struct brain *brain, const char *key, struct brain_objec
     return object != NULL;
 }
 
+bool brain_is_deleted(const struct brain *brain, const char *key, const uint8_t uid[static 16])
+{
+    return store_is_deleted(brain->store, key, uid);
+}
+
 void brain_each_object(const struct brain *brain, const char *prefix, brain_object_visit visit,
                        void *context)
 {
@@ -145,6 +150,19 @@ const char *brain_why_pending(struct brain *brain, const uint8_t workload_uid[st
     return control_why(brain->control, &view, workload_uid, ordinal, text, text_bytes_max);
 }
 
+json_t *brain_explain(struct brain *brain, const uint8_t workload_uid[static 16],
+                      const struct wire_claim *pod)
+{
+    struct control_view view = control_view_of(brain);
+    return control_explain(brain->control, &view, workload_uid, pod);
+}
+
+json_t *brain_plan(struct brain *brain, const char *key, struct bytes body)
+{
+    struct control_view view = control_view_of(brain);
+    return control_plan(brain->control, &view, key, body);
+}
+
 json_t *brain_workload_status(struct brain *brain, const uint8_t workload_uid[static 16])
 {
     struct control_view view = control_view_of(brain);
@@ -156,10 +174,18 @@ static struct bytes claim_body(void *context, const struct wire_claim *claim)
     return brain_claim_body(context, claim);
 }
 
+static struct services_source source_of(struct brain *brain)
+{
+    return (struct services_source){
+        .store = brain->store,
+        .claim_body = claim_body,
+        .context = brain,
+        .ingress_ports = {brain->config.ingress_ports[0], brain->config.ingress_ports[1]}};
+}
+
 bool brain_refresh_services(struct brain *brain, size_t steps_max)
 {
-    const struct services_source source = {
-        .store = brain->store, .claim_body = claim_body, .context = brain};
+    const struct services_source source = source_of(brain);
     bool done = services_refresh(brain->services, &source, steps_max);
     brain->services_told = brain->services_told && !done;
     return done;
@@ -169,6 +195,12 @@ const struct services *brain_services(struct brain *brain)
 {
     (void)brain_refresh_services(brain, SIZE_MAX);
     return brain->services;
+}
+
+struct policy_result brain_fences(struct brain *brain, struct arena *arena)
+{
+    const struct services_source source = source_of(brain);
+    return services_fences(brain_services(brain), &source, brain->node, arena);
 }
 
 /* ---- members */

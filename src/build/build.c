@@ -182,7 +182,7 @@ static int prepare(struct build *build, struct error *error)
         return -1;
     if (!build->options->without_cache && cache_open(&build->cache, build->images_dir, error) < 0)
         return -1;
-    return archive_open(&build->archive, build->work_fd, error);
+    return image_archive_open(&build->archive, build->work_fd, error);
 }
 
 /* ---- what comes out */
@@ -191,7 +191,8 @@ static int add_image(struct build *build, struct stage *stage, const char *name,
                      char id[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
 {
     json_t *document = stage_document(stage);
-    int result = archive_add_image(&build->archive, document, stage->tree.layers, name, id, error);
+    int result =
+        image_archive_add_image(&build->archive, document, stage->tree.layers, name, id, error);
     json_decref(document);
     for (long i = stage - build->stages; i >= 0; i = build->stages[i].parent)
         build->stages[i].is_kept = true;
@@ -216,7 +217,7 @@ static int keep_the_rest(struct build *build, size_t *ret_count, struct error *e
 /* The folders go first: the agent syncs its disk, and would write them, too. */
 static int hand_over(struct build *build, struct error *error)
 {
-    return remove_leftovers(build, error) < 0 || archive_finish(&build->archive, error) < 0
+    return remove_leftovers(build, error) < 0 || image_archive_finish(&build->archive, error) < 0
                ? -1
                : build->options->load(build->options->context, build->archive.fd, error);
 }
@@ -248,7 +249,7 @@ static void build_fini(struct build *build)
 {
     struct error ignored = ERROR_INIT;
     runner_free(build->runner);
-    archive_close(&build->archive);
+    image_archive_close(&build->archive);
     cache_close(&build->cache);
     for (size_t i = 0; build->stages != NULL && i < build->dockerfile.stages_count; i++) {
         stage_free_plan(&build->stages[i]);

@@ -2,7 +2,8 @@
  * The files of the builder: build.c (order of things), plan.c, apply.c and scope.c (what each
  * instruction means, before anything runs), config.c (the image's configuration), base.c (images to
  * begin with), stage.c (doing it), tree.c (what is made), source.c, copy.c, mount.c and run.c
- * (how), mounts.c (RUN --mount), key.c and cache.c, archive.c (the result), say.c.
+ * (how), mounts.c (RUN --mount), key.c and cache.c, say.c. The result is an archive of
+ * image/archive.h.
  */
 #ifndef SHOAL_BUILD_INTERNAL_H
 #define SHOAL_BUILD_INTERNAL_H
@@ -15,6 +16,7 @@
 #include "build/build.h"
 #include "dockerfile/dockerfile.h"
 #include "dockerfile/ignore.h"
+#include "image/archive.h"
 #include "image/digest.h"
 #include "image/image.h"
 #include "image/make.h"
@@ -126,14 +128,6 @@ struct cache {
     size_t count, capacity;
 };
 
-/* ---- archive.c: an OCI layout as a tar, written from front to back */
-
-struct archive {
-    int fd;
-    json_t *manifests; /* of index.json */
-    off_t begun_bytes; /* where the entry that is being written began */
-};
-
 /* ---- the whole */
 
 struct runner;
@@ -155,7 +149,7 @@ struct build {
     int work_fd, lock_fd;
     unsigned int folders_count; /* made in work_dir */
     struct cache cache;
-    struct archive archive;
+    struct image_archive archive;
     struct runner *runner; /* made for the first RUN */
     size_t steps_count, steps_done;
     bool line_open;      /* what was said last has no line end yet */
@@ -248,18 +242,6 @@ void cache_close(struct cache *cache);
 const struct cached *cache_find(const struct cache *cache, const char *key);
 /* The comment of a layer's history that says by which step it was made. */
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16]);
-
-/* archive.c */
-int archive_open(struct archive *archive, int dir_fd, struct error *error);
-void archive_close(struct archive *archive);
-/* A folder that overlayfs has written. */
-int archive_add_layer(struct archive *archive, const char *folder,
-                      struct image_made_layer *ret_layer, struct error *error);
-/* An image of these layers; `name` may be NULL. */
-int archive_add_image(struct archive *archive, const json_t *config, const json_t *layers,
-                      const char *name, char ret_id[static IMAGE_DIGEST_BYTES_MAX],
-                      struct error *error);
-int archive_finish(struct archive *archive, struct error *error);
 
 /* stage.c */
 int stage_run(struct build *build, struct stage *stage, struct error *error);

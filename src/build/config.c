@@ -1,12 +1,12 @@
 #include <string.h>
 
+#include "base/architecture.h"
 #include "base/buf.h"
 #include "build_internal.h"
 
 json_t *config_of_scratch(void)
 {
-    return json_pack("{s:s, s:s, s:{}}", "architecture", image_architecture(), "os", "linux",
-                     "config");
+    return json_pack("{s:s, s:s, s:{}}", "architecture", ARCHITECTURE, "os", "linux", "config");
 }
 
 json_t *config_of(json_t *document)

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/architecture.h"
 #include "base/memory.h"
 #include "build_internal.h"
 #include "dockerfile/expand.h"
@@ -75,12 +76,10 @@ int scope_declare(const struct scope *scope, const char *name, const char *prese
 
 json_t *scope_platform(void)
 {
-    char platform[64];
-    const char *architecture = image_architecture();
-    (void)snprintf(platform, sizeof(platform), "linux/%s", architecture);
+    static const char platform[] = "linux/" ARCHITECTURE;
     return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "TARGETPLATFORM", platform, "TARGETOS",
-                     "linux", "TARGETARCH", architecture, "BUILDPLATFORM", platform, "BUILDOS",
-                     "linux", "BUILDARCH", architecture);
+                     "linux", "TARGETARCH", ARCHITECTURE, "BUILDPLATFORM", platform, "BUILDOS",
+                     "linux", "BUILDARCH", ARCHITECTURE);
 }
 
 static void add_env(json_t *env, const char *name, const char *value)

@@ -190,7 +190,7 @@ static int do_step(struct build *build, struct stage *stage, const struct step *
                      ? run(build, stage, step, upper, error)
                      : change_files(build, stage, step, source, upper, work, error);
     if (result < 0 || check_folders(&stage->tree, error) < 0 ||
-        archive_add_layer(&build->archive, upper, &made, error) < 0)
+        image_archive_add_layer(&build->archive, upper, &made, error) < 0)
         return -1;
     json_t *layer = json_pack("{s:s, s:s, s:I}", "mediaType", IMAGE_MADE_LAYER_TYPE, "digest",
                               made.digest, "size", (json_int_t)made.size_bytes);

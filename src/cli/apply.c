@@ -12,6 +12,7 @@
 #include "rollout.h"
 #include "spec/when.h"
 
+#define LAST_APPLIED   "kubectl.kubernetes.io/last-applied-configuration"
 #define LEFT_SHOWN_MAX 20 /* of what was not applied after a refusal */
 
 static const struct cli_option options[] = {
@@ -83,6 +84,38 @@ int apply_request(struct client *client, const struct manifest_object *item, con
     int result = client_request(client, &request, ret_response, error);
     free(text);
     buf_fini(&path);
+    return result;
+}
+
+void apply_strip(json_t *object)
+{
+    static const char *const own[] = {"creationTimestamp", "generation", "managedFields",
+                                      "resourceVersion", "uid"};
+    json_t *metadata = json_object_get(object, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    (void)json_object_del(object, "status");
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+        (void)json_object_del(metadata, own[i]);
+    (void)json_object_del(annotations, LAST_APPLIED);
+    if (json_object_size(annotations) == 0)
+        (void)json_object_del(metadata, "annotations");
+}
+
+int apply_foresee(struct client *client, const struct manifest_object *item, json_t **ret_object,
+                  struct error *error)
+{
+    struct client_response response;
+    if (apply_request(client, item, "?fieldManager=shoal&force=true&dryRun=All", &response, error) <
+        0)
+        return -1;
+    int result = client_response_check(&response, error);
+    if (result == 0)
+        *ret_object = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+    else if (error->code == ERROR_NOT_FOUND) {
+        *ret_object = json_loadb(item->object.canonical, item->object.size_bytes, 0, NULL);
+        result = 0;
+    }
+    client_response_fini(&response);
     return result;
 }
 

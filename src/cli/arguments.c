@@ -104,9 +104,21 @@ static bool is_choice(const struct cli_option *option, const char *value)
     return false;
 }
 
+/* kubectl's --dry-run says who checks, which here is always an agent. */
+static const char *flag_value(const struct cli_option *option, const char *value)
+{
+    if (value == NULL || strcmp(option->name, "dry-run") != 0)
+        return value;
+    if (strcmp(value, "client") == 0 || strcmp(value, "server") == 0)
+        return "true";
+    return strcmp(value, "none") == 0 ? "false" : value;
+}
+
 static int take(struct cli_arguments *arguments, const struct cli_option *option, const char *value,
                 struct error *error)
 {
+    if (option->value == NULL)
+        value = flag_value(option, value);
     if (option->value == NULL && value != NULL && strcmp(value, "true") != 0 &&
         strcmp(value, "false") != 0)
         return error_set(error, ERROR_INVALID, "--%s is true or false, not '%.100s'", option->name,
@@ -124,15 +136,14 @@ static int take(struct cli_arguments *arguments, const struct cli_option *option
     return 0;
 }
 
-int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, bool stop_at_operand,
-                    struct error *error)
+/* From argv[1] on; `optind` is where the operands begin. */
+static int parse(struct cli_arguments *arguments, int argc, char **argv,
+                 const struct getopt_tables *tables, struct error *error)
 {
-    struct getopt_tables tables = {.shorts = ""};
     int found = 0;
-    fill_tables(arguments, stop_at_operand, &tables);
     optind = 0; /* begins anew (getopt(3)) */
     opterr = 0;
-    while ((found = getopt_long(argc, argv, tables.shorts, tables.longs, NULL)) != -1) {
+    while ((found = getopt_long(argc, argv, tables->shorts, tables->longs, NULL)) != -1) {
         const struct cli_option *option = NULL;
         if (found >= LONG_FIRST)
             option = arguments->options[found - LONG_FIRST];
@@ -145,19 +156,29 @@ int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, bool
         if (take(arguments, option, optarg, error) < 0)
             return -1;
     }
-    arguments->operands = argv + optind;
-    arguments->operands_count = (size_t)(argc - optind);
     return 0;
 }
 
-void arguments_inherit(struct cli_arguments *arguments, const struct cli_arguments *before)
+int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, unsigned own_operands,
+                    struct error *error)
 {
-    for (size_t i = 0; i < before->given_count; i++)
-        if (arguments->given_count < ARGUMENTS_GIVEN_MAX)
-            arguments->given[arguments->given_count++] = before->given[i];
+    struct getopt_tables tables = {.shorts = ""};
+    fill_tables(arguments, own_operands > 0, &tables);
+    if (parse(arguments, argc, argv, &tables, error) < 0)
+        return -1;
+    int first = optind;
+    if (own_operands == 2 && first < argc) {
+        /* The first operand is passed over as a program's name is, and put before the others. */
+        char *operand = argv[first];
+        if (parse(arguments, argc - first, argv + first, &tables, error) < 0)
+            return -1;
+        first += optind - 1;
+        argv[first] = operand;
+    }
+    arguments->operands = argv + first;
+    arguments->operands_count = (size_t)(argc - first);
+    return 0;
 }
-
-/* ---- asking */
 
 static const struct cli_option *option_of(const struct cli_arguments *arguments, const char *name)
 {
@@ -166,6 +187,18 @@ static const struct cli_option *option_of(const struct cli_arguments *arguments,
             return arguments->options[i];
     UNREACHABLE();
 }
+
+void arguments_inherit(struct cli_arguments *arguments, const struct cli_arguments *before)
+{
+    for (size_t i = 0; i < before->given_count; i++)
+        if (arguments->given_count < ARGUMENTS_GIVEN_MAX)
+            arguments->given[arguments->given_count++] = (struct argument_given){
+                .option = option_of(arguments, before->given[i].option->name),
+                .value = before->given[i].value,
+            };
+}
+
+/* ---- asking */
 
 const char *cli_value_at(const struct cli_arguments *arguments, const char *name, size_t index)
 {

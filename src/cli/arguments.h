@@ -26,12 +26,12 @@ struct cli_arguments {
 void arguments_init(struct cli_arguments *arguments, const struct cli_command *command);
 /* Adds options, up to the one without name, to those that are understood. */
 void arguments_know(struct cli_arguments *arguments, const struct cli_option *options);
-/* Reads argv[1] and on. `stop_at_operand`: options behind the first operand are not ours. argv is
+/* Reads argv[1] and on. `own_operands`: as in struct cli_command. argv is
  * put into another order: the options first. ERROR_INVALID, with the nearest option that there is.
  */
-int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, bool stop_at_operand,
+int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, unsigned own_operands,
                     struct error *error);
-/* Takes over what was given before the command's name. */
+/* Takes over what was given before the command's name; it must know these options (asserted). */
 void arguments_inherit(struct cli_arguments *arguments, const struct cli_arguments *before);
 
 /* Whether its value is one of a list, "json|yaml", and not anything, "FILE". */

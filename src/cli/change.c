@@ -1,4 +1,4 @@
-/* shoal scale, label, annotate, set image */
+/* shoal scale, patch, label, annotate, set image */
 #include <string.h>
 
 #include "patch.h"
@@ -52,6 +52,57 @@ const struct cli_command command_scale = {
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
     .run = run_scale,
+};
+
+/* ---- patch */
+
+static const struct cli_option patch_options[] = {
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
+    {.name = "patch", .letter = 'p', .value = "JSON", .help = "what to change"},
+    {.name = "type",
+     .value = "strategic|merge|json",
+     .help =
+         "how to read it: lists merged by name, lists replaced, or a list of steps [strategic]"},
+    {.name = NULL},
+};
+
+static int run_patch(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct resources resources;
+    struct patch_changes changes;
+    json_error_t where;
+    const char *text = cli_value(arguments, "patch"), *type = cli_value(arguments, "type");
+    json_t *patch = json_loads(text != NULL ? text : "", 0, &where);
+    const char *content_type = PATCH_STRATEGIC;
+    if (type != NULL && strcmp(type, "strategic") != 0)
+        content_type = strcmp(type, "merge") == 0 ? PATCH_MERGE : PATCH_JSON;
+    int code = CLI_OK;
+    if (patch_parse(arguments, &resources, &changes, &error) < 0)
+        code = refuse(cli, arguments, &error);
+    else if (text == NULL || changes.count > 0)
+        code = cli_misused(cli, arguments, "say what to change: -p '{\"spec\": {...}}'");
+    else if (patch == NULL)
+        code = cli_misused(cli, arguments, "--patch is not JSON: %s", where.text);
+    else
+        code = patch_all(cli, arguments, &resources, NULL, content_type, json_incref(patch),
+                         "patched");
+    json_decref(patch);
+    resources_fini(&resources);
+    return code;
+}
+
+const struct cli_command command_patch = {
+    .name = "patch",
+    .synopsis = "KIND NAME... -p JSON | KIND/NAME... -p JSON",
+    .summary = "change some fields of objects",
+    .description = "The other fields stay as they are.",
+    .examples = "shoal patch deployment web -p '{\"spec\": {\"minReadySeconds\": 5}}'\n"
+                "shoal patch node m3 --type merge -p '{\"spec\": {\"taints\": null}}'",
+    .options = patch_options,
+    .operands = CLI_OPERANDS_KINDS,
+    .remote = true,
+    .run = run_patch,
 };
 
 /* ---- label, annotate */

@@ -29,77 +29,105 @@ const struct cli_option cli_options_help[] = {
 
 /* In the order of `shoal help`. */
 /* clang-format off */
-static const struct cli_command *const client_commands[] = {
-    &command_apply,
-    &command_diff,
-    &command_create,
-    &command_expose,
-    &command_edit,
-    &command_delete,
-    &command_get,
-    &command_describe,
-    &command_events,
-    &command_explain,
-    &command_wait,
-    &command_scale,
-    &command_label,
-    &command_annotate,
-    &command_autoscale,
-    &command_set_image,
-    &command_rollout_status,
-    &command_rollout_restart,
-    &command_rollout_pause,
-    &command_rollout_resume,
-    &command_rollout_history,
-    &command_rollout_undo,
-    &command_history,
-    &command_status,
-    &command_top,
-    &command_backup,
-    &command_logs,
-    &command_run,
-    &command_exec,
-    &command_port_forward,
-    &command_image_build,
-    &command_image_load,
-    &command_image_list,
-    &command_image_pull,
-    &command_image_rm,
-    &command_image_prune,
-    &command_image_save,
-    &command_gossip_status,
-    &command_gossip_trace,
-    &command_leave,
-    &command_lease_list,
-    &command_lease_show,
-    &command_lease_reset,
-    &command_kubeconfig,
-    &command_access_create,
-    &command_access_list,
-    &command_access_revoke,
-    &command_key_list,
-    &command_key_rotate,
-    &command_key_revoke,
-    &command_cordon,
-    &command_uncordon,
-    &command_drain,
-    &command_net_check,
-    &command_node_ban,
-    &command_node_unban,
-    &command_version,
-    &command_help,
-    &command_completion,
-    &command_api_resources,
-    NULL,
+static const struct {
+    const char *heading;
+    const struct cli_command *commands[24];
+} groups[] = {
+    {"Objects", {
+        &command_apply,
+        &command_diff,
+        &command_plan,
+        &command_convert,
+        &command_create,
+        &command_expose,
+        &command_get,
+        &command_describe,
+        &command_edit,
+        &command_patch,
+        &command_label,
+        &command_annotate,
+        &command_delete,
+        &command_wait,
+        &command_history,
+        &command_explain,
+        &command_api_resources}},
+    {"Workloads", {
+        &command_run,
+        &command_scale,
+        &command_autoscale,
+        &command_set_image,
+        &command_rollout_status,
+        &command_rollout_restart,
+        &command_rollout_pause,
+        &command_rollout_resume,
+        &command_rollout_history,
+        &command_rollout_undo}},
+    {"Pipelines", {
+        &command_pipeline_run,
+        &command_pipeline_list,
+        &command_pipeline_logs}},
+    {"Pods", {
+        &command_logs,
+        &command_exec,
+        &command_attach,
+        &command_debug,
+        &command_cp,
+        &command_port_forward}},
+    {"What is going on", {
+        &command_status,
+        &command_why,
+        &command_events,
+        &command_top,
+        &command_dashboard,
+        &command_net_check,
+        &command_gossip_status,
+        &command_gossip_trace}},
+    {"Images and volumes", {
+        &command_image_build,
+        &command_image_load,
+        &command_image_list,
+        &command_image_pull,
+        &command_image_rm,
+        &command_image_prune,
+        &command_image_save,
+        &command_volume_list,
+        &command_volume_move,
+        &command_volume_snapshot}},
+    {"Machines", {
+        &command_cordon,
+        &command_uncordon,
+        &command_drain,
+        &command_leave,
+        &command_node_ban,
+        &command_node_unban,
+        &command_backup}},
+    {"Access and keys", {
+        &command_kubeconfig,
+        &command_access_create,
+        &command_access_list,
+        &command_access_revoke,
+        &command_key_list,
+        &command_key_rotate,
+        &command_key_revoke,
+        &command_lease_list,
+        &command_lease_show,
+        &command_lease_reset}},
+    {"This program", {
+        &command_help,
+        &command_completion,
+        &command_version}},
 };
 /* clang-format on */
 
 void cli_each_command(const struct cli *cli, cli_command_visit visit, void *context)
 {
-    const struct cli_command *const *lists[] = {cli->program->commands, client_commands};
-    for (size_t i = 0; i < 2; i++)
-        for (const struct cli_command *const *command = lists[i]; *command != NULL; command++)
-            if (!visit(context, *command))
+    const struct cli_command *const *command = cli->program->commands;
+    for (; *command != NULL; command++)
+        if (!visit(context, "On this machine", *command))
+            return;
+    for (size_t i = 0; i < sizeof(groups) / sizeof(groups[0]); i++)
+        for (command = groups[i].commands; *command != NULL; command++)
+            if (!visit(context, groups[i].heading, *command))
                 return;
 }
 
@@ -139,8 +167,9 @@ int cli_misused(struct cli *cli, const struct cli_arguments *arguments, const ch
     return CLI_USAGE;
 }
 
-static bool offer_name(void *context, const struct cli_command *command)
+static bool offer_name(void *context, const char *heading, const struct cli_command *command)
 {
+    (void)heading;
     spec_nearest_offer(context, command->name);
     return true;
 }
@@ -188,10 +217,13 @@ static size_t count_matching(const struct command_search *search, const char *na
     return words;
 }
 
-static bool match_command(void *context, const struct cli_command *command)
+static bool match_command(void *context, const char *heading, const struct cli_command *command)
 {
+    (void)heading;
     struct command_search *search = context;
     size_t words = count_matching(search, command->name);
+    if (words == 0 && command->also != NULL)
+        words = count_matching(search, command->also);
     size_t first = strcspn(command->name, " ");
     if (words > search->best_words) {
         search->best = command;
@@ -271,9 +303,9 @@ static bool inherited_are_known(const struct cli_arguments *arguments,
 {
     for (size_t i = 0; i < before->given_count; i++) {
         bool known = false;
-        for (size_t j = 0; j < arguments->options_count; j++)
-            known = known || arguments->options[j] == before->given[i].option;
         *ret_name = before->given[i].option->name;
+        for (size_t j = 0; j < arguments->options_count; j++)
+            known = known || strcmp(arguments->options[j]->name, *ret_name) == 0;
         if (!known)
             return false;
     }
@@ -296,7 +328,7 @@ static int run_command(struct cli *cli, const struct cli_command *command,
     if (!inherited_are_known(&arguments, before, &name))
         return cli_misused(cli, &arguments, "it has no option --%s", name);
     arguments_inherit(&arguments, before);
-    if (arguments_parse(&arguments, argc, argv, command->operands_end_options, &error) < 0)
+    if (arguments_parse(&arguments, argc, argv, command->own_operands, &error) < 0)
         return cli_misused(cli, &arguments, "%s", error.message);
     if (cli_flag(&arguments, "help", false)) {
         help_command(cli, command, cli->io.out);
@@ -308,15 +340,19 @@ static int run_command(struct cli *cli, const struct cli_command *command,
 
 static int run(struct cli *cli, int argc, char **argv)
 {
-    static const struct cli_option version[] = {{.name = "version"}, {.name = NULL}};
+    static const struct cli_option others[] = {
+        {.name = "namespace", .letter = 'n', .value = "NAME"},
+        {.name = "version"},
+        {.name = NULL},
+    };
     struct cli_arguments before;
     struct error error = ERROR_INIT;
     size_t words = 0;
     arguments_init(&before, &command_help);
     arguments_know(&before, cli_options_remote);
     arguments_know(&before, cli_options_help);
-    arguments_know(&before, version);
-    if (arguments_parse(&before, argc, argv, true, &error) < 0) {
+    arguments_know(&before, others);
+    if (arguments_parse(&before, argc, argv, 1, &error) < 0) {
         complain(cli, error.message);
         return CLI_USAGE;
     }

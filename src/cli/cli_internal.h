@@ -16,7 +16,9 @@ struct cli {
 /* ---- cli.c */
 extern const struct cli_option cli_options_remote[]; /* of every remote command */
 extern const struct cli_option cli_options_help[];   /* of every command */
-typedef bool (*cli_command_visit)(void *context, const struct cli_command *command);
+/* `heading` is that of the command's group in `shoal help`. */
+typedef bool (*cli_command_visit)(void *context, const char *heading,
+                                  const struct cli_command *command);
 /* All commands in the order of `shoal help`; the callback returns false to stop. */
 void cli_each_command(const struct cli *cli, cli_command_visit visit, void *context);
 /* The client for the server that the arguments or the environment name; -1: no transport for it. */
@@ -40,12 +42,17 @@ extern const struct cli_command command_access_revoke;
 extern const struct cli_command command_annotate;
 extern const struct cli_command command_api_resources;
 extern const struct cli_command command_apply;
+extern const struct cli_command command_attach;
 extern const struct cli_command command_autoscale;
 extern const struct cli_command command_backup;
 extern const struct cli_command command_completion;
+extern const struct cli_command command_convert;
+extern const struct cli_command command_debug;
 extern const struct cli_command command_delete;
 extern const struct cli_command command_cordon;
+extern const struct cli_command command_cp;
 extern const struct cli_command command_create;
+extern const struct cli_command command_dashboard;
 extern const struct cli_command command_describe;
 extern const struct cli_command command_drain;
 extern const struct cli_command command_diff;
@@ -61,6 +68,12 @@ extern const struct cli_command command_gossip_status;
 extern const struct cli_command command_gossip_trace;
 extern const struct cli_command command_help;
 extern const struct cli_command command_history;
+extern const struct cli_command command_why;
+extern const struct cli_command command_patch;
+extern const struct cli_command command_pipeline_list;
+extern const struct cli_command command_pipeline_logs;
+extern const struct cli_command command_pipeline_run;
+extern const struct cli_command command_plan;
 extern const struct cli_command command_image_build;
 extern const struct cli_command command_image_list;
 extern const struct cli_command command_image_load;
@@ -94,5 +107,8 @@ extern const struct cli_command command_set_image;
 extern const struct cli_command command_status;
 extern const struct cli_command command_top;
 extern const struct cli_command command_version;
+extern const struct cli_command command_volume_list;
+extern const struct cli_command command_volume_move;
+extern const struct cli_command command_volume_snapshot;
 
 #endif

@@ -29,8 +29,9 @@ static void words_of_kinds(FILE *out)
         (void)fprintf(out, "%s ", spec_kind_info((enum spec_kind)kind)->plural);
 }
 
-static bool first_word(void *context, const struct cli_command *command)
+static bool first_word(void *context, const char *heading, const struct cli_command *command)
 {
+    (void)heading;
     struct writer *writer = context;
     struct buf word = BUF_INIT;
     buf_printf(&word, " %.*s ", (int)strcspn(command->name, " "), command->name);
@@ -88,8 +89,9 @@ static void bash_operands(const struct writer *writer, const struct cli_command 
     (void)fputs("'\n", out);
 }
 
-static bool bash_command(void *context, const struct cli_command *command)
+static bool bash_command(void *context, const char *heading, const struct cli_command *command)
 {
+    (void)heading;
     const struct writer *writer = context;
     FILE *out = writer->out;
     (void)fprintf(out, "    '%s')\n", command->name);
@@ -107,8 +109,9 @@ static bool bash_command(void *context, const struct cli_command *command)
     return true;
 }
 
-static bool bash_group(void *context, const struct cli_command *command)
+static bool bash_group(void *context, const char *heading, const struct cli_command *command)
 {
+    (void)heading;
     struct writer *writer = context;
     size_t length = strcspn(command->name, " ");
     if (command->name[length] == ' ' && strlen(writer->group) == length &&
@@ -117,8 +120,9 @@ static bool bash_group(void *context, const struct cli_command *command)
     return true;
 }
 
-static bool bash_groups(void *context, const struct cli_command *command)
+static bool bash_groups(void *context, const char *heading, const struct cli_command *command)
 {
+    (void)heading;
     struct writer *writer = context;
     struct buf group = BUF_INIT;
     struct buf mark = BUF_INIT;
@@ -227,8 +231,9 @@ static void fish_name(FILE *out, const struct cli_command *command)
     buf_fini(&condition);
 }
 
-static bool fish_command(void *context, const struct cli_command *command)
+static bool fish_command(void *context, const char *heading, const struct cli_command *command)
 {
+    (void)heading;
     const struct writer *writer = context;
     FILE *out = writer->out;
     struct buf condition = BUF_INIT;

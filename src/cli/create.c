@@ -1,14 +1,11 @@
 /* shoal create, expose: objects from a command line instead of a manifest */
-#include <errno.h>
 #include <string.h>
 
-#include "base/base64.h"
 #include "base/memory.h"
+#include "create_entries.h"
 #include "output.h"
 #include "resource.h"
 #include "spec/field.h"
-
-#define FILE_BYTES_MAX ((size_t)1 << 20) /* Kubernetes' limit of a ConfigMap */
 
 static const struct cli_option create_options[] = {
     {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where to make it [default]"},
@@ -25,7 +22,15 @@ static const struct cli_option create_options[] = {
      .value = "[KEY=]FILE",
      .help = "the same with what the file has",
      .many = true},
+    {.name = "cert", .value = "FILE", .help = "of a secret tls: the certificate, as PEM"},
+    {.name = "key", .value = "FILE", .help = "its private key"},
+    {.name = "docker-server",
+     .value = "HOST",
+     .help = "of a secret docker-registry: whose password it is [Docker Hub]"},
+    {.name = "docker-username", .value = "NAME", .help = "who logs in there"},
+    {.name = "docker-password", .value = "TEXT", .help = "with which password"},
     {.name = "output", .letter = 'o', .value = "yaml|json", .help = "print the manifest instead"},
+    {.name = "dry-run", .help = "let the agent check it, and make nothing"},
     {.name = NULL},
 };
 static const struct cli_option expose_options[] = {
@@ -35,6 +40,7 @@ static const struct cli_option expose_options[] = {
     {.name = "type", .value = "ClusterIP|NodePort|LoadBalancer", .help = "[ClusterIP]"},
     {.name = "name", .value = "NAME", .help = "of the service [that of the workload]"},
     {.name = "output", .letter = 'o', .value = "yaml|json", .help = "print the manifest instead"},
+    {.name = "dry-run", .help = "let the agent check it, and make nothing"},
     {.name = NULL},
 };
 
@@ -45,6 +51,7 @@ static int finish(struct cli *cli, const struct cli_arguments *arguments, struct
     struct error error = ERROR_INIT;
     struct client_response response;
     const char *output = cli_value(arguments, "output");
+    bool dry = cli_flag(arguments, "dry-run", false);
     int result = 0;
     if (output != NULL) {
         result = output_document(cli, object, strcmp(output, "yaml") == 0, &error);
@@ -54,7 +61,7 @@ static int finish(struct cli *cli, const struct cli_arguments *arguments, struct
     struct buf path = BUF_INIT, title = BUF_INIT;
     char *body = json_dumps(object, JSON_COMPACT);
     resource_path(kind, kind->namespaced ? resource_namespace(arguments) : NULL, NULL, &path);
-    buf_append_text(&path, "?fieldManager=shoal-create");
+    buf_printf(&path, "?fieldManager=shoal-create%s", dry ? "&dryRun=All" : "");
     const struct client_request request = {.method = "POST",
                                            .path = buf_text(&path),
                                            .content_type = "application/json",
@@ -69,7 +76,7 @@ static int finish(struct cli *cli, const struct cli_arguments *arguments, struct
     }
     resource_title(kind, field_text(object, "metadata.name"), &title);
     if (result == 0)
-        (void)fprintf(cli->io.out, "%s created\n", buf_text(&title));
+        (void)fprintf(cli->io.out, "%s created%s\n", buf_text(&title), dry ? " (dry run)" : "");
     free(body);
     buf_fini(&path);
     buf_fini(&title);
@@ -81,76 +88,6 @@ static json_t *object_of(const struct spec_kind_info *kind, const char *name)
 {
     return json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", kind->api_version, "kind", kind->name,
                      "metadata", "name", name);
-}
-
-/* ---- configmaps and secrets */
-
-static int read_file(const char *path, struct buf *text, struct error *error)
-{
-    char piece[4096];
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return error_set_errno(error, errno, "cannot read %.200s", path);
-    buf_init(text, FILE_BYTES_MAX);
-    for (size_t count = 0; (count = fread(piece, 1, sizeof(piece), file)) > 0;)
-        buf_append(text, piece, count);
-    bool failed = ferror(file) != 0;
-    (void)fclose(file);
-    if (failed || text->overflowed)
-        return error_set(error, ERROR_INVALID, "%.200s %s", path,
-                         failed ? "cannot be read" : "is larger than 1 MiB");
-    return 0;
-}
-
-/* What is no text goes to binaryData, and all of a Secret to data, as base64. */
-static void put_entry(json_t *object, bool secret, const char *key, struct bytes value)
-{
-    json_t *text = secret ? NULL : json_stringn((const char *)value.data, value.size_bytes);
-    const char *member = secret || text != NULL ? "data" : "binaryData";
-    json_t *map = json_object_get(object, member);
-    if (map == NULL) {
-        map = json_object();
-        (void)json_object_set_new(object, member, map);
-    }
-    if (text == NULL) {
-        struct buf encoded = BUF_INIT;
-        base64_encode(value, &encoded);
-        text = json_string(buf_text(&encoded));
-        buf_fini(&encoded);
-    }
-    (void)json_object_set_new(map, key, text);
-}
-
-static int put_entries(const struct cli_arguments *arguments, json_t *object, bool secret,
-                       struct error *error)
-{
-    for (size_t i = 0; i < cli_values_count(arguments, "from-literal"); i++) {
-        const char *given = cli_value_at(arguments, "from-literal", i);
-        const char *equals = strchr(given, '=');
-        if (equals == NULL || equals == given)
-            return error_set(error, ERROR_INVALID, "--from-literal is KEY=TEXT, not '%.100s'",
-                             given);
-        char *key = mem_strndup(given, (size_t)(equals - given));
-        put_entry(object, secret, key,
-                  (struct bytes){(const uint8_t *)equals + 1, strlen(equals + 1)});
-        mem_free(key);
-    }
-    for (size_t i = 0; i < cli_values_count(arguments, "from-file"); i++) {
-        const char *given = cli_value_at(arguments, "from-file", i);
-        const char *equals = strchr(given, '='), *path = equals != NULL ? equals + 1 : given;
-        const char *slash = strrchr(path, '/');
-        struct buf text = BUF_INIT;
-        char *key = equals != NULL ? mem_strndup(given, (size_t)(equals - given))
-                                   : mem_strdup(slash != NULL ? slash + 1 : path);
-        int result = read_file(path, &text, error);
-        if (result == 0)
-            put_entry(object, secret, key, (struct bytes){text.data, text.size_bytes});
-        buf_fini(&text);
-        mem_free(key);
-        if (result < 0)
-            return -1;
-    }
-    return 0;
 }
 
 /* ---- deployments */
@@ -270,9 +207,11 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
     if (resource_find_kind(cli_operand(arguments, 0), &kind, &error) < 0)
         return cli_fail(cli, &error);
     bool runs = kind == &spec_kind_job || kind == &spec_kind_cronjob;
-    if (cli_operands_count(arguments) > 2 && !runs)
+    /* "secret tls NAME" or "secret NAME" */
+    size_t name_at = kind == &spec_kind_secret && cli_operands_count(arguments) > 2 ? 2 : 1;
+    if (cli_operands_count(arguments) > name_at + 1 && !runs)
         return cli_misused(cli, arguments, "only jobs and cronjobs take a command after the name");
-    json_t *object = object_of(kind, cli_operand(arguments, 1));
+    json_t *object = object_of(kind, cli_operand(arguments, name_at));
     int result = 0;
     if (kind == &spec_kind_deployment)
         result = put_deployment(arguments, object, &error);
@@ -280,8 +219,11 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
         result = put_job(cli, arguments, object, &client, &error);
     else if (kind == &spec_kind_cronjob)
         result = put_cronjob(arguments, object, &error);
-    else if (kind == &spec_kind_configmap || kind == &spec_kind_secret)
-        result = put_entries(arguments, object, kind == &spec_kind_secret, &error);
+    else if (kind == &spec_kind_configmap)
+        result = create_configmap_entries(arguments, object, &error);
+    else if (kind == &spec_kind_secret)
+        result = create_secret_entries(arguments, name_at == 2 ? cli_operand(arguments, 1) : NULL,
+                                       object, &error);
     else if (kind != &spec_kind_namespace && kind != &spec_kind_serviceaccount)
         result = error_set(&error, ERROR_INVALID,
                            "%s need a manifest: `shoal explain %s`, `shoal apply -f FILE`",
@@ -312,7 +254,7 @@ static int run_expose(struct cli *cli, const struct cli_arguments *arguments)
              resource_get(client, resources.items[0].kind, resource_namespace(arguments),
                           resources.items[0].name, &workload, &error) < 0)
         code = cli_fail(cli, &error);
-    json_t *selector = field_at(workload, "spec.selector.matchLabels");
+    json_t *selector = field_selector(workload);
     if (selector == NULL) /* of a pod: its own labels */
         selector = field_at(workload, "metadata.labels");
     if (code == CLI_OK && json_object_size(selector) == 0)
@@ -337,13 +279,17 @@ static int run_expose(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_create = {
     .name = "create",
     .synopsis =
-        "deployment|job|cronjob|configmap|secret|namespace|serviceaccount NAME [COMMAND...]",
+        "deployment|job|cronjob|configmap|secret [TYPE]|namespace|serviceaccount NAME [COMMAND...]",
     .summary = "make an object without a manifest",
-    .description = "With -o yaml it only prints the manifest, as a beginning for one of your own.",
+    .description =
+        "With -o yaml it only prints the manifest, as a beginning for one of your own. Manifests\n"
+        "that you have go to `shoal apply -f FILE`. The type of a secret is generic, tls or\n"
+        "docker-registry.",
     .examples = "shoal create deployment web --image registry.example/web:1 --replicas 3\n"
                 "shoal create cronjob clean --image busybox:1 --schedule '@daily' -- rm -r /tmp/x\n"
                 "shoal create job nightly-now --from cronjob/nightly\n"
                 "shoal create configmap settings --from-literal colour=blue --from-file app.conf\n"
+                "shoal create secret tls shop-tls --cert shop.crt --key shop.key\n"
                 "shoal create deployment web --image web:1 -o yaml > web.yaml",
     .options = create_options,
     .operands = CLI_OPERANDS_KINDS,

@@ -28,6 +28,10 @@ static const struct cli_option options[] = {
      .value = "SECONDS",
      .help = "how long pods have to end [as their specs say]"},
     {.name = "now", .help = "the same as --grace-period 1"},
+    {.name = "force", .help = "the same as --grace-period 0"},
+    {.name = "cascade",
+     .value = "background|foreground|orphan",
+     .help = "what they own goes after them, before them, or stays [background]"},
     {.name = "wait", .help = "until the pods have ended, too [true]"},
     {.name = "timeout", .value = "DURATION", .help = "of the wait [" TIMEOUT_TEXT "]"},
     ACK_OPTIONS,
@@ -264,6 +268,14 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
     return deletion->code != CLI_OK ? deletion->code : code;
 }
 
+/* A choice of --cascade as the API calls it. */
+static const char *policy_of(const char *cascade)
+{
+    return strcmp(cascade, "background") == 0   ? "Background"
+           : strcmp(cascade, "foreground") == 0 ? "Foreground"
+                                                : "Orphan";
+}
+
 static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct deletion deletion = {
@@ -272,13 +284,20 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
         .query = BUF_INIT,
     };
     struct error error = ERROR_INIT;
-    long grace_s = cli_flag(arguments, "now", false) ? 1 : -1;
+    long grace_s = cli_flag(arguments, "force", false) ? 0
+                   : cli_flag(arguments, "now", false) ? 1
+                                                       : -1;
+    const char *cascade = cli_value(arguments, "cascade");
+    const char *policy = cascade != NULL ? policy_of(cascade) : "";
     if (arguments_number(arguments, "grace-period", 0, 86400, &grace_s, &error) < 0 ||
         ack_put_query(arguments, '?', &deletion.query, &error) < 0)
         return cli_misused(cli, arguments, "%s", error.message);
     if (grace_s >= 0)
         buf_printf(&deletion.query, "%cgracePeriodSeconds=%ld",
                    deletion.query.size_bytes > 0 ? '&' : '?', grace_s);
+    if (policy[0] != '\0')
+        buf_printf(&deletion.query, "%cpropagationPolicy=%s",
+                   deletion.query.size_bytes > 0 ? '&' : '?', policy);
     int code = run(&deletion, arguments);
     buf_fini(&deletion.query);
     for (size_t i = 0; i < deletion.gone_count; i++) {

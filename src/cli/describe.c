@@ -248,7 +248,12 @@ static int (*const describers[SPEC_KINDS_COUNT])(const struct describe *describe
                                                  const json_t *object, struct error *error) = {
     [SPEC_KIND_POD] = describe_pod,
     [SPEC_KIND_DEPLOYMENT] = describe_workload,
+    [SPEC_KIND_STATEFULSET] = describe_workload,
     [SPEC_KIND_DAEMONSET] = describe_workload,
+    [SPEC_KIND_JOB] = describe_workload,
+    [SPEC_KIND_PIPELINERUN] = describe_pipelinerun,
+    [SPEC_KIND_REPLICASET] = describe_workload,
+    [SPEC_KIND_REPLICATIONCONTROLLER] = describe_workload,
     [SPEC_KIND_NODE] = describe_node,
     [SPEC_KIND_NAMESPACE] = describe_namespace,
     [SPEC_KIND_SECRET] = describe_secret,

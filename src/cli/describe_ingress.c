@@ -1,6 +1,11 @@
 /* describe ingress: where requests come in, where they go, and what keeps them from it. */
+#include <stdlib.h>
+#include <string.h>
+
 #include "describe.h"
+#include "resource.h"
 #include "spec/field.h"
+#include "spec/ingress.h"
 #include "table.h"
 
 static void addresses(const struct describe *describe, const json_t *ingress)
@@ -81,9 +86,94 @@ static void problems(const struct describe *describe, const json_t *ingress)
         describe_line(describe, "Problem", json_string_value(json_array_get(list, i)));
 }
 
+/* ---- versions: an Ingress and its canaries */
+
+static bool decode(const json_t *ingress, struct spec_ingress *ret_ingress)
+{
+    struct error ignored = ERROR_INIT;
+    char *text = json_dumps(ingress, JSON_COMPACT);
+    bool good = text != NULL && spec_ingress_decode((struct bytes){(uint8_t *)text, strlen(text)},
+                                                    ret_ingress, &ignored) == 0;
+    free(text);
+    return good;
+}
+
+static bool share_a_route(const struct spec_ingress *a, const struct spec_ingress *b)
+{
+    for (size_t i = 0; i < a->routes_count; i++)
+        for (size_t j = 0; j < b->routes_count; j++)
+            if (a->routes[i].exact == b->routes[j].exact &&
+                strcmp(a->routes[i].host, b->routes[j].host) == 0 &&
+                strcmp(a->routes[i].path, b->routes[j].path) == 0)
+                return true;
+    return false;
+}
+
+static void add_version(struct table *table, const json_t *object,
+                        const struct spec_ingress *ingress)
+{
+    long long failed_count = field_number(object, "status.shoal.requestsHere.serverErrors", 0);
+    table_cell(table, TONE_NONE, "%s", ingress->name);
+    if (ingress->canary.weight_total > 0)
+        table_cell(table, TONE_NONE, "%s%u of %u", ingress->canary.mirrors ? "copies of " : "",
+                   ingress->canary.weight, ingress->canary.weight_total);
+    else
+        table_cell(table, TONE_NONE, "the rest");
+    table_cell(table, TONE_NONE, "%lld",
+               (long long)field_number(object, "status.shoal.requestsHere.total", 0));
+    table_cell(table, failed_count > 0 ? TONE_BAD : TONE_NONE, "%lld", failed_count);
+}
+
+/* Returns how many others share a route with `own`: its canaries, or what it is a canary of. */
+static size_t add_others(struct table *table, const json_t *list, const struct spec_ingress *own)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        struct spec_ingress other;
+        if (!decode(json_array_get(list, i), &other))
+            continue;
+        if ((other.canary.weight_total > 0) != (own->canary.weight_total > 0) &&
+            share_a_route(own, &other)) {
+            add_version(table, json_array_get(list, i), &other);
+            count++;
+        }
+        spec_ingress_fini(&other);
+    }
+    return count;
+}
+
+static int versions(const struct describe *describe, const json_t *object, struct error *error)
+{
+    struct spec_ingress own;
+    struct table table;
+    json_t *list = NULL;
+    if (!decode(object, &own))
+        return 0;
+    int result = resource_list(describe->client, spec_kind_info(SPEC_KIND_INGRESS),
+                               own.namespace_name, &list, error);
+    table_init(&table);
+    table.indent = "  ";
+    table_column(&table, "INGRESS");
+    table_column(&table, "TAKES");
+    table_column(&table, "REQUESTS HERE");
+    table_column(&table, "FAILED");
+    add_version(&table, object, &own);
+    if (result == 0 && add_others(&table, list, &own) > 0) {
+        describe_heading(describe, "Versions");
+        table_print(&table, describe->cli, true);
+    } else if (result == 0 && own.canary.weight_total > 0) {
+        describe_line(describe, "Problem",
+                      "no other Ingress of the namespace has a host and path of this canary: it "
+                      "gets no requests");
+    }
+    table_fini(&table);
+    json_decref(list);
+    spec_ingress_fini(&own);
+    return result;
+}
+
 int describe_ingress(const struct describe *describe, const json_t *object, struct error *error)
 {
-    (void)error;
     describe_line(describe, "Name", field_text(object, "metadata.name"));
     describe_line(describe, "Namespace", field_text(object, "metadata.namespace"));
     describe_time(describe, "Created", field_text(object, "metadata.creationTimestamp"));
@@ -99,5 +189,5 @@ int describe_ingress(const struct describe *describe, const json_t *object, stru
     problems(describe, object);
     certificates(describe, object);
     rules(describe, object);
-    return 0;
+    return versions(describe, object, error);
 }

@@ -1,4 +1,4 @@
-/* describe deployment, daemonset, node, namespace, secret */
+/* describe deployment, daemonset, job, node, namespace, secret */
 #include <string.h>
 
 #include "base/base64.h"
@@ -24,8 +24,9 @@ static void replicas(const struct describe *describe, const json_t *deployment)
     struct buf text = BUF_INIT;
     buf_printf(&text, "%lld wanted", (long long)field_number(deployment, "spec.replicas", 1));
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
-        buf_printf(&text, ", %lld %s", (long long)field_number(deployment, counts[i].path, 0),
-                   counts[i].name);
+        if (field_at(deployment, counts[i].path) != NULL)
+            buf_printf(&text, ", %lld %s", (long long)field_number(deployment, counts[i].path, 0),
+                       counts[i].name);
     describe_line(describe, "Replicas", buf_text(&text));
     buf_fini(&text);
 }
@@ -52,6 +53,20 @@ static void strategy(const struct describe *describe, const json_t *deployment)
         bound(unavailable, &text);
         buf_append_text(&text, " fewer than wanted");
     }
+    describe_line(describe, "Strategy", buf_text(&text));
+    buf_fini(&text);
+}
+
+/* A StatefulSet's. */
+static void member_strategy(const struct describe *describe, const json_t *statefulset)
+{
+    struct buf text = BUF_INIT;
+    long long partition =
+        (long long)field_number(statefulset, "spec.updateStrategy.rollingUpdate.partition", 0);
+    buf_printf(&text, "%s, %s", field_text(statefulset, "spec.podManagementPolicy"),
+               field_text(statefulset, "spec.updateStrategy.type"));
+    if (partition > 0)
+        buf_printf(&text, "; the first %lld keep the template that they run", partition);
     describe_line(describe, "Strategy", buf_text(&text));
     buf_fini(&text);
 }
@@ -139,6 +154,21 @@ static void nodes(const struct describe *describe, const json_t *daemonset)
     buf_fini(&text);
 }
 
+/* ---- jobs */
+
+static void completions(const struct describe *describe, const json_t *job)
+{
+    describe_format(describe, "Completions",
+                    "%lld wanted, %lld succeeded, %lld running, %lld failed",
+                    (long long)field_number(job, "spec.completions", 1),
+                    (long long)field_number(job, "status.succeeded", 0),
+                    (long long)field_number(job, "status.active", 0),
+                    (long long)field_number(job, "status.failed", 0));
+    describe_format(describe, "Limits", "%lld pods at once, %lld failures",
+                    (long long)field_number(job, "spec.parallelism", 1),
+                    (long long)field_number(job, "spec.backoffLimit", 0));
+}
+
 int describe_workload(const struct describe *describe, const json_t *workload, struct error *error)
 {
     describe_line(describe, "Name", field_text(workload, "metadata.name"));
@@ -148,12 +178,17 @@ int describe_workload(const struct describe *describe, const json_t *workload, s
                     (long long)field_number(workload, "metadata.generation", 0));
     describe_pairs(describe, "Labels", field_at(workload, "metadata.labels"), NULL);
     describe_pairs(describe, "Annotations", field_at(workload, "metadata.annotations"), NULL);
-    describe_pairs(describe, "Selector", field_at(workload, "spec.selector.matchLabels"), NULL);
+    describe_pairs(describe, "Selector", field_selector(workload), NULL);
     if (field_at(workload, "status.desiredNumberScheduled") != NULL) {
         nodes(describe, workload);
+    } else if (field_at(workload, "spec.backoffLimit") != NULL) {
+        completions(describe, workload);
     } else {
         replicas(describe, workload);
-        strategy(describe, workload);
+        if (field_at(workload, "spec.podManagementPolicy") != NULL)
+            member_strategy(describe, workload);
+        else if (field_at(workload, "spec.strategy") != NULL)
+            strategy(describe, workload);
     }
     template(describe, workload);
     conditions(describe, workload);

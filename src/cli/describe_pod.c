@@ -28,6 +28,20 @@ static void container_state(const struct describe *describe, const char *name, c
     }
 }
 
+/* "example.com/gpu gpu-0, example.com/gpu gpu-1" */
+static void devices(const struct describe *describe, const json_t *kinds)
+{
+    struct buf text = BUF_INIT;
+    for (size_t i = 0; i < json_array_size(kinds); i++) {
+        const json_t *kind = json_array_get(kinds, i), *items = field_at(kind, "resources");
+        for (size_t j = 0; j < json_array_size(items); j++)
+            buf_printf(&text, "%s%s %s", text.size_bytes > 0 ? ", " : "", field_text(kind, "name"),
+                       field_text(json_array_get(items, j), "resourceID"));
+    }
+    describe_line(describe, "Devices", buf_text(&text));
+    buf_fini(&text);
+}
+
 static void container(const struct describe *describe, const json_t *spec, const json_t *status)
 {
     struct describe deeper = *describe;
@@ -41,6 +55,7 @@ static void container(const struct describe *describe, const json_t *spec, const
     if (status == NULL)
         return;
     describe_line(&deeper, "Image ID", field_text(status, "imageID"));
+    devices(&deeper, field_at(status, "allocatedResourcesStatus"));
     container_state(&deeper, "State", field_at(status, "state"));
     container_state(&deeper, "Last state", field_at(status, "lastState"));
     describe_line(&deeper, "Ready", field_true(status, "ready") ? "True" : "False");

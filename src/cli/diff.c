@@ -7,7 +7,6 @@
 #include "spec/field.h"
 #include "spec/yaml_out.h"
 
-#define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
 /* As `diff` has it: 1 is a difference, and what fails is more. */
 #define DIFFERS 1
 #define FAILED  2
@@ -22,26 +21,11 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* Leaves out what the cluster keeps of its own, which changes with every write. */
-static void strip(json_t *object)
-{
-    static const char *const own[] = {"creationTimestamp", "generation", "managedFields",
-                                      "resourceVersion", "uid"};
-    json_t *metadata = json_object_get(object, "metadata");
-    json_t *annotations = json_object_get(metadata, "annotations");
-    (void)json_object_del(object, "status");
-    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
-        (void)json_object_del(metadata, own[i]);
-    (void)json_object_del(annotations, LAST_APPLIED);
-    if (json_object_size(annotations) == 0)
-        (void)json_object_del(metadata, "annotations");
-}
-
 /* Takes `object`, which may be NULL. */
 static int as_yaml(json_t *object, struct buf *text, struct error *error)
 {
     int result = 0;
-    strip(object);
+    apply_strip(object);
     char *sorted = json_dumps(object, JSON_SORT_KEYS);
     json_t *json = sorted != NULL ? json_loads(sorted, 0, NULL) : NULL;
     if (json != NULL)
@@ -49,25 +33,6 @@ static int as_yaml(json_t *object, struct buf *text, struct error *error)
     free(sorted);
     json_decref(json);
     json_decref(object);
-    return result;
-}
-
-/* What the cluster would have; a namespace of the same files may not be there yet. */
-static int wanted_object(struct client *client, const struct manifest_object *item,
-                         json_t **ret_object, struct error *error)
-{
-    struct client_response response;
-    if (apply_request(client, item, "?fieldManager=shoal&force=true&dryRun=All", &response, error) <
-        0)
-        return -1;
-    int result = client_response_check(&response, error);
-    if (result == 0)
-        *ret_object = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
-    else if (error->code == ERROR_NOT_FOUND) {
-        *ret_object = json_loadb(item->object.canonical, item->object.size_bytes, 0, NULL);
-        result = 0;
-    }
-    client_response_fini(&response);
     return result;
 }
 
@@ -83,7 +48,7 @@ static int diff_one(const struct cli *cli, struct client *client,
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         result = 0;
     if (result == 0)
-        result = wanted_object(client, item, &wanted, error);
+        result = apply_foresee(client, item, &wanted, error);
     if (result == 0 && live != NULL)
         result = as_yaml(live, &before, error);
     if (result == 0)

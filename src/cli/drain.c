@@ -1,8 +1,12 @@
 /* shoal cordon, uncordon, drain */
+#include "drain.h"
+
+#include <stdlib.h>
 #include <string.h>
 
 #include "output.h"
 #include "patch.h"
+#include "spec/budget.h"
 #include "spec/field.h"
 #include "spec/when.h"
 
@@ -16,6 +20,8 @@ static const struct cli_option drain_options[] = {
     {.name = "grace-period",
      .value = "SECONDS",
      .help = "how long pods have to end [as their specs say]"},
+    {.name = "ignore-daemonsets", .help = "taken for kubectl's sake: their pods stay anyway"},
+    {.name = "delete-emptydir-data", .help = "the same: it goes with its pod anyway"},
     {.name = NULL},
 };
 
@@ -69,86 +75,155 @@ static bool is_alone(const json_t *pod)
     return json_array_size(field_at(pod, "metadata.ownerReferences")) == 0;
 }
 
-struct drain {
-    struct cli *cli;
-    struct client *client;
-    uint64_t until_ms;
-    long grace_s; /* -1: as the pods say */
-    bool force;
+static bool is_selected(const json_t *budgets, const json_t *pod)
+{
+    bool selected = false;
+    for (size_t i = 0; i < json_array_size(budgets) && !selected; i++) {
+        const json_t *item = json_array_get(budgets, i);
+        struct spec_budget budget;
+        if (strcmp(field_text(item, "metadata.namespace"), field_text(pod, "metadata.namespace")) !=
+                0 ||
+            !spec_budget_decode(item, &budget))
+            continue;
+        selected = spec_budget_selects(&budget, pod);
+        spec_budget_fini(&budget);
+    }
+    return selected;
+}
+
+static bool drains(const struct drain *drain, const json_t *pod)
+{
+    return is_to_go(pod) &&
+           (drain->budgets == NULL || (!is_alone(pod) && is_selected(drain->budgets, pod)));
+}
+
+/* One drain under way. */
+struct draining {
+    const struct drain *drain;
+    json_t *told;    /* uid of a pod -> what was said of it last */
+    struct buf wait; /* why the last pod that was put off stays; empty: none was */
 };
 
-static int evict(struct client *client, const json_t *pod, long grace_s, struct error *error)
+/* Says what becomes of a pod, unless that was the last thing said of it. */
+static void tell(struct draining *draining, const json_t *pod, const char *what)
 {
-    struct client_response response;
-    struct buf path = BUF_INIT;
-    const char *name = field_text(pod, "metadata.name");
-    json_t *eviction = json_pack("{s:s, s:s, s:{s:s}, s:{}}", "apiVersion", "policy/v1", "kind",
-                                 "Eviction", "metadata", "name", name, "deleteOptions");
+    FILE *out = draining->drain->cli->io.out;
+    const char *uid = field_text(pod, "metadata.uid");
+    const char *before = json_string_value(json_object_get(draining->told, uid));
+    if (before != NULL && strcmp(before, what) == 0)
+        return;
+    (void)fprintf(out, "%s\n", what);
+    (void)fflush(out);
+    (void)json_object_set_new(draining->told, uid, json_string(what));
+}
+
+/* The budget says more than the answer's message does. */
+static void put_off(struct draining *draining, const json_t *pod,
+                    const struct client_response *response, const struct error *error)
+{
+    json_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
+    const char *cause = field_text(json_array_get(field_at(json, "details.causes"), 0), "message");
+    buf_clear(&draining->wait);
+    buf_printf(&draining->wait, "pod/%s waits: %s", field_text(pod, "metadata.name"),
+               cause[0] != '\0' ? cause : error->message);
+    tell(draining, pod, buf_text(&draining->wait));
+    json_decref(json);
+}
+
+static char *eviction_of(const json_t *pod, long grace_s)
+{
+    json_t *eviction =
+        json_pack("{s:s, s:s, s:{s:s}, s:{}}", "apiVersion", "policy/v1", "kind", "Eviction",
+                  "metadata", "name", field_text(pod, "metadata.name"), "deleteOptions");
     if (grace_s >= 0)
         (void)json_object_set_new(json_object_get(eviction, "deleteOptions"), "gracePeriodSeconds",
                                   json_integer(grace_s));
     char *body = json_dumps(eviction, JSON_COMPACT);
     json_decref(eviction);
-    resource_path(&spec_kind_pod, field_text(pod, "metadata.namespace"), name, &path);
-    buf_append_text(&path, "/eviction");
-    const struct client_request request = {.method = "POST",
-                                           .path = buf_text(&path),
-                                           .content_type = "application/json",
-                                           .body = {(const uint8_t *)body, strlen(body)}};
-    int result = client_request(client, &request, &response, error);
-    if (result == 0) {
-        result = client_response_check(&response, error);
-        client_response_fini(&response);
-    }
-    free(body);
-    buf_fini(&path);
-    /* It is gone already, or a budget puts it off: looked at again. */
-    return result < 0 && error->code != ERROR_NOT_FOUND && error->code != ERROR_LIMIT ? -1 : 0;
+    return body;
 }
 
-/* Evicts what is still there, and again what was put off, until nothing is left. */
-static int drain_one(const struct drain *drain, const char *node, struct error *error)
+/* 0 also if a budget puts it off: it is looked at again. */
+static int evict(struct draining *draining, const json_t *pod, struct error *error)
 {
-    struct client *client = drain->client;
-    FILE *out = drain->cli->io.out;
-    json_t *told = json_object();
+    struct client_response response;
+    struct error refusal = ERROR_INIT;
+    struct buf text = BUF_INIT;
+    const char *name = field_text(pod, "metadata.name");
+    char *body = eviction_of(pod, draining->drain->grace_s);
+    resource_path(&spec_kind_pod, field_text(pod, "metadata.namespace"), name, &text);
+    buf_append_text(&text, "/eviction");
+    const struct client_request request = {.method = "POST",
+                                           .path = buf_text(&text),
+                                           .content_type = "application/json",
+                                           .body = {(const uint8_t *)body, strlen(body)}};
+    int result = client_request(draining->drain->client, &request, &response, error);
+    free(body);
+    buf_clear(&text);
+    if (result == 0) {
+        if (client_response_check(&response, &refusal) == 0) {
+            buf_printf(&text, "evicting pod/%s", name);
+            tell(draining, pod, buf_text(&text));
+        } else if (refusal.code == ERROR_LIMIT) {
+            put_off(draining, pod, &response, &refusal);
+        } else if (refusal.code != ERROR_NOT_FOUND) { /* else it is gone already */
+            *error = refusal;
+            result = -1;
+        }
+        client_response_fini(&response);
+    }
+    buf_fini(&text);
+    return result;
+}
+
+/* Evicts what is there; `ret_left_count`: how many pods that was. */
+static int evict_all(struct draining *draining, const char *query, size_t *ret_left_count,
+                     struct error *error)
+{
+    const struct drain *drain = draining->drain;
+    json_t *pods = NULL;
+    int result = resource_select(drain->client, &spec_kind_pod, NULL, query, &pods, error);
+    *ret_left_count = 0;
+    buf_clear(&draining->wait);
+    for (size_t i = 0; i < json_array_size(pods) && result == 0; i++) {
+        const json_t *pod = json_array_get(pods, i);
+        if (!drains(drain, pod))
+            continue;
+        ++*ret_left_count;
+        if (is_alone(pod) && !drain->force)
+            result = error_set(error, ERROR_INVALID,
+                               "pod/%s was applied by itself and would be gone: --force",
+                               field_text(pod, "metadata.name"));
+        else if (field_at(pod, "metadata.deletionTimestamp") == NULL)
+            result = evict(draining, pod, error);
+    }
+    json_decref(pods);
+    return result;
+}
+
+int drain_node(const struct drain *drain, const char *node, struct error *error)
+{
+    struct draining draining = {.drain = drain, .told = json_object(), .wait = BUF_INIT};
     struct buf query = BUF_INIT;
-    size_t left = 1;
+    size_t left_count = 1;
     int result = 0;
     buf_append_text(&query, "fieldSelector=spec.nodeName%3D");
     resource_escape(&query, node);
     buf_append_byte(&query, '&');
-    while (result == 0 && left > 0) {
-        json_t *pods = NULL;
-        result = resource_select(client, &spec_kind_pod, NULL, buf_text(&query), &pods, error);
-        left = 0;
-        for (size_t i = 0; i < json_array_size(pods) && result == 0; i++) {
-            const json_t *pod = json_array_get(pods, i);
-            if (!is_to_go(pod))
-                continue;
-            left++;
-            if (is_alone(pod) && !drain->force)
-                result = error_set(error, ERROR_INVALID,
-                                   "pod/%s was applied by itself and would be gone: --force",
-                                   field_text(pod, "metadata.name"));
-            else if (field_at(pod, "metadata.deletionTimestamp") == NULL)
-                result = evict(client, pod, drain->grace_s, error);
-            if (result == 0 && json_object_get(told, field_text(pod, "metadata.uid")) == NULL)
-                (void)fprintf(out, "evicting pod/%s\n", field_text(pod, "metadata.name"));
-            (void)json_object_set_new(told, field_text(pod, "metadata.uid"), json_null());
-        }
-        json_decref(pods);
-        (void)fflush(out);
-        if (result == 0 && left > 0 && client_now_ms(client) >= drain->until_ms)
-            result = error_set(error, ERROR_TIMEOUT, "node %s: %zu pod%s still there", node, left,
-                               left > 1 ? "s are" : " is");
-        else if (result == 0 && left > 0)
-            client_sleep(client, POLL_MS);
+    while (result == 0 && left_count > 0) {
+        result = evict_all(&draining, buf_text(&query), &left_count, error);
+        if (result == 0 && left_count > 0 && client_now_ms(drain->client) >= drain->until_ms)
+            result = error_set(error, ERROR_TIMEOUT, "node %s: %zu pod%s still there%s%s", node,
+                               left_count, left_count > 1 ? "s are" : " is",
+                               draining.wait.size_bytes > 0 ? "; " : "", buf_text(&draining.wait));
+        else if (result == 0 && left_count > 0)
+            client_sleep(drain->client, POLL_MS);
     }
-    if (result == 0)
-        (void)fprintf(out, "node/%s drained\n", node);
+    if (result == 0 && drain->budgets == NULL)
+        (void)fprintf(drain->cli->io.out, "node/%s drained\n", node);
     buf_fini(&query);
-    json_decref(told);
+    buf_fini(&draining.wait);
+    json_decref(draining.told);
     return result;
 }
 
@@ -169,7 +244,7 @@ static int run_drain(struct cli *cli, const struct cli_arguments *arguments)
         return cli_fail(cli, &error);
     drain.until_ms = client_now_ms(drain.client) + timeout_ms;
     for (size_t i = 0; i < nodes.count && code == CLI_OK; i++)
-        if (drain_one(&drain, nodes.items[i].name, &error) < 0)
+        if (drain_node(&drain, nodes.items[i].name, &error) < 0)
             code = cli_fail(cli, &error);
     return code;
 }
@@ -204,7 +279,7 @@ const struct cli_command command_drain = {
     .summary = "move all pods off machines, to work on them",
     .description =
         "Cordons the machines, ends their pods, which start elsewhere, and waits until all are\n"
-        "gone. Pods of DaemonSets stay.",
+        "gone. Pods of DaemonSets stay. A pod waits while its PodDisruptionBudget needs it.",
     .examples = "shoal drain m3 && ssh m3 reboot\n"
                 "shoal uncordon m3",
     .options = drain_options,

@@ -12,7 +12,9 @@
 static const struct cli_option options[] = {
     {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of what is in it [default]"},
     {.name = "all-namespaces", .letter = 'A', .help = "of everything"},
-    {.name = "for", .value = "KIND/NAME", .help = "of this object, and of its pods"},
+    {.name = "for",
+     .value = "KIND/NAME",
+     .help = "the same as KIND/NAME alone: of this object, and of its pods"},
     {.name = "types", .value = "TYPES", .help = "only those: Warning, Normal"},
     {.name = "watch", .letter = 'w', .help = "then go on and show what happens"},
     {.name = "no-headers", .help = "rows alone"},
@@ -188,20 +190,24 @@ static int run(struct events *events, const struct cli_arguments *arguments)
     return result < 0 ? cli_fail(events->cli, &error) : CLI_OK;
 }
 
-/* --for KIND/NAME as an operand, so that it is read as operands are. */
+/* From the operands; --for is read as one. */
 static int take_subject(const struct cli_arguments *arguments, struct events *events,
                         struct resources *subject, struct error *error)
 {
     char *operand = (char *)(uintptr_t)cli_value(arguments, "for");
     struct cli_arguments objects = *arguments;
-    if (operand == NULL)
+    if (operand == NULL && objects.operands_count == 0)
         return 0;
-    objects.operands = &operand;
-    objects.operands_count = 1;
+    if (operand != NULL && objects.operands_count > 0)
+        return error_set(error, ERROR_INVALID, "either KIND/NAME or --for, not both");
+    if (operand != NULL) {
+        objects.operands = &operand;
+        objects.operands_count = 1;
+    }
     if (resources_parse(&objects, subject, error) < 0)
         return -1;
-    if (subject->items[0].name == NULL)
-        return error_set(error, ERROR_INVALID, "--for: name one object: KIND/NAME");
+    if (subject->items[0].name == NULL || subject->count != 1)
+        return error_set(error, ERROR_INVALID, "name one object: KIND/NAME");
     events->kind = subject->items[0].kind;
     events->name = subject->items[0].name;
     if (!events->kind->namespaced && events->namespace_name != NULL)
@@ -232,16 +238,16 @@ static int run_events(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_events = {
     .name = "events",
-    .synopsis = "[--for KIND/NAME] [-w]",
+    .synopsis = "[KIND/NAME] [-w]",
     .summary = "show what happened lately, and why",
     .description =
         "Where pods were started, why containers end or do not start, which machines came and\n"
         "went. Each machine keeps its newest 500 until its agent restarts; equal ones are counted.",
     .examples = "shoal events\n"
-                "shoal events --for deployment/web\n"
+                "shoal events deployment/web\n"
                 "shoal events -A --types Warning -w",
     .options = options,
-    .operands = CLI_OPERANDS_NONE,
+    .operands = CLI_OPERANDS_KINDS,
     .remote = true,
     .run = run_events,
 };

@@ -16,11 +16,16 @@ static void heading(const struct cli *cli, FILE *out, const char *text)
 struct overview {
     const struct cli *cli;
     FILE *out;
+    const char *heading; /* the last one; NULL: without headings */
 };
 
-static bool summarise(void *context, const struct cli_command *command)
+static bool summarise(void *context, const char *group, const struct cli_command *command)
 {
-    const struct overview *overview = context;
+    struct overview *overview = context;
+    if (overview->heading != NULL && overview->heading != group)
+        heading(overview->cli, overview->out, group);
+    if (overview->heading != NULL)
+        overview->heading = group;
     (void)fprintf(overview->out, "  %s%-*s%s%s\n", output_tone(overview->cli, TONE_BOLD),
                   SUMMARY_COLUMN, command->name, output_tone(overview->cli, TONE_NONE),
                   command->summary);
@@ -53,12 +58,11 @@ static void show_options(FILE *out, const struct cli_option *options)
 
 void help_overview(const struct cli *cli, FILE *out)
 {
-    struct overview overview = {.cli = cli, .out = out};
+    struct overview overview = {.cli = cli, .out = out, .heading = ""};
     (void)fprintf(out, "Shoal runs containers on many machines without a control plane. Any agent "
                        "answers every command.\n");
     heading(cli, out, "Usage");
     (void)fputs("  shoal COMMAND [OPTIONS]\n", out);
-    heading(cli, out, "Commands");
     cli_each_command(cli, summarise, &overview);
     heading(cli, out, "Options of the commands that ask an agent");
     show_options(out, cli_options_remote);
@@ -108,24 +112,26 @@ struct help_search {
     const struct cli *cli;
 };
 
-static bool match_help(void *context, const struct cli_command *command)
+static bool match_help(void *context, const char *group, const struct cli_command *command)
 {
+    (void)group;
     struct help_search *search = context;
     size_t length = strlen(search->name);
-    if (strcmp(command->name, search->name) == 0)
+    if (strcmp(command->name, search->name) == 0 ||
+        (command->also != NULL && strcmp(command->also, search->name) == 0))
         search->exact = command;
     if (strncmp(command->name, search->name, length) == 0 && command->name[length] == ' ')
         search->members_count++;
     return true;
 }
 
-static bool help_member(void *context, const struct cli_command *command)
+static bool help_member(void *context, const char *group, const struct cli_command *command)
 {
     struct help_search *search = context;
     struct overview overview = {.cli = search->cli, .out = search->cli->io.out};
     size_t length = strlen(search->name);
     if (strncmp(command->name, search->name, length) == 0 && command->name[length] == ' ')
-        (void)summarise(&overview, command);
+        (void)summarise(&overview, group, command);
     return true;
 }
 

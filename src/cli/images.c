@@ -244,6 +244,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_image_list = {
     .name = "image list",
+    .also = "image ls",
     .synopsis = "",
     .summary = "show the images on the node of an agent",
     .description = "A row for each name of each image.",

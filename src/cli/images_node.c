@@ -163,6 +163,7 @@ const struct cli_command command_image_pull = {
 
 const struct cli_command command_image_rm = {
     .name = "image rm",
+    .also = "image remove",
     .synopsis = "IMAGE...",
     .summary = "remove images from the node of an agent",
     .description =

@@ -1,6 +1,9 @@
 /* shoal leave */
-#include "cli_internal.h"
-#include "client.h"
+#include <string.h>
+
+#include "drain.h"
+#include "resource.h"
+#include "spec/field.h"
 #include "spec/when.h"
 
 /* What has to stop here may take as long after the time to move is over. */
@@ -12,8 +15,75 @@ static const struct cli_option options[] = {
     {.name = "timeout",
      .value = "DURATION",
      .help = "for its pods to start elsewhere; then those that are left stop [2m]"},
+    {.name = "force", .help = "do not wait for PodDisruptionBudgets"},
     {.name = NULL},
 };
+
+/* ---- pods with a budget go first, as it allows */
+
+/* The node that answers; NULL: no other lives, to which its pods could go. */
+static const json_t *find_self(const json_t *nodes)
+{
+    const json_t *self = NULL;
+    size_t others_count = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (field_true(node, "status.shoal.self"))
+            self = node;
+        else
+            others_count += strcmp(field_condition(node, "Ready"), "True") == 0;
+    }
+    return others_count > 0 ? self : NULL;
+}
+
+static int set_cordon(struct client *client, const char *name, bool cordon, struct error *error)
+{
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    const char *body =
+        cordon ? "{\"spec\":{\"unschedulable\":true}}" : "{\"spec\":{\"unschedulable\":false}}";
+    resource_path(&spec_kind_node, NULL, name, &path);
+    const struct client_request request = {.method = "PATCH",
+                                           .path = buf_text(&path),
+                                           .content_type = "application/merge-patch+json",
+                                           .body = {(const uint8_t *)body, strlen(body)}};
+    int result = client_request(client, &request, &response, error);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    return result;
+}
+
+/* Its replacements must not start here again meanwhile. The mark would outlast the leaving: it is
+ * taken back. */
+static int drain_budgets(struct cli *cli, struct client *client, uint64_t move_ms,
+                         struct error *error)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *nodes = NULL, *budgets = NULL;
+    int result = resource_list(client, &spec_kind_poddisruptionbudget, NULL, &budgets, error);
+    if (result == 0 && json_array_size(budgets) > 0)
+        result = resource_list(client, &spec_kind_node, NULL, &nodes, error);
+    const json_t *self = find_self(nodes);
+    const char *name = field_text(self, "metadata.name");
+    bool cordons = result == 0 && self != NULL && !field_true(self, "spec.unschedulable");
+    if (cordons)
+        result = set_cordon(client, name, true, error);
+    if (result == 0 && self != NULL)
+        result = drain_node(&(struct drain){.cli = cli,
+                                            .client = client,
+                                            .until_ms = client_now_ms(client) + move_ms,
+                                            .grace_s = -1,
+                                            .budgets = budgets},
+                            name, error);
+    if (cordons)
+        (void)set_cordon(client, name, false, &ignored);
+    json_decref(nodes);
+    json_decref(budgets);
+    return result;
+}
 
 static int run_leave(struct cli *cli, const struct cli_arguments *arguments)
 {
@@ -31,6 +101,8 @@ static int run_leave(struct cli *cli, const struct cli_arguments *arguments)
     const struct client_request request = {
         .method = "POST", .path = buf_text(&path), .silence_ms_max = (uint32_t)(move_ms + STOP_MS)};
     int result = cli_connect(cli, arguments, &client, &error);
+    if (result == 0 && !cli_flag(arguments, "force", false))
+        result = drain_budgets(cli, client, move_ms, &error);
     if (result == 0)
         result = client_request(client, &request, &response, &error);
     if (result == 0) {
@@ -52,7 +124,9 @@ const struct cli_command command_leave = {
         "Its pods start on other nodes first, as in a rolling update; then they stop here,\n"
         "the other members are told, and the agent ends and takes its interfaces, routes\n"
         "and rules with it. A node that is started again joins again. With --server: the\n"
-        "node of that agent.",
+        "node of that agent.\n"
+        "Pods with a PodDisruptionBudget go before, as it allows. If some may not go in time,\n"
+        "the node stays; --force does not ask.",
     .examples = "shoal leave --timeout 10m",
     .options = options,
     .operands = CLI_OPERANDS_NONE,

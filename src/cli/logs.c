@@ -2,39 +2,57 @@
 #include <string.h>
 
 #include "client.h"
+#include "log_merge.h"
+#include "logs_choice.h"
 #include "output.h"
-#include "pod_choice.h"
 #include "resource.h"
-#include "spec/field.h"
-#include "spec/pod_state.h"
 #include "spec/when.h"
 
-#define LINES_MAX 1000000000L
+#define LINES_MAX    1000000000L
+#define TAIL_OF_MANY 10 /* as kubectl with a selector */
+#define REQUESTS_MAX 50
+#define LOOK_MS      1000 /* for new pods */
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "look there [default]"},
-    {.name = "container", .letter = 'c', .value = "NAME", .help = "which one, if it has several"},
-    {.name = "follow", .letter = 'f', .help = "go on as more is written"},
-    {.name = "previous", .letter = 'p', .help = "of the container before its last restart"},
-    {.name = "tail", .value = "LINES", .help = "only the last lines"},
-    {.name = "since", .value = "DURATION", .help = "only what is younger, such as 30s, 5m, 2h"},
-    {.name = "timestamps", .help = "begin each line with its time"},
+    {.name = "selector", .letter = 'l', .value = "LABELS", .help = "of all pods with these labels"},
+    LOGS_OPTIONS,
     {.name = NULL},
 };
 
 /* ---- the request */
 
-static int make_path(const struct cli_arguments *arguments, const char *pod, struct buf *path,
-                     struct error *error)
+/* What is asked of every container: "tailLines=5&previous=true&". */
+static int make_query(const struct cli_arguments *arguments, long tail, struct buf *query,
+                      struct error *error)
 {
-    long tail = -1;
     uint64_t since_ms = 0;
+    wall_ms_t ignored = 0;
     const char *since = cli_value(arguments, "since");
-    const char *container = cli_value(arguments, "container");
+    const char *since_time = cli_value(arguments, "since-time");
     if (arguments_number(arguments, "tail", 0, LINES_MAX, &tail, error) < 0)
         return -1;
     if (since != NULL && when_parse_duration(since, &since_ms, error) < 0)
         return error_prefix(error, "--since");
+    if (since_time != NULL && !when_parse(since_time, &ignored))
+        return error_set(error, ERROR_INVALID,
+                         "--since-time is a time in UTC such as 2026-01-31T12:00:00Z, not '%.60s'",
+                         since_time);
+    if (since != NULL && since_time != NULL)
+        return error_set(error, ERROR_INVALID, "--since and --since-time say the same");
+    if (tail >= 0)
+        buf_printf(query, "tailLines=%ld&", tail);
+    if (since_ms > 0) /* in whole seconds, none of it left out */
+        buf_printf(query, "sinceSeconds=%llu&", (unsigned long long)((since_ms + 999) / 1000));
+    if (since_time != NULL)
+        buf_printf(query, "sinceTime=%s&", since_time);
+    if (cli_flag(arguments, "previous", false))
+        buf_append_text(query, "previous=true&");
+    return 0;
+}
+
+static void make_path(const struct cli_arguments *arguments, const char *pod, const char *container,
+                      const char *query, struct buf *path)
+{
     resource_path(spec_kind_info(SPEC_KIND_POD), resource_namespace(arguments), pod, path);
     buf_append_text(path, "/log?");
     if (container != NULL) {
@@ -42,15 +60,9 @@ static int make_path(const struct cli_arguments *arguments, const char *pod, str
         resource_escape(path, container);
         buf_append_byte(path, '&');
     }
-    if (tail >= 0)
-        buf_printf(path, "tailLines=%ld&", tail);
-    if (since_ms > 0) /* in whole seconds, none of it left out */
-        buf_printf(path, "sinceSeconds=%llu&", (unsigned long long)((since_ms + 999) / 1000));
-    buf_printf(path, "follow=%s&previous=%s&timestamps=%s",
+    buf_printf(path, "%sfollow=%s&timestamps=%s", query,
                cli_flag(arguments, "follow", false) ? "true" : "false",
-               cli_flag(arguments, "previous", false) ? "true" : "false",
                cli_flag(arguments, "timestamps", false) ? "true" : "false");
-    return 0;
 }
 
 /* As it was written, byte by byte. */
@@ -96,43 +108,127 @@ static void explain_missing(struct client *client, const struct cli_arguments *a
     json_decref(deployment);
 }
 
-static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
+static int show_one(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                    const char *pod, const char *container, const char *query, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    make_path(arguments, pod, container, query, &path);
+    int result = stream(cli, client, arguments, buf_text(&path), error);
+    buf_fini(&path);
+    return result;
+}
+
+/* ---- several */
+
+/* With --follow, pods that are new join. Ends when no pod will write any more. */
+static int follow(struct log_merge *merge, struct client *client, struct logs_choice *choice,
+                  struct error *error)
+{
+    while (log_merge_is_live(merge) || !choice->is_over) {
+        if (log_merge_is_live(merge))
+            log_merge_run(merge, LOOK_MS);
+        else
+            client_sleep(client, LOOK_MS);
+        /* It may have no pods at present, or be gone with all of them. */
+        if (logs_choose(client, choice, error) < 0 && error->code != ERROR_NOT_FOUND)
+            return -1;
+        for (size_t i = 0; i < choice->count; i++)
+            log_merge_add(merge, choice->items[i].pod, choice->items[i].container);
+    }
+    return 0;
+}
+
+static int show_many(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                     struct logs_choice *choice, const char *query, struct error *error)
+{
+    bool follows = cli_flag(arguments, "follow", false);
+    const struct log_merge_options wanted = {
+        .namespace_name = resource_namespace(arguments),
+        .query = query,
+        .follow = follows,
+        .timestamps = cli_flag(arguments, "timestamps", false),
+        .prefix = cli_flag(arguments, "prefix", choice->count > 1 || follows),
+    };
+    struct log_merge *merge = log_merge_new(cli, client, &wanted);
+    int result = 0;
+    for (size_t i = 0; i < choice->count; i++)
+        log_merge_add(merge, choice->items[i].pod, choice->items[i].container);
+    while (!follows && log_merge_is_live(merge))
+        log_merge_run(merge, LOOK_MS);
+    if (follows)
+        result = follow(merge, client, choice, error);
+    if (result == 0 && choice->count > 0 && log_merge_has_failed(merge))
+        result = error_set(error, ERROR_UNAVAILABLE, "none of the logs can be read");
+    log_merge_free(merge);
+    return result;
+}
+
+static int show(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                struct logs_choice *choice, const char *query, struct error *error)
+{
+    if (choice->pod != NULL && !choice->all_containers && !cli_flag(arguments, "prefix", false))
+        return show_one(cli, client, arguments, choice->pod, choice->container, query, error);
+    if (logs_choose(client, choice, error) < 0)
+        return -1;
+    if (choice->count == 1 && !cli_flag(arguments, "follow", false) &&
+        !cli_flag(arguments, "prefix", false))
+        return show_one(cli, client, arguments, choice->items[0].pod, choice->items[0].container,
+                        query, error);
+    return show_many(cli, client, arguments, choice, query, error);
+}
+
+int logs_run(struct cli *cli, const struct cli_arguments *arguments, struct logs_choice *choice)
 {
     struct error error = ERROR_INIT;
     struct client *client = NULL;
-    struct buf pod = BUF_INIT;
-    struct buf path = BUF_INIT;
+    struct buf query = BUF_INIT;
     int code = CLI_OK;
-    if (cli_operands_count(arguments) != 1 || cli_operand(arguments, 0)[0] == '\0')
-        return cli_misused(cli, arguments, "name one pod, or KIND/NAME");
-    if (make_path(arguments, "", &path, &error) < 0) /* before anything is asked */
+    choice->namespace_name = resource_namespace(arguments);
+    choice->container = cli_value(arguments, "container");
+    choice->all_containers = cli_flag(arguments, "all-containers", false);
+    choice->count_max = REQUESTS_MAX;
+    if (make_query(arguments, choice->tail, &query, &error) < 0 ||
+        arguments_number(arguments, "max-log-requests", 1, REQUESTS_MAX * 20, &choice->count_max,
+                         &error) < 0) /* before anything is asked */
         code = cli_misused(cli, arguments, "%s", error.message);
-    buf_clear(&path);
-    if (code == CLI_OK && (cli_connect(cli, arguments, &client, &error) < 0 ||
-                           pod_choose(cli, client, resource_namespace(arguments),
-                                      cli_operand(arguments, 0), &pod, &error) < 0 ||
-                           make_path(arguments, buf_text(&pod), &path, &error) < 0 ||
-                           stream(cli, client, arguments, buf_text(&path), &error) < 0)) {
-        if (client != NULL)
+    else if (cli_connect(cli, arguments, &client, &error) < 0 ||
+             show(cli, client, arguments, choice, buf_text(&query), &error) < 0) {
+        if (client != NULL && choice->pod != NULL)
             explain_missing(client, arguments, &error);
         code = cli_fail(cli, &error);
     }
-    buf_fini(&pod);
-    buf_fini(&path);
+    logs_choice_fini(choice);
+    buf_fini(&query);
     return code;
+}
+
+static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct logs_choice choice = {.selector = cli_value(arguments, "selector")};
+    choice.tail = choice.selector != NULL ? TAIL_OF_MANY : -1;
+    size_t wanted = choice.selector != NULL ? 0 : 1;
+    if (cli_operands_count(arguments) != wanted ||
+        (wanted == 1 && cli_operand(arguments, 0)[0] == '\0'))
+        return cli_misused(cli, arguments, "name one pod, KIND/NAME, or labels with -l");
+    if (wanted == 1 && logs_choice_parse(&choice, cli_operand(arguments, 0), &error) < 0)
+        return cli_fail(cli, &error);
+    return logs_run(cli, arguments, &choice);
 }
 
 const struct cli_command command_logs = {
     .name = "logs",
-    .synopsis = "POD | KIND/NAME",
+    .synopsis = "POD | KIND/NAME | -l LABELS",
     .summary = "print what a container writes to stdout and stderr",
-    .description =
-        "Any agent has the logs of every pod: it fetches them from the pod's node. Of a\n"
-        "workload, such as deployment/web, it takes one of the pods.",
+    .description = "Any agent has the logs of every pod: it fetches them from the pod's node. "
+                   "Those of several\n"
+                   "pods come as one, in the order of their times. A node keeps the last logs of "
+                   "pods that are\n"
+                   "gone.",
     .examples = "shoal logs web-0\n"
-                "shoal logs -f deployment/web\n"
-                "shoal logs web-0 --previous --tail 20     # how it ended before its restart\n"
-                "shoal logs web-0 --since 5m --timestamps",
+                "shoal logs -f deployment/web              # of all its pods, also new ones\n"
+                "shoal logs -l app=shop --since 5m\n"
+                "shoal logs web-0 --previous --tail 20     # how it ended before its restart",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

@@ -244,14 +244,22 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
     return good;
 }
 
-/* What is in a namespace needs it to be there. Stable. */
-static void namespaces_first(struct manifests *manifests)
+/* What is in a namespace needs it to be there, and a Secret with a token the account. */
+static int rank_of(const struct manifest_object *item)
+{
+    return item->object.key.kind == SPEC_KIND_NAMESPACE        ? 0
+           : item->object.key.kind == SPEC_KIND_SERVICEACCOUNT ? 1
+                                                               : 2;
+}
+
+/* Stable: the others stay in the order of the files. */
+static void put_in_order(struct manifests *manifests)
 {
     struct manifest_object *order = MEM_NEW_ARRAY(struct manifest_object, manifests->count + 1);
     size_t count = 0;
-    for (int pass = 0; pass < 2; pass++)
+    for (int rank = 0; rank <= 2; rank++)
         for (size_t i = 0; i < manifests->count; i++)
-            if ((manifests->items[i].object.key.kind != SPEC_KIND_NAMESPACE) == pass)
+            if (rank_of(&manifests->items[i]) == rank)
                 order[count++] = manifests->items[i];
     mem_free(manifests->items);
     manifests->items = order;
@@ -274,7 +282,7 @@ int manifests_load(struct cli *cli, const struct cli_arguments *arguments,
         (void)error_set(&error, ERROR_INVALID, "there is no object in what -f names");
         return cli_fail(cli, &error);
     }
-    namespaces_first(ret_manifests);
+    put_in_order(ret_manifests);
     return good ? CLI_OK : CLI_FAILURE;
 }
 

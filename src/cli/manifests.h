@@ -18,7 +18,7 @@ struct manifest_object {
 };
 
 struct manifests {
-    struct manifest_object *items; /* in the order of the files; namespaces first */
+    struct manifest_object *items; /* in the order of the files; namespaces and accounts first */
     size_t count, capacity;
     char **files;
     size_t files_count, files_capacity;

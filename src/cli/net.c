@@ -8,7 +8,7 @@
 
 struct summary {
     struct table table; /* of what failed */
-    size_t nodes_count, probes_count, failed_count;
+    size_t nodes_count, probes_count, failed_count, plain_count;
 };
 
 static void add_failure(struct summary *summary, const char *node, const char *what, const char *to,
@@ -27,6 +27,7 @@ static void add_probes(struct summary *summary, const char *node, const json_t *
         const json_t *probe = json_array_get(probes, i);
         const char *error = field_text(probe, "error");
         summary->probes_count++;
+        summary->plain_count += field_true(probe, "plain");
         if (error[0] != '\0')
             add_failure(summary, node, field_text(probe, "what"), field_text(probe, "to"), error);
     }
@@ -73,6 +74,11 @@ static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
     (void)fprintf(cli->io.out, "%zu of %zu connections work, from %zu nodes\n",
                   summary.probes_count - summary.failed_count, summary.probes_count,
                   summary.nodes_count);
+    if (summary.plain_count > 0)
+        (void)fprintf(cli->io.out,
+                      "%zu ways to pods are plain VXLAN, because a kernel lacks WireGuard: whoever "
+                      "is between the machines can read and forge what they say\n",
+                      summary.plain_count);
     table_fini(&summary.table);
     json_decref(nodes);
     return summary.failed_count > 0 ? CLI_FAILURE : CLI_OK;
@@ -85,9 +91,9 @@ const struct cli_command command_net_check = {
     .synopsis = "",
     .summary = "try every way between nodes, pods and services; say which do not work, and why",
     .description =
-        "Each living node connects to every other machine and to its pods' network, to its\n"
-        "own name server, and to services by their address and node port. Exits with 1 if\n"
-        "something does not answer.",
+        "Each living node connects to every other machine and to its pods' network, and to\n"
+        "services by their address and node port; asks its name server for a name, and looks\n"
+        "whether pods get out to the world. Exits with 1 if something does not answer.",
     .options = options,
     .operands = CLI_OPERANDS_NONE,
     .remote = true,

@@ -9,8 +9,27 @@
 #include "spec/field.h"
 #include "spec/pod_state.h"
 
-static int explain_no_pods(const struct spec_kind_info *kind, const json_t *workload,
-                           const char *name, struct error *error)
+bool pod_choice_is_for(const struct spec_kind_info *kind)
+{
+    return kind->pod_keys != NULL || kind == &spec_kind_service;
+}
+
+bool pod_choice_belongs(const struct spec_kind_info *kind, const json_t *object, const json_t *pod)
+{
+    json_t *selector = field_at(object, "spec.selector"), *value = NULL;
+    const char *key = NULL;
+    if (kind != &spec_kind_service)
+        return field_find(field_at(pod, "metadata.ownerReferences"), "uid",
+                          field_text(object, "metadata.uid")) != NULL;
+    json_object_foreach(
+        selector, key,
+        value) if (!json_equal(json_object_get(field_at(pod, "metadata.labels"), key),
+                               value)) return false;
+    return json_object_size(selector) > 0;
+}
+
+int pod_choice_explain(const struct spec_kind_info *kind, const json_t *workload, const char *name,
+                       struct error *error)
 {
     const json_t *pending = json_array_get(field_at(workload, "status.pendingSlots"), 0);
     const char *reason = field_text(pending, "reason");
@@ -20,23 +39,22 @@ static int explain_no_pods(const struct spec_kind_info *kind, const json_t *work
                      reason[0] != '\0' ? ": " : "", reason);
 }
 
-/* Of a workload: the first that is ready, else the first. Its name goes into `name`. */
+/* Of a workload or Service: the first that is ready, else the first. Its name goes into `name`. */
 static int choose_pod(struct cli *cli, struct client *client, const struct spec_kind_info *kind,
-                      const char *namespace_name, const char *workload_name, struct buf *name,
+                      const char *namespace_name, const char *object_name, struct buf *name,
                       struct error *error)
 {
-    json_t *workload = NULL;
+    json_t *object = NULL;
     json_t *pods = NULL;
     size_t count = 0;
     bool ready = false;
-    if (resource_get(client, kind, namespace_name, workload_name, &workload, error) < 0)
+    if (resource_get(client, kind, namespace_name, object_name, &object, error) < 0)
         return -1;
-    const char *uid = field_text(workload, "metadata.uid");
     int result = resource_list(client, spec_kind_info(SPEC_KIND_POD), namespace_name, &pods, error);
     for (size_t i = 0; i < json_array_size(pods); i++) {
         struct pod_state state;
         const json_t *pod = json_array_get(pods, i);
-        if (field_find(field_at(pod, "metadata.ownerReferences"), "uid", uid) == NULL)
+        if (!pod_choice_belongs(kind, object, pod))
             continue;
         pod_state_of(pod, cli->io.now_wall_ms(), &state);
         if (count++ == 0 || (state.well && !ready)) {
@@ -46,11 +64,11 @@ static int choose_pod(struct cli *cli, struct client *client, const struct spec_
         }
     }
     if (result == 0 && count == 0)
-        result = explain_no_pods(kind, workload, workload_name, error);
-    json_decref(workload);
+        result = pod_choice_explain(kind, object, object_name, error);
+    json_decref(object);
     json_decref(pods);
     if (result == 0 && count > 1)
-        (void)fprintf(cli->io.err, "shoal: %s has %zu pods; this is %s\n", workload_name, count,
+        (void)fprintf(cli->io.err, "shoal: %s has %zu pods; this is %s\n", object_name, count,
                       buf_text(name));
     return result;
 }
@@ -73,8 +91,8 @@ int pod_choose(struct cli *cli, struct client *client, const char *namespace_nam
         buf_append_text(name, slash + 1);
         return 0;
     }
-    if (kind->pod_keys == NULL)
-        return error_set(error, ERROR_INVALID, "name a pod or a workload: %s have no containers",
-                         kind->plural);
+    if (!pod_choice_is_for(kind))
+        return error_set(error, ERROR_INVALID,
+                         "name a pod, workload or service: %s have no containers", kind->plural);
     return choose_pod(cli, client, kind, namespace_name, slash + 1, name, error);
 }

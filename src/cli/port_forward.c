@@ -15,6 +15,7 @@
 #include "output.h"
 #include "pod_choice.h"
 #include "resource.h"
+#include "service_port.h"
 #include "websocket/websocket.h"
 
 #define PORTS_MAX  32
@@ -298,6 +299,30 @@ static int parse_port(const char *text, struct port *port, struct error *error)
     return 0;
 }
 
+/* Makes ports of a Service those of its pod. */
+static int translate_ports(struct forward *forward, const char *typed, struct error *error)
+{
+    const struct spec_kind_info *kind = NULL;
+    json_t *service = NULL, *pod = NULL;
+    const char *slash = strchr(typed, '/');
+    char *word = mem_strndup(typed, slash != NULL ? (size_t)(slash - typed) : 0);
+    int result = slash != NULL ? resource_find_kind(word, &kind, error) : 0;
+    mem_free(word);
+    if (result < 0 || kind != &spec_kind_service)
+        return result;
+    if (resource_get(forward->client, kind, forward->namespace_name, slash + 1, &service, error) <
+            0 ||
+        resource_get(forward->client, spec_kind_info(SPEC_KIND_POD), forward->namespace_name,
+                     buf_text(&forward->pod), &pod, error) < 0)
+        result = -1;
+    for (size_t i = 0; result == 0 && i < forward->count; i++)
+        result = service_port_find(service, pod, forward->ports[i].remote,
+                                   &forward->ports[i].remote, error);
+    json_decref(service);
+    json_decref(pod);
+    return result;
+}
+
 static int listen_on(struct forward *forward, struct port *port, const char *ip,
                      struct error *error)
 {
@@ -365,6 +390,8 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     if (result == 0)
         result = pod_choose(cli, forward->client, forward->namespace_name,
                             cli_operand(arguments, 0), &forward->pod, &error);
+    if (result == 0)
+        result = translate_ports(forward, cli_operand(arguments, 0), &error);
     for (size_t i = 0; result == 0 && i < forward->count; i++)
         result = listen_on(forward, &forward->ports[i], ip != NULL ? ip : "127.0.0.1", &error);
     if (result == 0)
@@ -385,8 +412,10 @@ const struct cli_command command_port_forward = {
     .name = "port-forward",
     .synopsis = "POD | KIND/NAME [LOCAL:]REMOTE...",
     .summary = "lead ports of this machine to those of a pod",
-    .description = "Until Ctrl-C. Also reaches what listens on the pod's loopback alone.",
+    .description = "Until Ctrl-C. Also reaches what listens on the pod's loopback alone.\n"
+                   "Of a Service, REMOTE is one of its own ports.",
     .examples = "shoal port-forward web-0 8080:80              # then open http://localhost:8080\n"
+                "shoal port-forward service/web 8080:80\n"
                 "shoal port-forward deployment/db 5432",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,

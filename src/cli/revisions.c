@@ -1,4 +1,4 @@
-/* shoal rollout history, undo: the revisions of a workload, which are ReplicaSets that it owns. */
+/* shoal rollout history, undo: the revisions of a workload, which it owns (spec/revision.h). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,18 +23,18 @@ static const struct cli_option undo_options[] = {
     {.name = NULL},
 };
 
-static bool is_owned(const json_t *replica_set, const char *uid)
+static bool is_owned(const json_t *revision, const char *uid)
 {
-    return field_find(field_at(replica_set, "metadata.ownerReferences"), "uid", uid) != NULL;
+    return field_find(field_at(revision, "metadata.ownerReferences"), "uid", uid) != NULL;
 }
 
 /* Those of the workload, the oldest first. */
-static json_t *revisions_of(const json_t *replica_sets, const json_t *workload)
+static json_t *revisions_of(const json_t *all, const json_t *workload)
 {
     json_t *revisions = json_array();
     const char *uid = field_text(workload, "metadata.uid");
-    for (size_t i = 0; i < json_array_size(replica_sets); i++) {
-        json_t *candidate = json_array_get(replica_sets, i);
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *candidate = json_array_get(all, i);
         size_t at = json_array_size(revisions);
         if (!is_owned(candidate, uid))
             continue;
@@ -62,13 +62,13 @@ static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
                         struct subject *subject, struct error *error)
 {
     const struct spec_kind_info *kind = NULL;
-    json_t *workload = NULL, *replica_sets = NULL;
+    json_t *workload = NULL, *all = NULL;
     *subject = (struct subject){.client = NULL};
     int result = resources_parse(arguments, &subject->resources, error);
     if (result == 0)
         kind = subject->resources.items[0].kind;
     if (result == 0 && (subject->resources.count != 1 || subject->resources.items[0].name == NULL ||
-                        !kind->scalable))
+                        kind->revisions == NULL))
         result = error_set(error, ERROR_INVALID, "name one workload: deployment NAME");
     if (result == 0)
         result = cli_connect(cli, arguments, &subject->client, error);
@@ -76,12 +76,12 @@ static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
         result = resource_get(subject->client, kind, resource_namespace(arguments),
                               subject->resources.items[0].name, &workload, error);
     if (result == 0)
-        result = resource_list(subject->client, &spec_kind_replicaset,
-                               resource_namespace(arguments), &replica_sets, error);
+        result = resource_list(subject->client, kind->revisions, resource_namespace(arguments),
+                               &all, error);
     if (result == 0)
-        subject->revisions = revisions_of(replica_sets, workload);
+        subject->revisions = revisions_of(all, workload);
     json_decref(workload);
-    json_decref(replica_sets);
+    json_decref(all);
     return result;
 }
 
@@ -102,19 +102,12 @@ static const json_t *find(const json_t *revisions, const char *number, struct er
     return NULL;
 }
 
-/* Without what the controller added. */
-static json_t *template_of(const json_t *replica_set)
-{
-    json_t *template = json_deep_copy(field_at(replica_set, "spec.template"));
-    (void)json_object_del(field_at(template, "metadata.labels"), SPEC_LABEL_TEMPLATE_HASH);
-    return template;
-}
-
 /* ---- history */
 
 static void print_table(struct cli *cli, const json_t *revisions)
 {
-    static const char *const headers[] = {"REVISION", "AGE", "PODS", "IMAGES", "CHANGE-CAUSE"};
+    static const char *const headers[] = {"REVISION", "AGE",    "PODS",
+                                          "ROLLOUT",  "IMAGES", "CHANGE-CAUSE"};
     struct table table;
     table_init(&table);
     for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
@@ -122,8 +115,11 @@ static void print_table(struct cli *cli, const json_t *revisions)
     for (size_t i = 0; i < json_array_size(revisions); i++) {
         const json_t *revision = json_array_get(revisions, i);
         const json_t *annotations = field_at(revision, "metadata.annotations");
-        const json_t *containers = field_at(revision, "spec.template.spec.containers");
+        json_t *template = spec_revision_template(revision);
+        const json_t *containers = field_at(template, "spec.containers");
         const char *cause = json_string_value(json_object_get(annotations, SPEC_ANNOTATION_CAUSE));
+        const char *rollout =
+            json_string_value(json_object_get(annotations, SPEC_ANNOTATION_ROLLOUT));
         char age[WHEN_TEXT_BYTES_MAX];
         struct buf images = BUF_INIT;
         for (size_t k = 0; k < json_array_size(containers); k++)
@@ -135,9 +131,12 @@ static void print_table(struct cli *cli, const json_t *revisions)
                                    cli->io.now_wall_ms(), age));
         table_cell(&table, TONE_NONE, "%lld",
                    (long long)field_number(revision, "status.replicas", 0));
+        table_cell(&table, rollout != NULL && strcmp(rollout, "failed") == 0 ? TONE_BAD : TONE_NONE,
+                   "%s", rollout != NULL ? rollout : "<none>");
         table_cell(&table, TONE_NONE, "%s", buf_text(&images));
         table_cell(&table, TONE_NONE, "%s", cause != NULL ? cause : "<none>");
         buf_fini(&images);
+        json_decref(template);
     }
     table_print(&table, cli, true);
     table_fini(&table);
@@ -146,7 +145,7 @@ static void print_table(struct cli *cli, const json_t *revisions)
 static int print_template(struct cli *cli, const json_t *revision, struct error *error)
 {
     struct buf text = BUF_INIT;
-    json_t *template = template_of(revision);
+    json_t *template = spec_revision_template(revision);
     int result = spec_yaml_write(template, &text, error);
     if (result == 0)
         (void)fputs(buf_text(&text), cli->io.out);
@@ -189,7 +188,7 @@ static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
     if (revision != NULL)
         code = patch_all(cli, arguments, &subject.resources, NULL, PATCH_JSON,
                          json_pack("[{s:s, s:s, s:o}]", "op", "replace", "path", "/spec/template",
-                                   "value", template_of(revision)),
+                                   "value", spec_revision_template(revision)),
                          "rolled back");
     else if (error.code == ERROR_INVALID)
         code = cli_misused(cli, arguments, "%s", error.message);

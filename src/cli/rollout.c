@@ -82,6 +82,11 @@ static bool waits_for(const json_t *workload, const char *title, struct buf *tex
     long long all = count(workload, "status.replicas", "status.currentNumberScheduled");
     long long updated = count(workload, "status.updatedReplicas", "status.updatedNumberScheduled");
     long long available = count(workload, "status.availableReplicas", "status.numberAvailable");
+    /* The first members of a StatefulSet may keep their template. */
+    long long kept =
+        (long long)field_number(workload, "spec.updateStrategy.rollingUpdate.partition", 0);
+    if (kept > wanted)
+        kept = wanted;
     if (strcmp(field_text(workload, "spec.updateStrategy.type"), "OnDelete") == 0)
         return false; /* its users decide when pods are replaced */
     buf_clear(text);
@@ -89,15 +94,27 @@ static bool waits_for(const json_t *workload, const char *title, struct buf *tex
     if (field_number(workload, "status.observedGeneration", 0) <
         field_number(workload, "metadata.generation", 0))
         buf_append_text(text, "its change is not seen yet");
-    else if (updated < wanted)
-        buf_printf(text, "%lld of %lld new replicas have been updated", updated, wanted);
-    else if (all > updated)
-        buf_printf(text, "%lld old replicas are pending termination", all - updated);
-    else if (available < updated)
-        buf_printf(text, "%lld of %lld updated replicas are available", available, updated);
+    else if (updated < wanted - kept)
+        buf_printf(text, "%lld of %lld new replicas have been updated", updated, wanted - kept);
+    else if (all > wanted || (all > updated && kept == 0))
+        buf_printf(text, "%lld old replicas are pending termination",
+                   all > wanted ? all - wanted : all - updated);
+    else if (available < wanted)
+        buf_printf(text, "%lld of %lld updated replicas are available", available, wanted);
     else
         return false;
     return true;
+}
+
+/* Nothing got on for progressDeadlineSeconds, or it was undone. */
+static int check_progress(const json_t *workload, const char *title, struct error *error)
+{
+    const json_t *progressing =
+        field_find(field_at(workload, "status.conditions"), "type", "Progressing");
+    if (strcmp(field_text(progressing, "reason"), "ProgressDeadlineExceeded") != 0)
+        return 0;
+    return error_set(error, ERROR_TIMEOUT, "the rollout of %s failed: %s", title,
+                     field_text(progressing, "message"));
 }
 
 int rollout_follow(struct cli *cli, struct client *client, const struct resource *resource,
@@ -111,6 +128,8 @@ int rollout_follow(struct cli *cli, struct client *client, const struct resource
         json_t *workload = NULL;
         result =
             resource_get(client, resource->kind, namespace_name, resource->name, &workload, error);
+        if (result == 0)
+            result = check_progress(workload, buf_text(&title), error);
         bool goes_on = result == 0 && waits_for(workload, buf_text(&title), &text);
         json_decref(workload);
         if (result == 0 && !goes_on)
@@ -164,7 +183,8 @@ const struct cli_command command_rollout_status = {
     .name = "rollout status",
     .synopsis = "KIND NAME | KIND/NAME",
     .summary = "wait until all pods run the current template",
-    .description = "Exit code 1 when that takes longer than --timeout.",
+    .description = "Exit code 1 when that takes longer than --timeout, or nothing gets on for the\n"
+                   "progressDeadlineSeconds of a Deployment.",
     .examples = "shoal rollout status deployment web --timeout 2m",
     .options = status_options,
     .operands = CLI_OPERANDS_KINDS,

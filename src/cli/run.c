@@ -2,10 +2,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client.h"
 #include "output.h"
 #include "resource.h"
+#include "session.h"
 #include "spec/field.h"
 #include "spec/pod_state.h"
 
@@ -31,8 +33,8 @@ static const struct cli_option options[] = {
      .many = true},
     {.name = "detach", .letter = 'd', .help = "print its name and leave it running"},
     {.name = "rm", .help = "remove it when it has ended [true]"},
-    {.name = "interactive", .letter = 'i', .help = "not offered yet"},
-    {.name = "tty", .letter = 't', .help = "not offered yet"},
+    {.name = "interactive", .letter = 'i', .help = "pass on what is typed or piped in"},
+    {.name = "tty", .letter = 't', .help = "give it a terminal"},
     {.name = NULL},
 };
 
@@ -40,7 +42,8 @@ struct running {
     struct cli *cli;
     struct client *client;
     const struct cli_arguments *arguments;
-    struct buf name; /* of the pod */
+    bool input, terminal; /* of it, for this one here */
+    struct buf name;      /* of the pod */
 };
 
 /* ---- the pod */
@@ -109,11 +112,12 @@ static int make_pod(const struct running *running, json_t **ret_pod, struct erro
     for (size_t i = 1; result == 0 && i < cli_operands_count(arguments); i++)
         if (json_array_append_new(words, json_string(cli_operand(arguments, i))) < 0)
             result = error_set(error, ERROR_INVALID, "argument %zu is not UTF-8", i);
-    json_t *pod =
-        json_pack("{s:s, s:s, s:o, s:{s:s, s:i, s:[{s:s, s:s, s:o, s:o, s:o}]}}", "apiVersion",
-                  "v1", "kind", "Pod", "metadata", metadata_of(arguments), "spec", "restartPolicy",
-                  "Never", "terminationGracePeriodSeconds", GRACE_S, "containers", "name", "main",
-                  "image", cli_operand(arguments, 0), "args", words, "env", env, "ports", ports);
+    json_t *pod = json_pack(
+        "{s:s, s:s, s:o, s:{s:s, s:i, s:[{s:s, s:s, s:o, s:o, s:o, s:b, s:b, s:b}]}}", "apiVersion",
+        "v1", "kind", "Pod", "metadata", metadata_of(arguments), "spec", "restartPolicy", "Never",
+        "terminationGracePeriodSeconds", GRACE_S, "containers", "name", "main", "image",
+        cli_operand(arguments, 0), "args", words, "env", env, "ports", ports, "stdin",
+        running->input, "stdinOnce", running->input, "tty", running->terminal);
     if (result == 0 && pod == NULL)
         result = error_set(error, ERROR_INVALID, "the command line is not UTF-8");
     if (result == 0)
@@ -255,6 +259,37 @@ static int show_output(struct running *running, struct error *error)
     return result;
 }
 
+/* What has ended before anybody was attached left its log. */
+static int talk(struct running *running, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    int ignored = 0; /* the pod knows it better */
+    session_path(resource_namespace(running->arguments), buf_text(&running->name), "attach",
+                 running->input, running->terminal, NULL, &path);
+    int result = session_run(running->cli, running->client, buf_text(&path), running->input,
+                             running->terminal, &ignored, error);
+    buf_fini(&path);
+    return result;
+}
+
+static bool has_ended(const struct running *running)
+{
+    json_t *pod = NULL;
+    struct pod_state state = {.done = true};
+    struct error ignored = ERROR_INIT;
+    if (get_pod(running, &pod, &ignored) == 0)
+        pod_state_of(pod, running->cli->io.now_wall_ms(), &state);
+    json_decref(pod);
+    return state.done;
+}
+
+static int follow(struct running *running, struct error *error)
+{
+    if ((running->input || running->terminal) && !has_ended(running))
+        return talk(running, error);
+    return show_output(running, error);
+}
+
 /* The status may come a moment after the last output. */
 static int await_end(struct running *running, int *ret_code, struct error *error)
 {
@@ -298,7 +333,7 @@ static int run_pod(struct running *running)
         return CLI_OK;
     }
     client_take_signals(running->client);
-    if (await_start(running, &error) < 0 || show_output(running, &error) < 0 ||
+    if (await_start(running, &error) < 0 || follow(running, &error) < 0 ||
         await_end(running, &code, &error) < 0) {
         if (client_is_interrupted(running->client))
             code = CODE_INTERRUPTED;
@@ -313,13 +348,20 @@ static int run_pod(struct running *running)
 static int run(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct running running = {.cli = cli, .arguments = arguments, .name = BUF_INIT};
+    struct running running = {.cli = cli,
+                              .arguments = arguments,
+                              .input = cli_flag(arguments, "interactive", false),
+                              .terminal = cli_flag(arguments, "tty", false),
+                              .name = BUF_INIT};
     if (cli_operands_count(arguments) == 0)
         return cli_misused(cli, arguments, "name an image");
-    if (cli_flag(arguments, "interactive", false) || cli_flag(arguments, "tty", false))
+    if (cli_operands_count(arguments) > 1 && strncmp(cli_operand(arguments, 1), "--image", 7) == 0)
         return cli_misused(cli, arguments,
-                           "-i and -t need a terminal in the container, which is not offered yet; "
-                           "give the command instead: shoal run IMAGE sh -c 'COMMAND'");
+                           "the image stands alone, before its arguments: shoal run --name %.100s "
+                           "IMAGE [ARGUMENT...]",
+                           cli_operand(arguments, 0));
+    if (running.terminal && !cli_flag(arguments, "detach", false) && !isatty(fileno(cli->io.in)))
+        return cli_misused(cli, arguments, "-t needs a terminal here, and this is none: say -i");
     if (cli_connect(cli, arguments, &running.client, &error) < 0) {
         (void)cli_fail(cli, &error);
         return CODE_NOT_RUN;
@@ -338,11 +380,12 @@ const struct cli_command command_run = {
         "removes it. Ctrl-C ends it. Arguments take the place of the image's CMD. 125 is the code\n"
         "when the container could not run.",
     .examples = "shoal run busybox echo hello\n"
+                "shoal run -it busybox sh                  # a shell somewhere\n"
                 "shoal run -e LEVEL=3 shop:1 python3 check.py\n"
                 "shoal run -d --name web -p 8080:80 nginx:1.27",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
-    .operands_end_options = true,
+    .own_operands = 1,
     .remote = true,
     .run = run,
 };

@@ -7,6 +7,7 @@
 #include "resource.h"
 #include "spec/amount.h"
 #include "spec/field.h"
+#include "spec/ingress.h"
 #include "spec/pod_state.h"
 #include "spec/when.h"
 #include "table.h"
@@ -20,10 +21,17 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
+/* Those that are shown with where their pods are. */
+static const struct spec_kind_info *const workload_kinds[] = {
+    &spec_kind_deployment, &spec_kind_statefulset, &spec_kind_daemonset, &spec_kind_replicaset,
+    &spec_kind_replicationcontroller};
+#define WORKLOAD_KINDS_COUNT (sizeof(workload_kinds) / sizeof(workload_kinds[0]))
+
 struct status {
     struct cli *cli;
     wall_ms_t now_wall_ms;
-    json_t *gossip, *nodes, *deployments, *daemonsets, *pods;
+    json_t *gossip, *nodes, *pods, *ingresses;
+    json_t *workloads; /* lists, by their plurals */
     struct troubles troubles;
 };
 
@@ -201,6 +209,17 @@ static void node_troubles(struct status *status, const json_t *daemonset, const 
     }
 }
 
+static void rollout_trouble(struct status *status, const json_t *workload, const char *title)
+{
+    const json_t *progressing =
+        field_find(field_at(workload, "status.conditions"), "type", "Progressing");
+    struct buf cause = BUF_INIT;
+    buf_printf(&cause, "the rollout failed: %s", field_text(progressing, "message"));
+    if (strcmp(field_text(progressing, "reason"), "ProgressDeadlineExceeded") == 0)
+        troubles_add(&status->troubles, title, buf_text(&cause));
+    buf_fini(&cause);
+}
+
 static void add_workload(struct status *status, const struct spec_kind_info *kind,
                          const json_t *workload, struct table *table)
 {
@@ -221,6 +240,7 @@ static void add_workload(struct status *status, const struct spec_kind_info *kin
         node_troubles(status, workload, buf_text(&title));
     else
         slot_troubles(status, workload, buf_text(&title));
+    rollout_trouble(status, workload, buf_text(&title));
     buf_fini(&where);
     buf_fini(&title);
 }
@@ -261,6 +281,18 @@ static void pod_trouble(struct status *status, const json_t *pod)
     buf_fini(&cause);
 }
 
+/* Without the versions of Deployments, which are ReplicaSets, too. */
+static void add_workloads(struct status *status, const struct spec_kind_info *kind,
+                          struct table *table)
+{
+    const json_t *list = json_object_get(status->workloads, kind->plural);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *workload = json_array_get(list, i);
+        if (kind != &spec_kind_replicaset || field_at(workload, "metadata.ownerReferences") == NULL)
+            add_workload(status, kind, workload, table);
+    }
+}
+
 static void show_workloads(struct status *status)
 {
     struct table table;
@@ -269,10 +301,8 @@ static void show_workloads(struct status *status)
     table_column(&table, "WORKLOAD");
     table_column(&table, "READY");
     table_column(&table, "WHERE");
-    for (size_t i = 0; i < json_array_size(status->deployments); i++)
-        add_workload(status, &spec_kind_deployment, json_array_get(status->deployments, i), &table);
-    for (size_t i = 0; i < json_array_size(status->daemonsets); i++)
-        add_workload(status, &spec_kind_daemonset, json_array_get(status->daemonsets, i), &table);
+    for (size_t i = 0; i < WORKLOAD_KINDS_COUNT; i++)
+        add_workloads(status, workload_kinds[i], &table);
     for (size_t i = 0; i < json_array_size(status->pods); i++) {
         const json_t *pod = json_array_get(status->pods, i);
         if (json_array_size(field_at(pod, "metadata.ownerReferences")) == 0)
@@ -285,6 +315,20 @@ static void show_workloads(struct status *status)
     else
         table_print(&table, status->cli, true);
     table_fini(&table);
+}
+
+static void canary_troubles(struct status *status)
+{
+    for (size_t i = 0; i < json_array_size(status->ingresses); i++) {
+        const json_t *ingress = json_array_get(status->ingresses, i);
+        const char *reason = json_string_value(json_object_get(
+            field_at(ingress, "metadata.annotations"), SPEC_ANNOTATION_CANARY_STOPPED));
+        struct buf subject = BUF_INIT;
+        buf_printf(&subject, "canary ingress/%s", field_text(ingress, "metadata.name"));
+        if (reason != NULL)
+            troubles_add(&status->troubles, buf_text(&subject), reason);
+        buf_fini(&subject);
+    }
 }
 
 /* ---- the whole */
@@ -314,6 +358,7 @@ static void show(struct status *status)
     show_headline(status);
     show_members(status);
     show_workloads(status);
+    canary_troubles(status);
     if (field_true(status->gossip, "holding"))
         troubles_add(&status->troubles, "healing is held",
                      "many members vanished at once, this may be a cut network");
@@ -328,15 +373,27 @@ static void show(struct status *status)
 
 static int show_json(const struct status *status)
 {
-    json_t *json = json_pack("{s:O, s:O, s:O, s:O, s:O}", "gossip", status->gossip, "nodes",
-                             status->nodes, "deployments", status->deployments, "daemonsets",
-                             status->daemonsets, "pods", status->pods);
+    json_t *json = json_pack("{s:O, s:O, s:O}", "gossip", status->gossip, "nodes", status->nodes,
+                             "pods", status->pods);
+    (void)json_object_update(json, status->workloads);
     char *text = json_dumps(json, JSON_INDENT(2) | JSON_SORT_KEYS);
     if (text != NULL)
         (void)fprintf(status->cli->io.out, "%s\n", text);
     free(text);
     json_decref(json);
     return text != NULL ? CLI_OK : CLI_FAILURE;
+}
+
+static int read_workloads(struct client *client, struct status *status, struct error *error)
+{
+    status->workloads = json_object();
+    for (size_t i = 0; i < WORKLOAD_KINDS_COUNT; i++) {
+        json_t *list = NULL;
+        if (resource_list(client, workload_kinds[i], NULL, &list, error) < 0)
+            return -1;
+        (void)json_object_set_new(status->workloads, workload_kinds[i]->plural, list);
+    }
+    return 0;
 }
 
 static int run_status(struct cli *cli, const struct cli_arguments *arguments)
@@ -348,10 +405,10 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
         client_get(client, "/shoal/v1/gossip", &status.gossip, &error) < 0 ||
         resource_list(client, spec_kind_info(SPEC_KIND_NODE), NULL, &status.nodes, &error) < 0 ||
-        resource_list(client, spec_kind_info(SPEC_KIND_DEPLOYMENT), NULL, &status.deployments,
-                      &error) < 0 ||
-        resource_list(client, &spec_kind_daemonset, NULL, &status.daemonsets, &error) < 0 ||
-        resource_list(client, spec_kind_info(SPEC_KIND_POD), NULL, &status.pods, &error) < 0)
+        read_workloads(client, &status, &error) < 0 ||
+        resource_list(client, spec_kind_info(SPEC_KIND_POD), NULL, &status.pods, &error) < 0 ||
+        resource_list(client, spec_kind_info(SPEC_KIND_INGRESS), NULL, &status.ingresses, &error) <
+            0)
         code = cli_fail(cli, &error);
     else if (cli_value(arguments, "output") != NULL)
         code = show_json(&status);
@@ -359,9 +416,9 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
         show(&status);
     json_decref(status.gossip);
     json_decref(status.nodes);
-    json_decref(status.deployments);
-    json_decref(status.daemonsets);
+    json_decref(status.workloads);
     json_decref(status.pods);
+    json_decref(status.ingresses);
     troubles_fini(&status.troubles);
     return code;
 }

@@ -8,7 +8,9 @@
 #include "resource.h"
 #include "spec/field.h"
 #include "spec/quantity.h"
+#include "spec/when.h"
 #include "table.h"
+#include "top_hour.h"
 
 static const struct cli_option options[] = {
     {.name = "namespace", .letter = 'n', .value = "NAME", .help = "pods of it [default]"},
@@ -16,6 +18,7 @@ static const struct cli_option options[] = {
     {.name = "selector", .letter = 'l', .value = "LABELS", .help = "only those: app=web"},
     {.name = "containers", .help = "a row for each container of a pod"},
     {.name = "sort-by", .value = "cpu|memory", .help = "who uses most first [by name]"},
+    {.name = "since", .value = "DURATION", .help = "of one pod or node: its last 10m, at most 1h"},
     {.name = "no-headers", .help = "rows alone"},
     {.name = NULL},
 };
@@ -36,6 +39,7 @@ struct top {
     const char *namespace_name; /* NULL: all */
     const char *name;           /* NULL: all */
     const char *selector, *sort_by;
+    uint64_t since_ms; /* 0: now */
     bool containers, headers;
     json_t *metrics, *objects; /* lists */
     struct row *rows;
@@ -203,12 +207,23 @@ static int read_metrics(struct top *top, const struct buf *selectors, struct err
     if (top->name != NULL) {
         buf_append_byte(&path, '/');
         resource_escape(&path, top->name);
+        if (top->since_ms > 0)
+            buf_printf(&path, "?sinceSeconds=%" PRIu64, (top->since_ms + 999) / 1000);
     } else if (selectors->size_bytes > 0) {
         buf_printf(&path, "?%s", buf_text(selectors));
     }
     int result = client_get(top->client, buf_text(&path), &top->metrics, error);
     buf_fini(&path);
     return result;
+}
+
+static int run_hour(struct top *top)
+{
+    const struct buf none = BUF_INIT;
+    struct error error = ERROR_INIT;
+    return read_metrics(top, &none, &error) < 0
+               ? cli_fail(top->cli, &error)
+               : top_hour_print(top->cli, top->metrics, top->headers);
 }
 
 static int run(struct top *top)
@@ -254,6 +269,8 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct resources resources;
     int code = CLI_OK;
+    if (cli_operands_count(arguments) == 0)
+        return cli_misused(cli, arguments, "say of what: shoal top nodes, shoal top pods");
     if (resources_parse(arguments, &resources, &error) < 0) {
         resources_fini(&resources);
         return cli_misused(cli, arguments, "%s", error.message);
@@ -268,6 +285,7 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
         .containers = cli_flag(arguments, "containers", false),
         .headers = !cli_flag(arguments, "no-headers", false),
     };
+    const char *since = cli_value(arguments, "since");
     bool is_node = top.kind == &spec_kind_node;
     if (!is_node && !cli_flag(arguments, "all-namespaces", false))
         top.namespace_name = resource_namespace(arguments);
@@ -275,10 +293,14 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
         code = cli_misused(cli, arguments, "it takes 'pods' or 'nodes', and one name at most");
     else if (top.name != NULL && !is_node && top.namespace_name == NULL)
         code = cli_misused(cli, arguments, "a name and --all-namespaces do not go together");
+    else if (since != NULL && (top.name == NULL || top.containers))
+        code = cli_misused(cli, arguments, "--since is for one pod or node: shoal top pod NAME");
+    else if (since != NULL && when_parse_duration(since, &top.since_ms, &error) < 0)
+        code = cli_misused(cli, arguments, "--since: %s", error.message);
     else if (cli_connect(cli, arguments, &top.client, &error) < 0)
         code = cli_fail(cli, &error);
     else
-        code = run(&top);
+        code = top.since_ms > 0 ? run_hour(&top) : run(&top);
     json_decref(top.metrics);
     json_decref(top.objects);
     mem_free(top.rows);
@@ -295,7 +317,8 @@ const struct cli_command command_top = {
         "and the peaks of the last hour.",
     .examples = "shoal top nodes\n"
                 "shoal top pods -A --sort-by memory\n"
-                "shoal top pod web-0 --containers",
+                "shoal top pod web-0 --containers\n"
+                "shoal top pod web-0 --since 1h",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,

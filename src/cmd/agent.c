@@ -7,7 +7,7 @@
 #include "cmd_internal.h"
 #include "loop/agent.h"
 
-static const struct cli_option options[] = {
+const struct cli_option agent_command_options[] = {
     {.name = "name", .value = "NAME", .help = "of this node [the host name]"},
     {.name = "join",
      .value = "HOST[:PORT],...",
@@ -37,6 +37,8 @@ static const struct cli_option options[] = {
     {.name = "pod-cidr",
      .value = "CIDR",
      .help = "addresses of this node's pods [a /24 of 10.128.0.0/9 by node id]"},
+    {.name = "encrypt-pods",
+     .help = "pods reach those of other machines by WireGuard, or not at all"},
     {.name = "registries",
      .value = "FILE",
      .help = "mirrors, passwords and CAs of image registries [" AGENT_REGISTRIES_FILE_DEFAULT "]"},
@@ -151,6 +153,7 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         .pod_cidr = cli_value(arguments, "pod-cidr"),
         .registries_file = cli_value(arguments, "registries"),
         .zone = cli_value(arguments, "zone"),
+        .encrypts = cli_flag(arguments, "encrypt-pods", false),
         .capacity = cli_value(arguments, "capacity"),
         .forbid = cli_value(arguments, "forbid"),
         .profile = profile_of(cli_value(arguments, "profile")),
@@ -188,7 +191,7 @@ const struct cli_command command_agent = {
     .examples = "shoal agent                                     # the first machine\n"
                 "shoal token > token; scp token host2:           # for the others\n"
                 "shoal agent --join host1 --token-file token     # on host2",
-    .options = options,
+    .options = agent_command_options,
     .operands = CLI_OPERANDS_NONE,
     .run = run_agent,
 };

@@ -4,7 +4,12 @@
 
 #include "cli/cli.h"
 
+extern const struct cli_option agent_command_options[]; /* of `shoal agent` */
+extern const struct cli_command command_doctor, command_install;
 extern const struct cli_command command_agent, command_restore, command_token, command_sim;
+
+/* An agent of this machine, with its socket in the usual place. */
+bool agent_answers(void);
 
 /* For struct cli_program. */
 int image_build(const struct cli_build *build, struct error *error);

@@ -167,6 +167,17 @@ static bool tunnel_is_writable(void *context)
     return net_tunnel_is_writable(stream->tunnel);
 }
 
+static void tunnel_pause(void *context, bool paused)
+{
+    struct stream *stream = context;
+    if (stream->tunnel == NULL)
+        return;
+    if (paused)
+        net_tunnel_pause(stream->tunnel);
+    else
+        net_tunnel_resume(stream->tunnel);
+}
+
 static void tunnel_fini(void *context)
 {
     struct place *place = context;
@@ -203,6 +214,7 @@ int transport_tunnel_make(uv_loop_t *loop, const struct cli_server *server,
         .open = tunnel_open,
         .write = tunnel_write,
         .is_writable = tunnel_is_writable,
+        .pause = tunnel_pause,
         .close = tunnel_close,
         .fini = tunnel_fini,
     };

@@ -161,6 +161,16 @@ static void unix_write(void *context, struct bytes data)
                         stream->place->path, uv_strerror(status));
 }
 
+/* While it connects there is nothing to be held up. */
+static void unix_pause(void *context, bool paused)
+{
+    struct stream *stream = context;
+    if (paused)
+        (void)uv_read_stop((uv_stream_t *)&stream->pipe);
+    else
+        (void)uv_read_start((uv_stream_t *)&stream->pipe, on_alloc, on_read);
+}
+
 static void unix_fini(void *context)
 {
     struct place *place = context;
@@ -182,6 +192,7 @@ int transport_unix_make(uv_loop_t *loop, const struct cli_server *server,
         .open = unix_open,
         .write = unix_write,
         .is_writable = unix_is_writable,
+        .pause = unix_pause,
         .close = unix_close,
         .fini = unix_fini,
     };

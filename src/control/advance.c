@@ -4,6 +4,7 @@
  * for.
  */
 #include "control_internal.h"
+#include "where.h"
 
 /* A pod of a newer version than is known here (its record was lost with the disk, or has not come
  * yet) is not old until this node has caught up with its peers: the generation of a slot never
@@ -51,7 +52,9 @@ static void move_slot(const struct scene *scene, struct control_workload *worklo
     struct control_pod *pod = pod_find(scene->control, slot->own.pod_uid);
     spec_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
                           &unavailable);
-    if (surge > 0 && !workload->controller->names_fixed)
+    if (pod != NULL && pod->given_boot_ms != 0)
+        return; /* to one node, or to none (balance.c) */
+    if (surge > 0 && !workload->controller->names_fixed && !workload->controller->everywhere)
         offer_elsewhere(scene, workload, candidates, ordinal);
     else if (pod != NULL)
         pod_stop(scene, pod, "its node leaves the cluster", false);
@@ -87,11 +90,14 @@ static void advance_slot(const struct scene *scene, struct control_workload *wor
         move_slot(scene, workload, candidates, ordinal, slot);
         return;
     }
-    if (wish->beside && pod_claim_current(scene, workload, ordinal, &terms))
+    if (wish->beside && candidates_allow_self(scene, workload, candidates, ordinal) &&
+        pod_claim_current(scene, workload, ordinal, &terms)) {
+        candidates_add_replica(candidates, scene->control->config.node);
         return;
+    }
     if (wish->instead)
         stop_old(scene, workload, slot);
-    else
+    else if (!workload->controller->everywhere)
         offer_elsewhere(scene, workload, candidates, ordinal);
 }
 

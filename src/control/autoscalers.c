@@ -13,6 +13,13 @@ struct use_entry {
     boot_ms_t heard_boot_ms;
 };
 
+struct rate_entry {
+    RB_ENTRY(rate_entry) by_object;
+    struct wire_request_rate rate;
+    uint64_t node;
+    boot_ms_t heard_boot_ms;
+};
+
 struct autoscaler_entry {
     RB_ENTRY(autoscaler_entry) by_uid;
     uint8_t uid[16];
@@ -25,18 +32,32 @@ static int compare_pods(const struct use_entry *a, const struct use_entry *b)
     return memcmp(a->use.pod_uid, b->use.pod_uid, sizeof(a->use.pod_uid));
 }
 
+static int compare_rates(const struct rate_entry *a, const struct rate_entry *b)
+{
+    int order = memcmp(a->rate.object_uid, b->rate.object_uid, sizeof(a->rate.object_uid));
+    return order != 0 ? order : a->node < b->node ? -1 : a->node > b->node;
+}
+
 static int compare_uids(const struct autoscaler_entry *a, const struct autoscaler_entry *b)
 {
     return memcmp(a->uid, b->uid, sizeof(a->uid));
 }
 
 TREE_GENERATE(uses_by_pod, use_entry, by_pod, compare_pods)
+TREE_GENERATE(rates_by_object, rate_entry, by_object, compare_rates)
 TREE_GENERATE(autoscalers_by_uid, autoscaler_entry, by_uid, compare_uids)
 
 static void use_free(struct autoscalers *autoscalers, struct use_entry *entry)
 {
     RB_REMOVE(uses_by_pod, &autoscalers->uses, entry);
     autoscalers->uses_count--;
+    mem_free(entry);
+}
+
+static void rate_free(struct autoscalers *autoscalers, struct rate_entry *entry)
+{
+    RB_REMOVE(rates_by_object, &autoscalers->rates, entry);
+    autoscalers->rates_count--;
     mem_free(entry);
 }
 
@@ -50,29 +71,79 @@ void autoscalers_fini(struct autoscalers *autoscalers)
 {
     while (RB_ROOT(&autoscalers->uses) != NULL)
         use_free(autoscalers, RB_ROOT(&autoscalers->uses));
+    while (RB_ROOT(&autoscalers->rates) != NULL)
+        rate_free(autoscalers, RB_ROOT(&autoscalers->rates));
     while (RB_ROOT(&autoscalers->entries) != NULL)
         entry_free(autoscalers, RB_ROOT(&autoscalers->entries));
 }
 
-void autoscalers_hear(struct autoscalers *autoscalers, const struct wire_pod_use *uses,
-                      size_t uses_count, boot_ms_t now_boot_ms)
+static void hear_use(struct autoscalers *autoscalers, const struct wire_pod_use *use,
+                     boot_ms_t now_boot_ms)
 {
-    for (size_t i = 0; i < uses_count; i++) {
-        struct use_entry probe = {.use = uses[i]};
-        struct use_entry *entry = RB_FIND(uses_by_pod, &autoscalers->uses, &probe);
-        if (entry == NULL && autoscalers->uses_count == USES_MAX)
-            continue;
-        if (entry == NULL) {
-            entry = MEM_NEW(struct use_entry);
-            entry->use = uses[i];
-            RB_INSERT(uses_by_pod, &autoscalers->uses, entry);
-            autoscalers->uses_count++;
-        }
-        entry->use =
-            (struct wire_pod_use){.cpu_milli = uses[i].cpu_milli, .memory_kib = uses[i].memory_kib};
-        memcpy(entry->use.pod_uid, uses[i].pod_uid, sizeof(entry->use.pod_uid));
-        entry->heard_boot_ms = now_boot_ms;
+    struct use_entry probe = {.use = *use};
+    struct use_entry *entry = RB_FIND(uses_by_pod, &autoscalers->uses, &probe);
+    if (entry == NULL && autoscalers->uses_count == USES_MAX)
+        return;
+    if (entry == NULL) {
+        entry = MEM_NEW(struct use_entry);
+        entry->use = *use;
+        RB_INSERT(uses_by_pod, &autoscalers->uses, entry);
+        autoscalers->uses_count++;
     }
+    entry->use = (struct wire_pod_use){.cpu_milli = use->cpu_milli, .memory_kib = use->memory_kib};
+    memcpy(entry->use.pod_uid, use->pod_uid, sizeof(entry->use.pod_uid));
+    entry->heard_boot_ms = now_boot_ms;
+}
+
+static struct rate_entry rate_probe(const uint8_t object_uid[static 16], uint64_t node)
+{
+    struct rate_entry probe = {.node = node};
+    memcpy(probe.rate.object_uid, object_uid, sizeof(probe.rate.object_uid));
+    return probe;
+}
+
+static void hear_rate(struct autoscalers *autoscalers, uint64_t node,
+                      const struct wire_request_rate *rate, boot_ms_t now_boot_ms)
+{
+    struct rate_entry probe = rate_probe(rate->object_uid, node);
+    struct rate_entry *entry = RB_FIND(rates_by_object, &autoscalers->rates, &probe);
+    if (entry == NULL && autoscalers->rates_count == RATES_MAX)
+        return;
+    if (entry == NULL) {
+        entry = MEM_NEW(struct rate_entry);
+        *entry = probe;
+        RB_INSERT(rates_by_object, &autoscalers->rates, entry);
+        autoscalers->rates_count++;
+    }
+    entry->rate.requests_milli = rate->requests_milli;
+    entry->heard_boot_ms = now_boot_ms;
+}
+
+void autoscalers_hear(struct autoscalers *autoscalers, uint64_t node,
+                      const struct wire_usage *usage, boot_ms_t now_boot_ms)
+{
+    for (size_t i = 0; i < usage->uses_count; i++)
+        hear_use(autoscalers, &usage->uses[i], now_boot_ms);
+    for (size_t i = 0; i < usage->rates_count; i++)
+        hear_rate(autoscalers, node, &usage->rates[i], now_boot_ms);
+}
+
+bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
+                         boot_ms_t now_boot_ms, uint64_t *ret_requests_milli)
+{
+    struct rates_by_object rates = autoscalers->rates; /* the head is one pointer */
+    struct rate_entry probe = rate_probe(object_uid, 0);
+    struct rate_entry *entry = RB_NFIND(rates_by_object, &rates, &probe);
+    bool heard = false;
+    *ret_requests_milli = 0;
+    for (; entry != NULL && memcmp(entry->rate.object_uid, object_uid, 16) == 0;
+         entry = RB_NEXT(rates_by_object, &rates, entry)) {
+        if (entry->heard_boot_ms + USE_KEPT_MS < now_boot_ms)
+            continue;
+        heard = true;
+        *ret_requests_milli += entry->rate.requests_milli;
+    }
+    return heard;
 }
 
 bool autoscalers_use_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
@@ -106,11 +177,17 @@ struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
 void autoscalers_tidy(struct autoscalers *autoscalers, boot_ms_t now_boot_ms)
 {
     struct use_entry *use = NULL, *next_use = NULL;
+    struct rate_entry *rate = NULL, *next_rate = NULL;
     struct autoscaler_entry *entry = NULL, *next = NULL;
     for (use = RB_MIN(uses_by_pod, &autoscalers->uses); use != NULL; use = next_use) {
         next_use = RB_NEXT(uses_by_pod, &autoscalers->uses, use);
         if (use->heard_boot_ms + USE_KEPT_MS < now_boot_ms)
             use_free(autoscalers, use);
+    }
+    for (rate = RB_MIN(rates_by_object, &autoscalers->rates); rate != NULL; rate = next_rate) {
+        next_rate = RB_NEXT(rates_by_object, &autoscalers->rates, rate);
+        if (rate->heard_boot_ms + USE_KEPT_MS < now_boot_ms)
+            rate_free(autoscalers, rate);
     }
     for (entry = RB_MIN(autoscalers_by_uid, &autoscalers->entries); entry != NULL; entry = next) {
         next = RB_NEXT(autoscalers_by_uid, &autoscalers->entries, entry);

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "control_internal.h"
+#include "where.h"
 
 const struct control_member *member_of(const struct control_view *view, uint64_t node)
 {
@@ -83,29 +84,52 @@ bool slot_declined(const struct scene *scene, const struct control_workload *wor
     return declined;
 }
 
-struct chain slot_chain(const struct scene *scene, const struct control_workload *workload,
-                        struct candidates *candidates, uint32_t ordinal)
+/* `whole`: also those that declined, or that rules about other pods exclude. */
+static struct chain make_chain(const struct scene *scene, const struct control_workload *workload,
+                               const struct spec_workload *spec, struct candidates *candidates,
+                               uint32_t ordinal, bool whole)
 {
     struct chain chain = {.longer_boot_ms = BOOT_MS_NEVER};
-    candidates_find(scene, workload, candidates);
     if (candidates->count == 0)
         return chain;
     struct decliners decliners = decliners_of(scene, workload, ordinal);
+    struct volumes_place place;
     size_t preferred_count = 0;
+    volumes_place(scene->view, spec, ordinal, &place);
     chain.nodes = MEM_NEW_ARRAY(struct place_candidate, candidates->count);
     chain.longer_boot_ms = decliners.first_until_boot_ms;
     chain.refusals_count = decliners.refusals_count;
+    neighbours_leave_out(scene->view, workload, ordinal, &candidates->neighbours);
     for (size_t i = 0; i < candidates->count; i++) {
-        if (has_declined(&decliners, candidates->nodes[i].node))
+        const struct control_member *member = &scene->view->members[candidates->members[i]];
+        char reason[PLACE_REASON_BYTES];
+        if (!volumes_allow(&place, member->record, reason) ||
+            (!whole && (has_declined(&decliners, member->node) ||
+                        !neighbours_allow(&candidates->neighbours, candidates->members[i]))))
             continue;
         chain.nodes[chain.count++] = candidate_at(candidates, i);
         preferred_count += i < candidates->preferred_count;
     }
+    neighbours_put_back(&candidates->neighbours);
     place_chain(workload->uid, ordinal, chain.nodes, preferred_count);
     place_chain(workload->uid, ordinal, chain.nodes + preferred_count,
                 chain.count - preferred_count);
     mem_free(decliners.nodes);
     return chain;
+}
+
+struct chain slot_chain(const struct scene *scene, const struct control_workload *workload,
+                        struct candidates *candidates, uint32_t ordinal)
+{
+    candidates_find(scene, workload, workload->spec, candidates);
+    return make_chain(scene, workload, workload->spec, candidates, ordinal, false);
+}
+
+struct chain slot_chain_whole(const struct scene *scene, const struct control_workload *workload,
+                              const struct spec_workload *spec, struct candidates *candidates,
+                              uint32_t ordinal)
+{
+    return make_chain(scene, workload, spec, candidates, ordinal, true);
 }
 
 void chain_fini(struct chain *chain)

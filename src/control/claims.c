@@ -1,8 +1,10 @@
 /* What is held of a workload's slots, as its controller sees it. */
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "control_internal.h"
+#include "where.h"
 
 struct collection {
     const struct control_view *world;
@@ -65,6 +67,7 @@ static void note_claim(const struct collection *collection, struct slot_claims *
     if (!slot->best.present || held_better(held, &slot->best, template_hash))
         slot->best = *held;
     note_templates(slot, held, current, serves);
+    slot->started = slot->started || (!stopping && held->state != WIRE_CLAIM_STATE_INTENT);
     slot->serves = slot->serves || serves;
     slot->done = slot->done || (current && serves);
     if (held->node != collection->self)
@@ -111,13 +114,16 @@ static bool collect(void *context, const struct store_claim_brief *claim)
     const struct collection *collection = context;
     struct workload_view *view = collection->view;
     struct held held = held_of(claim);
-    held.moves = claim_moves(collection->world, view->spec, claim->node);
+    held.moves = held.moves || claim_moves(collection->world, view->spec, claim->node);
     uint64_t in_ms;
     held.available =
         held_available(&held, view->spec->min_ready_seconds, view->now.wall_ms, &in_ms);
     if (in_ms != UINT64_MAX && view->now.boot_ms + in_ms < view->changes_boot_ms)
         view->changes_boot_ms = view->now.boot_ms + in_ms;
     count_pod(collection, &held);
+    view->occupancy += hash64_pair(
+        claim->node, (uint64_t)claim->ordinal << 1 |
+                         (held.state == WIRE_CLAIM_STATE_STOPPING || held_finished(&held)));
     uint32_t slot = slot_of(collection, claim);
     view->misplaced_count += view->nodes != NULL && slot >= view->slots_count &&
                              claim->state == WIRE_CLAIM_STATE_RUNNING;

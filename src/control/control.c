@@ -1,10 +1,12 @@
 #include "control/control.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "control_internal.h"
+#include "where.h"
 
 /* Claims of one workload often change in bursts; acting on each alone would be quadratic. */
 #define CLAIMS_COALESCE_MS     5
@@ -26,12 +28,20 @@ struct control *control_new(const struct control_config *config)
     prng_seed(&control->prng, config->seed);
     place_ledger_init(&control->ledger, &config->capacity);
     control->ledger.forbidden = config->forbidden;
+    (void)snprintf(control->ledger.no_own_users, sizeof(control->ledger.no_own_users), "%s",
+                   config->no_own_users != NULL ? config->no_own_users : "");
+    control->config.no_own_users = NULL;
+    control->balance.due_boot_ms = BOOT_MS_NEVER;
+    control->balance.members_changed = true;
     RB_INIT(&control->workloads);
     TAILQ_INIT(&control->resting);
+    TAILQ_INIT(&control->ruled);
     RB_INIT(&control->names);
     RB_INIT(&control->due);
     RB_INIT(&control->pods);
     TAILQ_INIT(&control->waiting);
+    TAILQ_INIT(&control->questions);
+    TAILQ_INIT(&control->leases);
     return control;
 }
 
@@ -41,10 +51,13 @@ void control_free(struct control *control)
         return;
     struct control_workload *workload = NULL;
     pods_free(control);
+    leases_free(control);
     while ((workload = RB_ROOT(&control->workloads)) != NULL)
         workload_free(control, workload);
+    volumes_fini(control);
     tasks_fini(&control->tasks);
     autoscalers_fini(&control->autoscalers);
+    mem_free(control->balance.known);
     place_ledger_fini(&control->ledger);
     mem_free(control);
 }
@@ -126,6 +139,7 @@ void control_holder_changed(struct control *control, const struct store *store, 
 
 void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
 {
+    balance_members_changed(control, now_boot_ms);
     uint64_t ms = workloads_unsettled_slots(control) / MEMBERS_SLOTS_PER_MS;
     if (ms < MEMBERS_COALESCE_MS)
         ms = MEMBERS_COALESCE_MS;
@@ -149,7 +163,8 @@ static bool note_taken(void *context, const struct store_claim_brief *claim)
     struct occupancy *occupancy = context;
     if (slot_outlives(occupancy->workload, claim->state))
         return true;
-    bool moves = claim_moves(occupancy->view, occupancy->workload->spec, claim->node);
+    bool moves =
+        claim->moves || claim_moves(occupancy->view, occupancy->workload->spec, claim->node);
     occupancy->taken =
         occupancy->alone || (claim->template_hash == occupancy->template_hash && !moves);
     return !occupancy->taken;
@@ -176,9 +191,14 @@ static void answer_offer(const struct scene *scene, struct control_workload *wor
     store_each_claim_brief_of_slot(view->store, &offer->slot, note_taken, &occupancy);
     char reason[PLACE_REASON_BYTES];
     enum place_verdict verdict = place_explain(workload->spec, self->record, reason);
-    if (occupancy.taken || workload_awaits_predecessor(scene, workload))
+    if (occupancy.taken || workload_awaits_predecessor(scene, workload) ||
+        (offer->balances && !balance_accepts(scene, workload)))
         return;
-    if (verdict == PLACE_ELIGIBLE)
+    struct volumes_place place;
+    volumes_place(view, workload->spec, offer->slot.ordinal, &place);
+    if (verdict == PLACE_ELIGIBLE && neighbours_forbid(scene->control, view, workload, reason))
+        decline_make(scene, workload, offer->slot.ordinal, reason, APART_HOLD_MS);
+    else if (verdict == PLACE_ELIGIBLE && volumes_allow(&place, self->record, reason))
         (void)pod_claim_current(scene, workload, offer->slot.ordinal,
                                 &(struct claim_terms){.decline_if_full = true});
     else
@@ -224,6 +244,7 @@ static void forget_if_over(const struct scene *scene, struct control_workload *w
     if (known || workload_has_pods(workload) || workload_holder(scene->view, workload) != 0)
         return;
     char *key = mem_strdup(workload->key);
+    neighbours_tell(scene, workload);
     if (workload->deleted)
         pasts_forget(scene, workload);
     workload_free(scene->control, workload);
@@ -255,21 +276,32 @@ void control_run(struct control *control, const struct control_view *view,
         }
         forget_if_over(&scene, workload);
     }
+    balance_run(&scene);
+    if (control->leases_left)
+        leases_give_back(&scene);
     pods_status_flush(&scene);
 }
 
 bool control_has_work(const struct control *control, boot_ms_t now_boot_ms)
 {
-    return control->room_made || control->ledger_changed ||
-           control_deadline(control) <= now_boot_ms;
+    return control->room_made || control->ledger_changed || control->leases_left ||
+           control->balance.members_changed || control_deadline(control) <= now_boot_ms;
 }
 
 boot_ms_t control_deadline(const struct control *control)
 {
     const struct control_workload *workload = workloads_next_due(control);
     boot_ms_t tasks_boot_ms = tasks_deadline(&control->tasks);
+    if (control->balance.due_boot_ms < tasks_boot_ms)
+        tasks_boot_ms = control->balance.due_boot_ms;
     return workload == NULL || tasks_boot_ms < workload->due_boot_ms ? tasks_boot_ms
                                                                      : workload->due_boot_ms;
+}
+
+void control_set_devices(struct control *control, const struct wire_resources *capacity)
+{
+    place_ledger_set_devices(&control->ledger, capacity);
+    control->ledger_changed = control->room_made = true;
 }
 
 const struct place_ledger *control_ledger(const struct control *control)

@@ -10,12 +10,14 @@
 #include "base/tree.h"
 #include "control/control.h"
 #include "controller.h"
+#include "neighbours.h"
 #include "place/chain.h"
 #include "place/eligible.h"
 #include "spec/workload.h"
 #include "store/claims.h"
 #include "store/objects.h"
 #include "tasks.h"
+#include "volumes.h"
 
 /* Healing (design 5): the heir of rank r starts by itself after r times this of silence. */
 #define HEIR_STEP_MS 300
@@ -42,6 +44,8 @@
 #define TOP_CANDIDATES 4
 /* How long a decline stands: then the node is asked again. */
 #define DECLINE_HOLD_MS 15000
+/* The same for pods that must not be together: they may go at any moment. */
+#define APART_HOLD_MS 1000
 /* The same for a node that could not start the pod. */
 #define REFUSED_HOLD_MS 600000
 /* The same for one that evicted the pod: what fills a disk soon fills it again. */
@@ -91,15 +95,24 @@ struct control_workload {
     uint8_t uid[16];
     char *key;
     const struct controller *controller; /* of the key's kind */
-    struct control_workload_pods pods;   /* ours, by uid */
+    bool leased; /* its new pods need a lease on their names, and have no data that binds them */
+    struct control_workload_pods pods; /* ours, by uid */
     uint64_t hlc, writer; /* version of the object that `spec` was decoded from; 0: none yet */
     uint64_t generation;
     bool deleted; /* no such object any more: our pods go */
     bool spec_valid;
     bool redecided; /* an autoscaler's decision on it has changed */
-    bool settled; /* one pod of the current template in each slot: nothing to do till claims change
-                   */
-    uint64_t template_hash;                /* of the spec */
+    bool settled;  /* one pod of the current template in each slot: nothing to do till claims change
+                    */
+    bool complete; /* all pods ran the current template and were available, when it was looked at
+                      last */
+    uint64_t template_hash;   /* of the spec */
+    struct spec_pairs labels; /* of its pods, by the spec; one block */
+    uint64_t occupancy;       /* of the view that was looked at last */
+    int32_t priority;         /* by its PriorityClass */
+    bool preempts;            /* it may take the place of lower ones */
+    bool is_ruled;            /* the spec has required rules about pods, and stays */
+    TAILQ_ENTRY(control_workload) ruled;
     struct spec_workload *spec;            /* NULL: not valid, or let go (workload_rest) */
     TAILQ_ENTRY(control_workload) resting; /* in `resting` while it is_resting */
     bool is_resting;
@@ -135,7 +148,28 @@ struct control_pod {
     boot_ms_t
         refused_boot_ms; /* since when it cannot be started here; 0: it can, as far as known */
     boot_ms_t finished_boot_ms;
+    boot_ms_t given_boot_ms; /* another node was asked to take the slot (balance.c); 0: none */
+    boot_ms_t moves_after_boot_ms; /* 0: it is where it should be (moves.c) */
+    bool preempts; /* it starts when those are gone whose place it takes (preempt.c) */
+    boot_ms_t preempts_until_boot_ms; /* 0: they were not told yet */
     bool replace; /* once gone, the same slot is claimed again here at once (stop-first rollout) */
+    struct control_lease *lease; /* on its name; NULL: none was asked for */
+};
+
+/* See leases.c. */
+struct control_lease {
+    TAILQ_ENTRY(control_lease) link;
+    struct control_pod *pod; /* NULL: it is gone, and the lease is given back */
+    uint8_t pod_uid[16];
+    char *name;
+    uint64_t ticket; /* of the request that is out; 0: none */
+    enum control_lease_outcome outcome;
+    uint64_t token;          /* of the last grant; 0: there was none */
+    boot_ms_t until_boot_ms; /* the pod may run until then; 0: not at all */
+    boot_ms_t told_boot_ms;  /* what the keeper was told of it */
+    boot_ms_t ask_boot_ms;   /* next */
+    uint64_t again_ms;       /* after the last request, which failed; 0: it did not */
+    char holder[64];         /* the node that has it instead, cut */
 };
 
 struct control_decline {
@@ -144,11 +178,37 @@ struct control_decline {
     boot_ms_t until_boot_ms;
 };
 
+/* Which members are new, and get pods (balance.c). */
+#define NEWCOMERS_MAX 16
+struct newcomer {
+    uint64_t node;
+    boot_ms_t until_boot_ms;
+};
+/* A member from one start, cordon or uncordon to the next. */
+struct life {
+    uint64_t node, generation;
+    bool cordoned;
+};
+struct balance {
+    boot_ms_t due_boot_ms; /* when this node looks next whether it has too many pods */
+    uint8_t last_uid[16];  /* the pod that was looked at last */
+    struct life *known;    /* members, in the order of their ids */
+    size_t known_count;
+    bool members_changed; /* since `known` was made */
+    bool has_begun;       /* this node has been here for a while */
+    struct newcomer newcomers[NEWCOMERS_MAX];
+    size_t newcomers_count; /* that ever came */
+};
+
 RB_HEAD(control_workloads, control_workload);
 RB_HEAD(control_names, control_workload);
 RB_HEAD(control_due, control_workload);
 TAILQ_HEAD(control_resting, control_workload);
+TAILQ_HEAD(control_ruled, control_workload);
 TAILQ_HEAD(control_waiting, control_pod);
+struct control_question;
+TAILQ_HEAD(control_questions, control_question);
+TAILQ_HEAD(control_leases, control_lease);
 RB_HEAD(control_pods, control_pod);
 
 struct control {
@@ -160,15 +220,24 @@ struct control {
     struct control_due due;
     struct control_resting resting; /* settled and with a spec; the last one looked at is last */
     size_t resting_count;
+    struct control_ruled ruled; /* workloads with required rules about pods (neighbours.h) */
     struct control_pods pods;
     size_t pods_count;
     uint64_t pods_made_count;
     uint64_t looks_count; /* at workloads */
     bool ledger_changed;
+    struct balance balance;
+    bool has_priorities;            /* some workload has or had another priority than 0 */
     struct control_waiting waiting; /* pods whose claims are on their way to the disk, in order */
     bool disk_missed;               /* something was left undone because the disk is stuck */
     bool room_made;                 /* resources came free: pending slots are worth another try */
     boot_ms_t room_boot_ms; /* when they last did: what we declined before no longer holds */
+    struct control_questions questions; /* to strong registers (volumes.c) */
+    size_t questions_count;
+    uint64_t questions_made_count;
+    struct control_leases leases;
+    bool leases_left; /* one of them may have no pod any more */
+    uint64_t tickets_count;
     struct object_tasks tasks;
     struct autoscalers autoscalers;
     struct control_decline declines[DECLINES_REMEMBERED_MAX];
@@ -204,6 +273,7 @@ struct claim_terms {
     bool round;                 /* intent first, for one claim round; else it starts at once */
     bool decline_if_full;       /* tell the others why not */
     bool instead;               /* the pod that it follows here was stopped for it */
+    bool preempts;              /* there is no room yet: pods of lower priority go first */
     const uint64_t *tell_first; /* nodes that hear of it before all others */
     size_t tell_first_count;
 };
@@ -223,6 +293,9 @@ uint64_t workload_holder(const struct control_view *view, const struct control_w
 /* The same for what was deleted under the workload's name before it was made. */
 uint64_t workload_predecessor_holder(const struct control *control, const struct control_view *view,
                                      const struct control_workload *workload);
+/* The workload has as many slots as its spec says; if its controller dismisses pods in an order,
+ * also those that still have some. Its spec is there. O(claims of the workload). */
+void workload_cover_claims(const struct scene *scene, struct control_workload *workload);
 /* At least so many slots are in memory. */
 void workload_make_slots(struct control_workload *workload, uint32_t count);
 /* Not later than `boot_ms`. */
@@ -230,8 +303,12 @@ void workload_due(struct control *control, struct control_workload *workload, bo
 void workload_postpone(struct control *control,
                        struct control_workload *workload); /* nothing due */
 struct control_workload *workloads_next_due(const struct control *control);
+/* All, in the order of their keys. */
+struct control_workload *workloads_first(const struct control *control);
+struct control_workload *workloads_after(const struct control_workload *workload);
 /* Those for which it matters who is there; how many slots they have. O(workloads). */
 uint64_t workloads_unsettled_slots(const struct control *control);
+/* Rules about other pods look at the nodes, too. */
 void workloads_unsettled_due(struct control *control, boot_ms_t boot_ms);
 void workloads_name_due(struct control *control, const char *key, boot_ms_t boot_ms);
 /* Those with a vacant slot, or with pods of ours and something left to do, look again. */
@@ -273,6 +350,8 @@ void failed_retire(const struct scene *scene, struct control_workload *workload)
 /* ---- tasks.c */
 /* Runs the controllers of objects that are due, OBJECTS_PER_RUN at most. */
 void tasks_run(const struct scene *scene);
+/* Writes an object that `owner` owns, as object_write (objects.h) does within a controller. */
+void object_make(const struct scene *scene, const struct store_object *owner, json_t *document);
 /* The object's controllers look at it no later than that. */
 void tasks_look(struct control *control, const char *key, boot_ms_t boot_ms);
 
@@ -285,14 +364,23 @@ void run_free(struct control_workload *workload);
 /* The cluster ended the pod, not its program. */
 bool claim_is_disrupted(const struct wire_claim *claim);
 
+/* ---- controllers/rollout.c */
+
+/* Says in the condition Progressing, if there is one, that a rollout has failed. */
+void rollout_status(const struct control_view *view, const struct control_workload *workload,
+                    json_t *status);
+
 /* ---- controllers/revisions.c */
-/* Sets the members of the status of a ReplicaSet that shows a version; nothing for other objects.
- */
-void revision_status(const struct control_view *view, const struct store_object *object,
+
+/* The workload with that uid owns the revision: an earlier one of its name may have left some. */
+bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object);
+/* Sets the members of the status of an object that shows a version; false: it is another
+ * object. */
+bool revision_status(const struct control_view *view, const struct store_object *object,
                      json_t *status);
 /* Sets status.revision of a workload whose versions are kept; nothing for others. */
-void revision_number(const struct control_view *view, const struct spec_workload *spec,
-                     const uint8_t workload_uid[static 16], json_t *status);
+void revision_number(const struct control_view *view, const struct control_workload *workload,
+                     json_t *status);
 
 /* ---- claims.c */
 /* Reads the claims of the workload's slots. `spec` must outlive the view. O(claims of it). */
@@ -307,8 +395,20 @@ bool claim_moves(const struct control_view *view, const struct spec_workload *sp
 /* ---- why.c */
 /* Why that node has no Ready pod of a workload that runs everywhere; `held`: what it has of it, if
  * anything. Returns `text`. */
-const char *why_node(const struct control_view *view, const struct control_workload *workload,
-                     const struct held *held, uint64_t node, char *text, size_t text_bytes_max);
+const char *why_node(const struct control *control, const struct control_view *view,
+                     const struct control_workload *workload, const struct held *held,
+                     uint64_t node, char *text, size_t text_bytes_max);
+
+/* Why the node has no pod of the slot; false: it would take it. */
+bool why_not(const struct control_view *view, const struct control_workload *workload,
+             const struct spec_workload *spec, const struct neighbours *neighbours,
+             const struct wire_slot *slot, const struct control_member *member,
+             char ret_reason[static PLACE_REASON_BYTES]);
+/* What it said to the slot at the workload's current generation; empty: nothing that stands. */
+struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
+                          const struct wire_slot *slot, uint64_t node);
+/* Appends the node's name. */
+void why_name_node(const struct control_view *view, uint64_t node, struct buf *text);
 
 /* ---- everywhere.c: workloads with one pod on each node that they fit */
 /* Sets the nodes of the view, which are its slots, and the place of `self` among them. */
@@ -375,6 +475,21 @@ struct control_pod *workload_pods_first(const struct control_workload *workload)
 struct control_pod *workload_pods_after(const struct control_workload *workload,
                                         const uint8_t uid[static 16]);
 
+/* ---- leases.c: of pods whose names are theirs alone */
+/* Whether the pod may start, or go on, by the lease on its name. */
+bool lease_allows(const struct scene *scene, const struct control_pod *pod);
+/* The pod was found running. */
+void lease_adopt(const struct scene *scene, struct control_pod *pod,
+                 const struct wire_claim *claim);
+/* Nothing is left of the pod. */
+void lease_leave(struct control *control, struct control_pod *pod);
+/* Asks for leases on the names of the workload's pods here, renews them, and stops pods that are
+ * about to lose theirs. */
+void leases_tend(const struct scene *scene, struct control_workload *workload);
+/* Those of pods that are gone. O(leases). */
+void leases_give_back(const struct scene *scene);
+void leases_free(struct control *control);
+
 /* ---- drain.c */
 /* Our pod has been marked as stopping: it is told so once its clients have gone elsewhere. */
 void pod_drain(const struct scene *scene, struct control_pod *pod, struct wire_claim *claim);
@@ -392,92 +507,12 @@ void deaths_note(const struct scene *scene, struct control_workload *workload);
 bool deaths_note_own(const struct scene *scene, struct control_workload *workload,
                      const struct wire_claim *claim);
 
-/* ---- declines.c */
-/* Tells the others why this node does not take the slot: for DECLINE_HOLD_MS when it has no room,
- * for REFUSED_HOLD_MS when it could not start the pod. */
-void decline_make(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
-                  const char *reason, uint32_t hold_ms);
-bool decline_is_refusal(const struct wire_decline *decline);
-/* There is room again: what would fit now is no longer declined. */
-void declines_take_back(const struct scene *scene);
-
 /* ---- slots.c */
 /* A Pod that was deleted and made again does not run twice: the new one waits until nothing is left
  * of the old one, or its node is dead. */
 bool workload_awaits_predecessor(const struct scene *scene,
                                  const struct control_workload *workload);
 void workload_evaluate(const struct scene *scene, struct control_workload *workload);
-
-/* ---- spread.c */
-/* Zones that are told apart; the nodes of all others count as one more. */
-#define ZONES_MAX 64
-
-/* Nodes that may run pods of a workload, whatever the slot, and how many of its slots each holds:
- * found once an evaluation, when the first slot asks. Zeroed: not yet. */
-struct candidates {
-    bool found;
-    struct place_candidate *nodes;
-    uint8_t *zones; /* of each node: its place in the arrays below */
-    size_t count;
-    size_t preferred_count; /* the others have a PreferNoSchedule taint */
-    uint64_t zone_hashes[ZONES_MAX];
-    uint32_t zone_replicas[ZONES_MAX + 1];
-    size_t zones_count;
-};
-/* Does nothing when they are found already. */
-void candidates_find(const struct scene *scene, const struct control_workload *workload,
-                     struct candidates *candidates);
-void candidates_fini(struct candidates *candidates);
-/* The node holds one more slot, or is about to. Does nothing for other nodes. O(log n). */
-void candidates_add_replica(struct candidates *candidates, uint64_t node);
-struct place_candidate candidate_at(const struct candidates *candidates, size_t index);
-
-/* ---- chains.c */
-/* A slot's candidates that have not declined, in order; this node also when it has had room since.
- */
-struct chain {
-    struct place_candidate *nodes;
-    size_t count;
-    boot_ms_t longer_boot_ms; /* when the first decline is over; BOOT_MS_NEVER: none stands */
-    uint32_t refusals_count;  /* nodes that could not start it lately */
-};
-struct chain slot_chain(const struct scene *scene, const struct control_workload *workload,
-                        struct candidates *candidates, uint32_t ordinal);
-void chain_fini(struct chain *chain);
-/* The node's decline of the slot at the workload's current generation stands. */
-bool slot_declined(const struct scene *scene, const struct control_workload *workload,
-                   uint32_t ordinal, uint64_t node);
-const struct control_member *member_of(const struct control_view *view, uint64_t node);
-
-/* ---- refusals.c */
-/* decline_make with as much of a pod's message as fits, cut between characters. */
-void decline_because(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
-                     struct bytes message, uint32_t hold_ms);
-/* The runtime says that the pod cannot be started here, or that it is not so. */
-void refusal_note(const struct scene *scene, struct control_pod *pod,
-                  const struct wire_claim *status, bool refused);
-/* If our pod of the slot has not started for long: gives the slot to a node that may start it. */
-void refusal_move(const struct scene *scene, struct control_workload *workload,
-                  struct candidates *candidates, const struct slot_claims *slot);
-
-/* ---- offers.c */
-void offers_make(const struct scene *scene, struct control_workload *workload,
-                 struct candidates *candidates, const struct slot_claims *claims,
-                 const struct slot_wish *wishes);
-/* For the holder of an old pod who has no room for the new one beside it: offers the slot to
- * another node, one at a time, until one has made it or all have declined; then again when that is
- * over. */
-void offer_elsewhere(const struct scene *scene, struct control_workload *workload,
-                     struct candidates *candidates, uint32_t ordinal);
-/* An offer of the slot is out and may still be taken; the workload is due when that is over. */
-bool offer_is_out(const struct scene *scene, struct control_workload *workload, uint32_t ordinal);
-/* Those of slots that have a pod of the current template are over; all, when `claims` is NULL. */
-void offers_forget(struct control_workload *workload, const struct slot_claims *claims);
-
-/* ---- advance.c */
-void slots_advance(const struct scene *scene, struct control_workload *workload,
-                   struct candidates *candidates, const struct slot_claims *claims,
-                   const struct slot_wish *wishes);
 
 /* ---- versions.c */
 /* False: there is no current version, or it makes no sense. Free with version_fini. */

@@ -15,6 +15,7 @@
 
 #include "base/buf.h"
 #include "base/time.h"
+#include "spec/revision.h"
 #include "spec/workload.h"
 #include "wire/wire.h"
 
@@ -69,6 +70,7 @@ struct slot_claims {
     bool instead;          /* that one's old pod was stopped first */
     bool old;              /* some claim has another than the current template */
     bool current;          /* some claim has the current template and is not stopping */
+    bool started;          /* some pod has started and is not stopping, of any template */
     bool serves;           /* some pod serves, of any template */
     bool done;             /* a pod of the current template serves */
     struct slot_outcome outcome;
@@ -109,6 +111,7 @@ struct workload_view {
     struct pod_counts pods;
     struct run_progress progress;
     struct instant now;
+    uint64_t occupancy;        /* changes when a pod comes to a node, begins to stop, or is gone */
     boot_ms_t changes_boot_ms; /* when time alone makes another pod available; or BOOT_MS_NEVER */
 };
 
@@ -136,6 +139,9 @@ struct controller {
     /* Pods have the same names each time, so that a new one waits until nothing is left of one that
      * was deleted under its name. */
     bool names_fixed;
+    /* No two pods of one name run at once, also when members do not hear each other: a pod runs
+     * only while its node has a lease on the name (leases.c). */
+    bool leased;
     /* A pod that failed for good keeps its slot. Else another pod takes the slot, and the failed
      * one stays to be seen for a while. One that succeeded always keeps it. */
     bool failed_holds;
@@ -146,9 +152,18 @@ struct controller {
     bool ends;
 
     uint32_t (*slots)(const struct spec_workload *spec);
+    /* Whether the slot should have a pod. One that should not is there as long as it has pods, and
+     * `decide` says when these stop. NULL: all slots should, and the pods of others stop at once.
+     */
+    bool (*wants)(const struct spec_workload *spec, uint32_t ordinal);
     /* `wishes` are zeroed, one for each slot. Returns when time alone will change them;
      * BOOT_MS_NEVER: it will not. */
     boot_ms_t (*decide)(const struct workload_view *workload, struct slot_wish *wishes);
+    /* Of one whose pods run to an end: whether it has ended, which others may wait for. NULL: it
+     * never does. */
+    bool (*is_over)(const struct workload_view *workload);
+    /* Whether pods that have a place may start now. NULL: they may. */
+    bool (*may_start)(const struct workload_view *workload);
     /* Appends the name of the pod with that uid. */
     void (*name_pod)(const struct spec_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name);
@@ -159,27 +174,32 @@ struct controller {
     const char *const *status_numbers;
 };
 
-extern const struct controller controller_pod, controller_deployment, controller_daemonset,
-    controller_job;
+extern const struct controller controller_pod, controller_deployment, controller_statefulset,
+    controller_daemonset, controller_replicaset, controller_replicationcontroller, controller_job;
 
 /* By the key of the workload's object. Never NULL: pods of a kind that only newer members know are
  * kept in order as those of a Deployment. */
 const struct controller *controller_of(const char *key);
+/* The slot should have a pod. */
+bool controller_wants(const struct controller *controller, const struct spec_workload *spec,
+                      uint32_t ordinal);
 
 /* ---- for several controllers */
 
 /* Rolling update, or Recreate, by spec.strategy and spec.paused (rolling.c). */
 boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_wish *wishes);
-/* A template's hash in names and labels: 7d4b9c6f5. Returns `text`. */
-#define TEMPLATE_TEXT_BYTES 10
-const char *template_text(uint64_t template_hash, char text[static TEMPLATE_TEXT_BYTES]);
-/* web-7d4b9c6f5 */
-void name_with_template(const struct spec_workload *spec, struct buf *name);
+/* All pods run the current template and are available, and there are no others. */
+bool rollout_complete(const struct workload_view *workload);
+/* Of the slot's old pods, one was to replace another and was never available. */
+bool slot_has_failed(const struct slot_claims *slot);
 /* web-7d4b9c6f5-x8k2p: from the workload's name, its template and the pod. */
 void name_from_template(const struct spec_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name);
+/* web-x8k2p: from the workload's name and the pod. */
+void name_from_workload(const struct spec_workload *spec, uint32_t ordinal,
+                        const uint8_t uid[static 16], struct buf *name);
 /* Appends "-" and five letters that follow from the uid. */
-#define NAME_SUFFIX_CHARS 6
+#define NAME_SUFFIX_CHARS SPEC_REVISION_POD_CHARS
 void name_suffix(const uint8_t uid[static 16], struct buf *name);
 /* Appends the workload's name, cut so that a pod's name with `more_chars` after it is a host name.
  */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "control_internal.h"
+#include "where.h"
 
 static struct control_decline *find(struct control *control, const uint8_t workload_uid[static 16],
                                     uint32_t ordinal)

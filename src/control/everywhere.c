@@ -5,6 +5,7 @@
  */
 #include "base/memory.h"
 #include "control_internal.h"
+#include "where.h"
 
 /* A node that is too small for the pod should have one, too: users see it wait, and why. */
 static bool is_wanted(const struct spec_workload *spec, const struct wire_member *record)
@@ -71,4 +72,5 @@ void everywhere_fill(const struct scene *scene, struct control_workload *workloa
     else
         workload_due(scene->control, workload, chain.longer_boot_ms);
     chain_fini(&chain);
+    preempt_for(scene, workload, candidates, 0, slot_vacant_since(workload, 0));
 }

@@ -32,7 +32,9 @@ void failed_retire(const struct scene *scene, struct control_workload *workload)
         memcpy(uid, pod->uid, sizeof(uid));
         boot_ms_t until_boot_ms = pod->finished_boot_ms + FAILED_KEPT_MS;
         bool failed = pod->finished && !pod->stopping && !workload->controller->failed_holds;
-        bool over = scene->view->now.boot_ms >= until_boot_ms && !workload->controller->ends;
+        /* The next pod of the slot may need the name. */
+        bool over = (scene->view->now.boot_ms >= until_boot_ms && !workload->controller->ends) ||
+                    workload->controller->names_fixed;
         if (failed && (over || is_superseded(workload, pod)))
             pod_stop(scene, pod, "it failed some time ago", false);
         else if (failed && !workload->controller->ends)

@@ -5,8 +5,9 @@
  * nothing to do unless it is dead. So a controller compares what is there with what should be, and
  * writes the difference; to do so twice must do no harm.
  *
- * A controller writes only objects that it made. The uid of such an object follows from its owner
- * and its name, so that two nodes that act at once make the same one.
+ * A controller writes only objects that it made (one that goes back to an earlier template writes
+ * that, too). The uid of such an object follows from its owner and its name, so that two nodes that
+ * act at once make the same one.
  */
 #ifndef SHOAL_CONTROL_OBJECTS_H
 #define SHOAL_CONTROL_OBJECTS_H
@@ -24,7 +25,7 @@ struct object_view {
     const struct store *store;
     struct instant now;
     struct autoscalers *autoscalers; /* what this node knows for them (autoscalers.h) */
-    /* What is held of it, if it is a workload that runs to an end; else NULL. */
+    /* What is held of it, if it is a workload whose slots are not those of nodes; else NULL. */
     const struct workload_view *workload;
 };
 
@@ -33,9 +34,21 @@ struct object_writer;
 /* Writes an object that this one owns: `document` is as a user would write it, without its owner,
  * and is taken. An unchanged one costs nothing. `never_again`: once deleted it is not made anew. */
 void object_write(const struct object_writer *writer, json_t *document, bool never_again);
+/* Writes an object that nobody owns, so that it may outlive this one; nothing happens if there is
+ * one of its name. Its uid follows from its name alone. */
+void object_write_once(const struct object_writer *writer, json_t *document);
 /* Tells whoever reads this node's log about the object. */
 void object_report(const struct object_writer *writer, const char *message);
+/* Makes this object an owner of the one under the key, or no longer. */
+void object_own(const struct object_writer *writer, const char *key, bool owns);
+/* The run that the controller looks at is sent to its MLflow server, by this node. */
+void object_track(const struct object_writer *writer);
 void object_delete(const struct object_writer *writer, const char *key);
+/* Writes another version of an object that is there, whoever made it. `document`: all of it, made
+ * of what was canonical; taken. */
+void object_change(const struct object_writer *writer, json_t *document);
+/* Takes a finalizer off the object that the controller looks at, which may delete it. */
+void object_release(const struct object_writer *writer, const char *finalizer);
 /* Keys of the objects that name this one as an owner, by name alone: of an earlier one, too.
  * `visit` must not write. */
 void object_each_owned(const struct object_writer *writer,
@@ -47,7 +60,31 @@ struct object_controller {
     boot_ms_t (*reconcile)(const struct object_view *view, const struct object_writer *writer);
 };
 
+/* What the controller of a Job wrote down: "started" and "ended" (ms), "result" ("": it runs,
+ * "Complete", or why it failed), "message" and "images" of its last pod. A new reference; NULL:
+ * nothing yet. */
+json_t *job_progress(const struct store *store, const struct spec_key *job,
+                     const uint8_t uid[static 16]);
+
+/* The same of a PipelineRun: its status, as users see it. */
+json_t *pipelinerun_progress(const struct store *store, const struct spec_key *run,
+                             const uint8_t uid[static 16]);
+
+/* endings.c: adds the last two of a Job's. */
+void ending_write(const struct store *store, const uint8_t workload_uid[static 16], bool succeeded,
+                  json_t *document);
+/* Adds "messages", what the pods of all indexes wrote that have succeeded so far. */
+void endings_write(const struct store *store, const struct spec_key *job,
+                   const uint8_t uid[static 16], json_t *document);
+
 extern const struct object_controller object_controller_garbage, object_controller_revisions,
-    object_controller_autoscaler, object_controller_job, object_controller_cronjob;
+    object_controller_autoscaler, object_controller_job, object_controller_cronjob,
+    object_controller_pipeline, object_controller_pipelinerun, object_controller_volumes,
+    object_controller_claim_templates, object_controller_rollout;
+
+/* Keys of the StatefulSets that may have made the claim for a member: "a-b-c-0" is "a" of "b-c", or
+ * "a-b" of "c". They need not exist. */
+void claim_templates_each_set(const char *claim_key, void (*visit)(void *context, const char *key),
+                              void *context);
 
 #endif

@@ -8,27 +8,7 @@
 
 #include "base/memory.h"
 #include "control_internal.h"
-
-/* Load in parts per million of the fullest dimension, with `extra` pods of this workload on top. */
-static uint64_t load_ppm(const struct control_member *member, const struct spec_requests *requests,
-                         uint64_t extra)
-{
-    const struct wire_resources *used = &member->allocated;
-    const struct wire_resources *capacity = &member->record->capacity;
-    const uint64_t pairs[][2] = {
-        {used->cpu_milli + extra * requests->cpu_milli, capacity->cpu_milli},
-        {used->memory_bytes + extra * requests->memory_bytes, capacity->memory_bytes},
-        {used->pods + extra, capacity->pods},
-    };
-    uint64_t worst_ppm = 0;
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
-        uint64_t capacity_amount = pairs[i][1] ? pairs[i][1] : 1;
-        uint64_t ppm = (uint64_t)((unsigned __int128)pairs[i][0] * 1000000 / capacity_amount);
-        if (ppm > worst_ppm)
-            worst_ppm = ppm;
-    }
-    return worst_ppm;
-}
+#include "where.h"
 
 struct plan {
     uint64_t *tentative; /* per member of the view: pods of this workload on their way */
@@ -44,7 +24,8 @@ static size_t index_of(const struct control_view *view, uint64_t node)
 
 static bool equally_spread(const struct place_candidate *a, const struct place_candidate *b)
 {
-    return a->replicas == b->replicas && a->zone_replicas == b->zone_replicas;
+    return a->points == b->points && a->replicas == b->replicas &&
+           a->zone_replicas == b->zone_replicas;
 }
 
 /* A node to pass over; unless `always`, only where another holds as few replicas. */
@@ -53,34 +34,40 @@ struct avoided {
     bool always;
 };
 
+/* Nodes that are full by what they said last come after all others: that may be outdated. A
+ * workload that packs takes the first that has room. */
 static uint64_t choose(const struct scene *scene, const struct control_workload *workload,
-                       uint32_t ordinal, struct plan *plan, struct avoided avoided)
+                       uint32_t ordinal, struct plan *plan, struct avoided avoided, bool *ret_fits)
 {
     struct chain chain = slot_chain(scene, workload, plan->candidates, ordinal);
     const struct place_candidate *first = NULL;
-    uint64_t best_node = 0;
-    uint64_t best_ppm = 0;
+    uint64_t best_node = 0, best_ppm = 0, full_node = 0;
     for (size_t i = 0, seen = 0; i < chain.count && seen < TOP_CANDIDATES; i++) {
         const struct place_candidate *candidate = &chain.nodes[i];
         size_t index = index_of(scene->view, candidate->node);
         bool avoid = candidate->node == avoided.node && chain.count > 1;
         if (avoid && avoided.always)
             continue;
+        uint64_t ppm = member_load_ppm(&scene->view->members[index], &workload->spec->requests,
+                                       plan->tentative[index] + 1);
+        if (ppm > LOAD_FULL_PPM) {
+            full_node = full_node == 0 && !avoid ? candidate->node : full_node;
+            continue;
+        }
         first = first == NULL ? candidate : first;
         if (!equally_spread(first, candidate))
             break;
         if (avoid)
             continue;
         seen++;
-        uint64_t ppm = load_ppm(&scene->view->members[index], &workload->spec->requests,
-                                plan->tentative[index] + 1);
-        if (best_node == 0 || ppm < best_ppm) {
+        if (best_node == 0 || (ppm < best_ppm && !plan->candidates->packs)) {
             best_node = candidate->node;
             best_ppm = ppm;
         }
     }
-    if (best_node == 0 && first != NULL)
-        best_node = first->node;
+    *ret_fits = first != NULL;
+    if (best_node == 0)
+        best_node = first != NULL ? first->node : full_node;
     chain_fini(&chain);
     return best_node;
 }
@@ -128,7 +115,7 @@ static void plan_pod(const struct scene *scene, struct plan *plan, uint64_t node
 static void count_outstanding(const struct scene *scene, const struct control_workload *workload,
                               const struct slot_claims *claims, struct plan *plan)
 {
-    candidates_find(scene, workload, plan->candidates);
+    candidates_find(scene, workload, workload->spec, plan->candidates);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct control_offer offer = offer_of(workload, i);
         size_t index =
@@ -158,6 +145,7 @@ static void send_to(const struct scene *scene, struct control_workload *workload
 {
     struct wire_offer *offers = MEM_NEW_ARRAY(struct wire_offer, workload->slots_count);
     size_t offers_count = 0;
+    bool again = false;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         if (plan->chosen[i] != node)
             continue;
@@ -167,6 +155,7 @@ static void send_to(const struct scene *scene, struct control_workload *workload
         offer->workload_key = (struct bytes){(const uint8_t *)workload->key, strlen(workload->key)};
         offer->object_generation = workload->generation;
         const struct control_offer before = offer_of(workload, i);
+        again = again || before.node == node;
         note_offer(workload, i,
                    &(struct control_offer){.offered_boot_ms = scene->view->now.boot_ms,
                                            .node = node,
@@ -174,7 +163,7 @@ static void send_to(const struct scene *scene, struct control_workload *workload
     }
     if (offers_count > 0) {
         scene->output->send_offers(scene->output->context, node, workload->key, offers,
-                                   offers_count);
+                                   offers_count, again);
         workload_due(scene->control, workload, scene->view->now.boot_ms + OFFER_RETRY_MS);
     }
     mem_free(offers);
@@ -200,8 +189,9 @@ void offers_make(const struct scene *scene, struct control_workload *workload,
         counted = true;
         /* One offer may have been lost; who does not answer twice is passed over. */
         const struct control_offer offer = offer_of(workload, i);
+        bool fits = false;
         uint64_t node = choose(scene, workload, i, &plan,
-                               (struct avoided){.node = offer.node, .always = offer.again});
+                               (struct avoided){.node = offer.node, .always = offer.again}, &fits);
         if (node == 0)
             continue;
         plan_pod(scene, &plan, node);
@@ -230,8 +220,9 @@ void offer_elsewhere(const struct scene *scene, struct control_workload *workloa
         .tentative = MEM_NEW_ARRAY(uint64_t, scene->view->members_count),
         .chosen = MEM_NEW_ARRAY(uint64_t, workload->slots_count),
     };
-    uint64_t node =
-        choose(scene, workload, ordinal, &plan, (struct avoided){.node = self, .always = true});
+    bool fits = false;
+    uint64_t node = choose(scene, workload, ordinal, &plan,
+                           (struct avoided){.node = self, .always = true}, &fits);
     if (node != 0 && node != self) {
         plan.chosen[ordinal] = node;
         send_to(scene, workload, &plan, node);
@@ -240,4 +231,33 @@ void offer_elsewhere(const struct scene *scene, struct control_workload *workloa
     }
     mem_free(plan.tentative);
     mem_free(plan.chosen);
+}
+
+void offer_to(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
+              uint64_t node)
+{
+    struct wire_offer offer = {.slot.ordinal = ordinal,
+                               .workload_key = text_bytes(workload->key),
+                               .object_generation = workload->generation,
+                               .balances = true};
+    memcpy(offer.slot.workload_uid, workload->uid, sizeof(offer.slot.workload_uid));
+    note_offer(workload, ordinal,
+               &(struct control_offer){.offered_boot_ms = scene->view->now.boot_ms, .node = node});
+    scene->output->send_offers(scene->output->context, node, workload->key, &offer, 1, false);
+}
+
+void offers_foresee(const struct scene *scene, struct control_workload *workload,
+                    struct candidates *candidates, const bool *vacant, uint64_t *ret_nodes)
+{
+    struct plan plan = {.candidates = candidates,
+                        .tentative = MEM_NEW_ARRAY(uint64_t, scene->view->members_count)};
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        bool fits = false;
+        uint64_t node =
+            vacant[i] ? choose(scene, workload, i, &plan, (struct avoided){.node = 0}, &fits) : 0;
+        ret_nodes[i] = fits ? node : 0;
+        if (ret_nodes[i] != 0)
+            plan_pod(scene, &plan, node);
+    }
+    mem_free(plan.tentative);
 }

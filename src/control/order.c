@@ -8,6 +8,7 @@ struct held held_of(const struct store_claim_brief *claim)
         .present = true,
         .ready = claim->ready,
         .instead = claim->instead,
+        .moves = claim->moves,
         .state = claim->state,
         .node = claim->node,
         .template_hash = claim->template_hash,

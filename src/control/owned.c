@@ -74,6 +74,17 @@ void owned_each(const struct object_tasks *tasks, const char *owner, owned_visit
         visit(context, owned->child);
 }
 
+void owned_each_owner(const struct object_tasks *tasks, const char *child, owned_visit visit,
+                      void *context)
+{
+    struct object_owned first = {.owner = "", .child = child};
+    struct owned_by_child tree = tasks->by_child;
+    const struct object_owned *owned = RB_NFIND(owned_by_child, &tree, &first);
+    for (; owned != NULL && strcmp(owned->child, child) == 0;
+         owned = RB_NEXT(owned_by_child, NULL, (struct object_owned *)(uintptr_t)owned))
+        visit(context, owned->owner);
+}
+
 void owned_free(struct object_tasks *tasks)
 {
     struct object_owned *owned = NULL;

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "control_internal.h"
 #include "spec/pod.h"
+#include "where.h"
 
 static int compare_pods(const struct control_pod *a, const struct control_pod *b)
 {
@@ -97,6 +98,7 @@ struct control_pod *pod_new(struct control *control, struct control_workload *wo
 static void pod_free(struct control *control, struct control_pod *pod)
 {
     pod_forget_disk(control, pod);
+    lease_leave(control, pod);
     RB_REMOVE(control_pods, &control->pods, pod);
     RB_REMOVE(control_workload_pods, &pod->workload->pods, pod);
     control->pods_count--;
@@ -141,7 +143,8 @@ static struct wire_resources requests_of(const struct spec_workload *spec,
 
 /* False: not here, and why. */
 static bool book(const struct scene *scene, const struct spec_workload *spec,
-                 const uint8_t pod_uid[static 16], char ret_reason[static PLACE_REASON_BYTES])
+                 const uint8_t pod_uid[static 16], bool force,
+                 char ret_reason[static PLACE_REASON_BYTES])
 {
     struct control *control = scene->control;
     if (disk_is_stuck(scene)) {
@@ -152,10 +155,22 @@ static bool book(const struct scene *scene, const struct spec_workload *spec,
         (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%s", scene->view->pressure);
         return false;
     }
-    if (!place_ledger_admit(&control->ledger, pod_uid, spec, false, ret_reason))
+    if (!place_ledger_admit(&control->ledger, pod_uid, spec, force, ret_reason))
         return false;
     control->ledger_changed = true;
     return true;
+}
+
+/* False: the data of its claims is elsewhere. */
+static bool has_volumes(const struct scene *scene, const struct spec_workload *spec,
+                        uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
+{
+    const struct control_member *self = member_of(scene->view, scene->control->config.node);
+    struct volumes_place place;
+    if (spec->claims_count == 0 || self == NULL)
+        return true;
+    volumes_place(scene->view, spec, ordinal, &place);
+    return volumes_allow(&place, self->record, ret_reason);
 }
 
 bool pod_claim(const struct scene *scene, struct control_workload *workload,
@@ -164,6 +179,7 @@ bool pod_claim(const struct scene *scene, struct control_workload *workload,
     struct control *control = scene->control;
     const struct spec_workload *spec = version->spec;
     struct wire_device_count devices[PLACE_DEVICES_MAX];
+    const struct control_member *self = member_of(scene->view, control->config.node);
     struct wire_claim claim = {
         .slot.ordinal = ordinal,
         .object_generation = version->generation,
@@ -173,14 +189,19 @@ bool pod_claim(const struct scene *scene, struct control_workload *workload,
         .rank = terms->rank,
         .instead = terms->instead,
         .deaths = deaths_known(workload, scene->view->now.boot_ms),
+        .site = self != NULL ? moves_site(self->record) : 0,
         .state = WIRE_CLAIM_STATE_INTENT,
+        .message = text_bytes(terms->preempts  ? "pods of lower priority make room for it"
+                              : spec->run.gang ? "it starts when all pods of its gang have a place"
+                                               : ""),
         .has_requests = true,
         .requests = requests_of(spec, devices),
     };
     char reason[PLACE_REASON_BYTES];
     memcpy(claim.slot.workload_uid, workload->uid, sizeof(claim.slot.workload_uid));
     make_uid(control, claim.pod_uid);
-    if (!book(scene, spec, claim.pod_uid, reason)) {
+    if (!has_volumes(scene, spec, ordinal, reason) ||
+        !book(scene, spec, claim.pod_uid, terms->preempts, reason)) {
         if (terms->decline_if_full)
             decline_make(scene, workload, ordinal, reason, DECLINE_HOLD_MS);
         return false;
@@ -190,6 +211,7 @@ bool pod_claim(const struct scene *scene, struct control_workload *workload,
     claim.pod_name = text_bytes(buf_text(&name));
     struct control_pod *pod = pod_new(control, workload, &claim);
     pod->grace_ms = (uint64_t)spec->grace_seconds * 1000;
+    pod->preempts = terms->preempts;
     pod->intent_until_boot_ms = scene->view->now.boot_ms + (terms->round ? CLAIM_ROUND_MS : 0);
     pod_await_disk(control, pod,
                    pod_publish(scene, &claim, terms->tell_first, terms->tell_first_count));
@@ -220,6 +242,18 @@ void pod_start(const struct scene *scene, struct control_workload *workload,
         pod_stop(scene, pod, "its template is in no history any more", true);
         return;
     }
+    if (!volumes_ready(scene, workload, pod, version.spec)) {
+        version_fini(&version);
+        return;
+    }
+    /* Now it is known whether they bind it to this node, which is as good as a lease. */
+    workload->leased = workload->leased || (workload->controller->leased &&
+                                            !volumes_hold(scene->view, version.spec, pod->ordinal));
+    if (!lease_allows(scene, pod)) {
+        version_fini(&version);
+        return;
+    }
+    now = store_claim(scene->view->store, scene->control->config.node, pod->uid);
     struct wire_claim claim = *now;
     claim.state = WIRE_CLAIM_STATE_STARTING;
     pod->intent_until_boot_ms = BOOT_MS_NEVER;

@@ -5,6 +5,7 @@
  * refused it lately, since that one may have the image or the path.
  */
 #include "control_internal.h"
+#include "where.h"
 
 /* Before the slot moves for the first time; doubled for each node that has refused it lately. */
 #define MOVE_MS     30000

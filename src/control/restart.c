@@ -88,6 +88,7 @@ void control_adopt(struct control *control, const struct control_view *view,
     const struct scene scene = {.control = control, .view = view, .output = output};
     struct control_pod *pod = book_known(&scene, claim, true);
     ASSERT(pod != NULL);
+    lease_adopt(&scene, pod, claim);
     struct wire_claim adopted = *claim;
     adopted.adopted = true;
     pod_apply_status(&scene, pod, &adopted, status);
@@ -109,6 +110,32 @@ static void note_past(struct control_workload *workload, const struct wire_claim
                                             .template_hash = claim->template_hash});
 }
 
+/* A newer one of the slot was given up: it does not go back to what this one ran (design 10, 8). */
+static bool is_superseded(const struct control_workload *workload, const struct wire_claim *claim)
+{
+    uint32_t ordinal = claim->slot.ordinal;
+    return ordinal < workload->slots_made_count &&
+           claim->object_generation < slot_past(workload, ordinal).generation;
+}
+
+/* The same for those that were resumed before the newer one. */
+static void stop_superseded(const struct scene *scene, const struct control_workload *workload,
+                            const struct wire_claim *newer)
+{
+    struct control_pod *pod = workload_pods_first(workload);
+    while (pod != NULL) {
+        uint8_t uid[16];
+        const struct wire_claim *claim =
+            store_claim(scene->view->store, scene->control->config.node, pod->uid);
+        memcpy(uid, pod->uid, sizeof(uid));
+        if (claim != NULL && claim->slot.ordinal == newer->slot.ordinal &&
+            claim->state == WIRE_CLAIM_STATE_INTENT &&
+            claim->object_generation < newer->object_generation)
+            pod_stop(scene, pod, "a newer pod had followed it", false);
+        pod = workload_pods_after(workload, uid);
+    }
+}
+
 void control_resume(struct control *control, const struct control_view *view,
                     const struct wire_claim *claim, uint64_t wait_ms,
                     const struct control_output *output)
@@ -116,7 +143,8 @@ void control_resume(struct control *control, const struct control_view *view,
     const struct scene scene = {.control = control, .view = view, .output = output};
     struct wire_claim resumed = *claim;
     struct control_workload *workload = ensure_workload_of(&scene, claim);
-    bool gives_up = !is_finished(claim) && deaths_note_own(&scene, workload, claim);
+    bool gives_up = !is_finished(claim) &&
+                    (deaths_note_own(&scene, workload, claim) || is_superseded(workload, claim));
     struct control_pod *pod = gives_up ? NULL : book_known(&scene, claim, false);
     if (pod == NULL || !pod->finished) {
         resumed.state = WIRE_CLAIM_STATE_INTENT;
@@ -129,6 +157,7 @@ void control_resume(struct control *control, const struct control_view *view,
                           is free for others */
         note_past(workload, claim);
         past_keep(&scene, workload, claim);
+        stop_superseded(&scene, workload, claim);
         resumed.state = WIRE_CLAIM_STATE_RELEASED;
     } else if (!pod->finished) {
         resumed.deaths = deaths_known(workload, view->now.boot_ms);

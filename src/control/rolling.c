@@ -3,7 +3,7 @@
  * acts for its own (proto/placement.md 5; invariant 9 of the design). Three rules:
  *
  *   beside     the first maxSurge slots that are not done start the new pod beside the old one, or,
- *              without the room for two, on another node
+ *              without the room for two, on another node; fewer while later slots have two pods
  *   instead    an old pod that serves stops first while those that are missing, and those before it
  *              that may stop just now, are fewer than maxUnavailable
  *   renew      a slot that serves nobody loses nothing: it gets the new template, but no more than
@@ -23,7 +23,13 @@ struct rollout {
     uint32_t surge, unavailable;
     uint32_t starting; /* slots whose pod of the current template does not serve yet */
     uint32_t missing;  /* slots without a serving pod */
+    uint32_t doubled;  /* slots that are not done and have two pods, also of two old templates */
 };
+
+static bool is_doubled(const struct slot_claims *slot)
+{
+    return !slot->done && slot->running > 1;
+}
 
 static struct rollout rollout_of(const struct workload_view *workload)
 {
@@ -33,6 +39,7 @@ static struct rollout rollout_of(const struct workload_view *workload)
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         rollout.starting += workload->slots[i].current && !workload->slots[i].done;
         rollout.missing += !workload->slots[i].serves;
+        rollout.doubled += is_doubled(&workload->slots[i]);
     }
     return rollout;
 }
@@ -46,9 +53,16 @@ static bool stands_beside(const struct slot_claims *slot)
            slot->current_node == slot->old_node;
 }
 
-static bool has_failed(const struct slot_claims *slot)
+bool slot_has_failed(const struct slot_claims *slot)
 {
     return slot->idle_count > 0 && (slot->old_node != 0 || slot->idle_last > slot->idle_first);
+}
+
+bool rollout_complete(const struct workload_view *workload)
+{
+    const struct pod_counts *pods = &workload->pods;
+    uint32_t replicas = workload->spec->replicas;
+    return pods->available >= replicas && pods->updated == pods->active && pods->active == replicas;
 }
 
 /* Recreate: nothing of the new template starts while anything of the old one is left. */
@@ -76,6 +90,7 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_wish 
     uint32_t place = 0;          /* among the slots that are not done, or have two pods still */
     uint32_t serving_before = 0; /* old ones that may stop just now */
     uint32_t broken_before = 0;  /* slots that serve nobody, without the current template */
+    uint32_t doubled_behind = rollout.doubled;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_claims *slot = &workload->slots[i];
         struct slot_wish *wish = &wishes[i];
@@ -86,8 +101,10 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_wish 
             place += slot->running > 1; /* the old pod, elsewhere, has not heard of it yet */
             continue;
         }
-        wish->tidy = !paused && has_failed(slot);
-        wish->beside = !paused && slot->serves && place < rollout.surge;
+        wish->tidy = !paused && slot_has_failed(slot);
+        doubled_behind -= is_doubled(slot);
+        wish->beside =
+            !paused && slot->serves && !is_doubled(slot) && place + doubled_behind < rollout.surge;
         wish->instead = slot->serves
                             ? !paused && rollout.missing + serving_before < rollout.unavailable
                             : renew;

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "control_internal.h"
+#include "where.h"
 
 /* Our pods that nobody wants: the workload is gone or has fewer replicas. */
 static void stop_unwanted(const struct scene *scene, const struct control_workload *workload)
@@ -14,12 +15,16 @@ static void stop_unwanted(const struct scene *scene, const struct control_worklo
         if (workload->deleted)
             pod_stop(scene, pod, "the workload was deleted", false);
         else if (workload->spec_valid && pod->ordinal >= workload->slots_count)
-            pod_stop(scene, pod, "the workload was scaled down", false);
+            pod_stop(scene, pod,
+                     workload->spec->ends ? "the workload was deleted"
+                                          : "the workload was scaled down",
+                     false);
         pod = workload_pods_after(workload, uid);
     }
 }
 
-/* What became of several pods of a Job is written down together. */
+/* What became of several pods of a Job is written down together, unless it is the end of the Job:
+ * the next step of a pipeline waits for that. */
 #define PROGRESS_DELAY_MS 200
 
 /* ---- one slot */
@@ -30,19 +35,23 @@ static bool same_pod(const struct held *a, const struct held *b)
 }
 
 /* Design 6: the surplus claim yields, and only after the winner is Ready; one that has not started
- * yields at once. So does one that a newer one of ours has followed: its end had not reached the
- * disk when this node restarted, and the slot does not go back (design 10, 8). */
-static void yield_surplus(const struct scene *scene, const struct slot_claims *slot,
-                          const struct held *own)
+ * yields at once. That holds for two old templates as well, of which the newer one wins. So does
+ * one that a newer one of ours has followed: its end had not reached the disk when this node
+ * restarted, and the slot does not go back (design 10, 8). Where only one may run at a time, one
+ * that has not started yields whatever the other one's template is, which could not be replaced
+ * else. */
+static void yield_surplus(const struct scene *scene, const struct control_workload *workload,
+                          const struct slot_claims *slot, const struct held *own)
 {
     bool intent = own->present && own->state == WIRE_CLAIM_STATE_INTENT;
-    bool falls = intent && own->object_generation < slot->own_newest;
+    bool falls = intent && (own->object_generation < slot->own_newest ||
+                            (workload->controller->leased && slot->started));
     if (!own->present || (same_pod(own, &slot->best) && !falls))
         return;
     bool same_template = own->template_hash == slot->best.template_hash;
     bool not_started = intent && (same_template || slot->current);
-    bool winner_serves =
-        same_template ? slot->best.ready || held_finished(&slot->best) : slot->done;
+    bool winner_serves = same_template ? slot->best.ready || held_finished(&slot->best)
+                                       : slot->done || slot->best.available;
     if (!falls && !not_started && !winner_serves)
         return;
     struct control_pod *pod = pod_find(scene->control, own->pod_uid);
@@ -51,17 +60,20 @@ static void yield_surplus(const struct scene *scene, const struct slot_claims *s
 }
 
 static void start_matured(const struct scene *scene, struct control_workload *workload,
-                          const struct slot_claims *slot)
+                          const struct workload_view *view, const struct slot_claims *slot)
 {
     if (!slot->own.present || slot->own.state != WIRE_CLAIM_STATE_INTENT)
         return;
     struct control_pod *pod = pod_find(scene->control, slot->own.pod_uid);
     if (pod == NULL || pod->stopping || pod->intent_until_boot_ms == BOOT_MS_NEVER)
         return;
+    if (workload->controller->may_start != NULL && !workload->controller->may_start(view))
+        return; /* the controller says when to look again */
     if (scene->view->now.boot_ms < pod->intent_until_boot_ms) {
         workload_due(scene->control, workload, pod->intent_until_boot_ms);
     } else if (pod->sequence == 0) {
-        pod_start(scene, workload, pod);
+        if (preempt_is_over(scene, workload, pod) && lease_allows(scene, pod))
+            pod_start(scene, workload, pod);
     } else if (!disk_is_stuck(scene)) {
         workload_due(scene->control, workload, scene->view->disk_late_boot_ms);
     } else { /* others shall not wait for our disk */
@@ -189,6 +201,21 @@ static void note_slots(const struct scene *scene, struct control_workload *workl
     offers_forget(workload, claims);
 }
 
+/* One slot at a time: who has to lose least changes with each. */
+static void preempt_first(const struct scene *scene, struct control_workload *workload,
+                          struct candidates *candidates, const struct slot_claims *claims,
+                          const struct slot_wish *wishes)
+{
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        boot_ms_t since_boot_ms = slot_vacant_since(workload, i);
+        if (claims[i].count > 0 || wishes[i].fill == SLOT_FILL_WAIT ||
+            since_boot_ms == BOOT_MS_NEVER)
+            continue;
+        preempt_for(scene, workload, candidates, i, since_boot_ms);
+        return;
+    }
+}
+
 static void fill_vacancies(const struct scene *scene, struct control_workload *workload,
                            struct candidates *candidates, const struct slot_claims *claims,
                            const struct slot_wish *wishes)
@@ -205,6 +232,7 @@ static void fill_vacancies(const struct scene *scene, struct control_workload *w
             slot_vacant_since(workload, i) != BOOT_MS_NEVER &&
             (!submitted || workload->slots[i].was_claimed))
             heal(scene, workload, candidates, i, wishes[i].fill == SLOT_FILL_PAST);
+    preempt_first(scene, workload, candidates, claims, wishes);
 }
 
 static void note_healing(const struct scene *scene, struct control_workload *workload)
@@ -220,10 +248,27 @@ static bool is_settled(const struct control_workload *workload, const struct slo
 {
     if (workload->controller->everywhere)
         return false;
-    for (uint32_t i = 0; i < workload->slots_count; i++)
-        if (claims[i].count != 1 || !claims[i].current)
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        bool vacant =
+            claims[i].count == 0 && !controller_wants(workload->controller, workload->spec, i);
+        if (!vacant && (claims[i].count != 1 || !claims[i].current))
             return false;
+    }
     return true;
+}
+
+/* Controllers of objects write down how a Job gets on, and that a rollout is complete. */
+static void look_at_progress(const struct scene *scene, struct control_workload *workload,
+                             const struct workload_view *view)
+{
+    boot_ms_t now_boot_ms = scene->view->now.boot_ms;
+    bool complete = rollout_complete(view);
+    if (workload->controller->ends && view->progress.result[0] == '\0')
+        tasks_look(scene->control, workload->key,
+                   now_boot_ms + (workload->controller->is_over(view) ? 0 : PROGRESS_DELAY_MS));
+    else if (complete && !workload->complete)
+        tasks_look(scene->control, workload->key, now_boot_ms + PROGRESS_DELAY_MS);
+    workload->complete = complete;
 }
 
 static void evaluate_slots(const struct scene *scene, struct control_workload *workload)
@@ -231,26 +276,30 @@ static void evaluate_slots(const struct scene *scene, struct control_workload *w
     struct workload_view view;
     bool everywhere = workload->controller->everywhere;
     run_refresh(scene->view, workload);
+    workload_cover_claims(scene, workload);
     workload_view_init(scene->control, scene->view, workload, workload->spec, &view);
     workload->nodes_count = everywhere ? view.slots_count : 0;
+    if (view.occupancy != workload->occupancy)
+        neighbours_tell(scene, workload);
+    workload->occupancy = view.occupancy;
     workload_due(scene->control, workload, view.changes_boot_ms);
     const struct slot_claims *slots = view.slots + view.first;
+    struct candidates candidates = {.found = false};
+    pods_reconsider(scene, workload, &view, &candidates);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
-        yield_surplus(scene, &slots[i], &slots[i].own_other);
-        yield_surplus(scene, &slots[i], &slots[i].own);
-        start_matured(scene, workload, &slots[i]);
+        yield_surplus(scene, workload, &slots[i], &slots[i].own_other);
+        yield_surplus(scene, workload, &slots[i], &slots[i].own);
+        start_matured(scene, workload, &view, &slots[i]);
     }
-    if (workload->controller->ends && view.progress.result[0] == '\0')
-        tasks_look(scene->control, workload->key, scene->view->now.boot_ms + PROGRESS_DELAY_MS);
+    look_at_progress(scene, workload, &view);
     struct slot_wish *all_wishes = decide(scene, workload, &view);
     const struct slot_wish *wishes = all_wishes + view.first;
     note_slots(scene, workload, slots, wishes);
     workload->settled = is_settled(workload, slots);
-    struct candidates candidates = {.found = false};
     for (uint32_t i = 0; i < workload->slots_count && !everywhere; i++)
         refusal_move(scene, workload, &candidates, &slots[i]);
     slots_advance(scene, workload, &candidates, slots, wishes);
-    if (everywhere)
+    if (everywhere && workload->slots_count > 0)
         everywhere_fill(scene, workload, &candidates, slots, wishes);
     else
         fill_vacancies(scene, workload, &candidates, slots, wishes);
@@ -270,5 +319,6 @@ void workload_evaluate(const struct scene *scene, struct control_workload *workl
     failed_retire(scene, workload);
     if (!workload->deleted && workload->spec_valid)
         evaluate_slots(scene, workload);
+    leases_tend(scene, workload);
     workload_rest(scene->control, workload);
 }

@@ -7,6 +7,12 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "control_internal.h"
+#include "where.h"
+
+/* Of workloads that fill machines one after another: a pod goes where others of it are, then to the
+ * fullest node. One replica outweighs any load, and one point of a preference any replicas. */
+#define PACK_REPLICA    (INT64_C(1) << 21)
+#define PACK_PREFERENCE (INT64_C(1) << 38)
 
 /* The number of the zone among those seen so far. */
 static uint8_t zone_of(struct candidates *candidates, struct bytes zone)
@@ -20,18 +26,45 @@ static uint8_t zone_of(struct candidates *candidates, struct bytes zone)
     return (uint8_t)number;
 }
 
-static void add_members(const struct control_view *view, const struct control_workload *workload,
+uint64_t member_load_ppm(const struct control_member *member, const struct spec_requests *requests,
+                         uint64_t extra)
+{
+    const struct wire_resources *used = &member->allocated;
+    const struct wire_resources *capacity = &member->record->capacity;
+    const uint64_t pairs[][2] = {
+        {used->cpu_milli + extra * requests->cpu_milli, capacity->cpu_milli},
+        {used->memory_bytes + extra * requests->memory_bytes, capacity->memory_bytes},
+        {used->pods + extra, capacity->pods},
+    };
+    uint64_t worst_ppm = 0;
+    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+        uint64_t capacity_amount = pairs[i][1] ? pairs[i][1] : 1;
+        uint64_t ppm = (uint64_t)((unsigned __int128)pairs[i][0] * 1000000 / capacity_amount);
+        if (ppm > worst_ppm)
+            worst_ppm = ppm;
+    }
+    return worst_ppm;
+}
+
+static void add_members(const struct control_view *view, const struct spec_workload *spec,
                         bool avoided, struct candidates *candidates)
 {
     for (size_t i = 0; i < view->members_count; i++) {
         const struct wire_member *record = view->members[i].record;
-        if (place_avoided(workload->spec, record) != avoided ||
-            place_eligible(workload->spec, record) != PLACE_ELIGIBLE)
+        if (place_avoided(spec, record) != avoided ||
+            place_eligible(spec, record) != PLACE_ELIGIBLE)
             continue;
         uint64_t cpu_milli = record->capacity.cpu_milli;
         candidates->zones[candidates->count] = zone_of(candidates, record->zone);
-        candidates->nodes[candidates->count++] = (struct place_candidate){
-            .node = view->members[i].node, .weight = cpu_milli ? cpu_milli : 1};
+        candidates->members[candidates->count] = (uint32_t)i;
+        candidates->nodes[candidates->count++] =
+            (struct place_candidate){.node = view->members[i].node,
+                                     .weight = cpu_milli ? cpu_milli : 1,
+                                     .points = place_node_points(spec, record)};
+        if (spec->packs) /* what is preferred first, then the fullest */
+            candidates->nodes[candidates->count - 1].points =
+                candidates->nodes[candidates->count - 1].points * PACK_PREFERENCE +
+                (int64_t)member_load_ppm(&view->members[i], &spec->requests, 0);
     }
 }
 
@@ -55,18 +88,21 @@ static bool count_replica(void *context, const struct store_claim_brief *claim)
 }
 
 void candidates_find(const struct scene *scene, const struct control_workload *workload,
-                     struct candidates *candidates)
+                     const struct spec_workload *spec, struct candidates *candidates)
 {
     struct replicas replicas = {.candidates = candidates};
     if (candidates->found)
         return;
     candidates->found = true;
+    candidates->packs = spec->packs;
     candidates->nodes = MEM_NEW_ARRAY(struct place_candidate, scene->view->members_count + 1);
     candidates->zones = MEM_NEW_ARRAY(uint8_t, scene->view->members_count + 1);
-    add_members(scene->view, workload, false, candidates);
+    candidates->members = MEM_NEW_ARRAY(uint32_t, scene->view->members_count + 1);
+    add_members(scene->view, spec, false, candidates);
     candidates->preferred_count = candidates->count;
-    add_members(scene->view, workload, true, candidates);
+    add_members(scene->view, spec, true, candidates);
     store_each_claim_brief_of(scene->view->store, workload->uid, count_replica, &replicas);
+    neighbours_find(scene->control, scene->view, workload, spec, &candidates->neighbours);
 }
 
 /* Each of the two parts is in node id order. */
@@ -92,12 +128,32 @@ void candidates_add_replica(struct candidates *candidates, uint64_t node)
         return;
     candidates->nodes[index].replicas++;
     candidates->zone_replicas[candidates->zones[index]]++;
+    neighbours_add(&candidates->neighbours, candidates->members[index]);
+}
+
+bool candidates_allow_self(const struct scene *scene, const struct control_workload *workload,
+                           struct candidates *candidates, uint32_t ordinal)
+{
+    const struct control *control = scene->control;
+    bool allow = true;
+    if (TAILQ_EMPTY(&control->ruled))
+        return true; /* which is cheaper than to find the candidates */
+    candidates_find(scene, workload, workload->spec, candidates);
+    neighbours_leave_out(scene->view, workload, ordinal, &candidates->neighbours);
+    for (size_t i = 0; i < candidates->count; i++)
+        if (candidates->nodes[i].node == control->config.node)
+            allow = neighbours_allow(&candidates->neighbours, candidates->members[i]);
+    neighbours_put_back(&candidates->neighbours);
+    return allow;
 }
 
 struct place_candidate candidate_at(const struct candidates *candidates, size_t index)
 {
     struct place_candidate candidate = candidates->nodes[index];
     candidate.zone_replicas = candidates->zone_replicas[candidates->zones[index]];
+    int64_t points = neighbours_points(&candidates->neighbours, candidates->members[index]);
+    candidate.points +=
+        candidates->packs ? points * PACK_PREFERENCE + candidate.replicas * PACK_REPLICA : points;
     return candidate;
 }
 
@@ -105,5 +161,7 @@ void candidates_fini(struct candidates *candidates)
 {
     mem_free(candidates->nodes);
     mem_free(candidates->zones);
+    mem_free(candidates->members);
+    neighbours_fini(&candidates->neighbours);
     *candidates = (struct candidates){.found = false};
 }

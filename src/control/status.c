@@ -32,14 +32,15 @@ static void add_pending(const struct control *control, const struct control_view
     char why[512];
     for (uint32_t i = 0;
          i < workload_view->slots_count && json_array_size(pending) < PENDING_SHOWN_MAX; i++)
-        if (is_pending(&workload_view->slots[i]))
+        if (is_pending(&workload_view->slots[i]) &&
+            controller_wants(workload->controller, workload_view->spec, i))
             (void)json_array_append_new(
                 pending,
                 json_pack("{s:I, s:b, s:s}", "ordinal",
                           workload_view->nodes != NULL ? 0 : (json_int_t)i, "placed",
                           (int)workload_view->slots[i].best.present, "reason",
                           workload_view->nodes != NULL
-                              ? why_node(view, workload, &workload_view->slots[i].best,
+                              ? why_node(control, view, workload, &workload_view->slots[i].best,
                                          workload_view->nodes[i], why, sizeof(why))
                               : control_why(control, view, workload->uid, i, why, sizeof(why))));
     if (json_array_size(pending) > 0)
@@ -61,8 +62,8 @@ json_t *control_status(const struct control *control, const struct control_view 
     struct control_workload *workload = workload_find(control, workload_uid);
     json_t *status = json_object();
     struct version version;
-    if (workload == NULL)
-        revision_status(view, store_object_by_uid(view->store, workload_uid), status);
+    if (revision_status(view, store_object_by_uid(view->store, workload_uid), status))
+        return status;
     if (workload == NULL || workload->controller->status == NULL ||
         !version_current(view, workload, &version)) {
         add_numbers(workload, status);
@@ -72,7 +73,8 @@ json_t *control_status(const struct control *control, const struct control_view 
     struct workload_view workload_view;
     workload_view_init(control, view, workload, version.spec, &workload_view);
     workload->controller->status(&workload_view, status);
-    revision_number(view, version.spec, workload->uid, status);
+    revision_number(view, workload, status);
+    rollout_status(view, workload, status);
     add_pending(control, view, workload, &workload_view, status);
     workload_view_fini(&workload_view);
     version_fini(&version);

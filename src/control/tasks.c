@@ -9,8 +9,11 @@
 #include "control_internal.h"
 #include "owned.h"
 #include "spec/canonical.h"
+#include "spec/deletion.h"
 #include "spec/owner.h"
 #include "spec/scaling.h"
+#include "spec/volume.h"
+#include "where.h"
 
 /* In one call: deleting a namespace of thousands of objects must not hold up the agent. */
 #define OBJECTS_PER_RUN 32
@@ -23,8 +26,11 @@
 #define RETRY_MS 5000
 
 static const struct object_controller *const controllers[] = {
-    &object_controller_garbage, &object_controller_revisions, &object_controller_autoscaler,
-    &object_controller_job, &object_controller_cronjob};
+    &object_controller_garbage,         &object_controller_revisions,
+    &object_controller_autoscaler,      &object_controller_job,
+    &object_controller_cronjob,         &object_controller_pipeline,
+    &object_controller_pipelinerun,     &object_controller_volumes,
+    &object_controller_claim_templates, &object_controller_rollout};
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
 /* An object that a controller shall look at. */
@@ -137,7 +143,7 @@ static void mark_key(const struct marking *marking, const char *key)
         mark(marking, object);
 }
 
-static void mark_child(void *context, const char *child)
+static void mark_related(void *context, const char *child)
 {
     mark_key(context, child);
 }
@@ -184,31 +190,55 @@ void control_object_written(struct control *control, const struct store *store, 
     const struct store_object *object = store_object(store, key);
     char prefix[SPEC_KEY_TEXT_BYTES_MAX], target[SPEC_KEY_TEXT_BYTES_MAX];
     size_t prefix_bytes = strlen(spec_key_prefix(&spec_kind_namespace, "", prefix));
+    const struct spec_kind_info *kind = spec_key_kind(key);
+    if (object == NULL) { /* what somebody deleted may have to come back */
+        owned_each_owner(&control->tasks, key, mark_related, &marking);
+        claim_templates_each_set(key, mark_related, &marking);
+    }
     owned_note(&control->tasks, key, object);
-    if (spec_decision_target(key, target))
+    if (spec_decision_target(key, target)) {
         workloads_redecided(control, target, now.boot_ms);
+        mark_key(&marking, target);
+    }
+    priorities_changed(control, key, now.boot_ms);
+    if (spec_binding_volume_key(key, target))
+        mark_key(&marking, target);
+    if (kind != NULL && kind->places_pods)
+        workloads_unsettled_due(control, now.boot_ms);
     if (object != NULL) {
         wake_owners(&marking, object);
         mark(&marking, object);
     }
     if (store_last_deletion(store, key) == 0)
         return;
-    owned_each(&control->tasks, key, mark_child, &marking);
+    owned_each(&control->tasks, key, mark_related, &marking);
     if (strncmp(key, prefix, prefix_bytes) == 0)
         mark_contents(&marking, key + prefix_bytes);
 }
 
 /* ---- whose turn it is */
 
-static uint64_t chain_seed(const uint8_t uid[static 16])
+/* What a controller made goes with its owner: a pipeline, its runs and their Jobs have one chain,
+ * so that a step which has ended is followed by the next without a word between nodes. */
+#define OWNERS_DEPTH_MAX 4
+
+static uint64_t chain_seed(const struct store *store, const struct store_object *object)
 {
-    return hash64(uid, 16, 5);
+    struct spec_owner owners[SPEC_OWNERS_MAX];
+    for (int depth = 0; depth < OWNERS_DEPTH_MAX && spec_owners_of(object->body, owners) > 0;
+         depth++) {
+        const struct store_object *owner = store_object(store, owners[0].key);
+        if (owner == NULL || memcmp(owner->uid, owners[0].uid, sizeof(owner->uid)) != 0)
+            break;
+        object = owner;
+    }
+    return hash64(object->uid, sizeof(object->uid), 5);
 }
 
 /* Members that come before this one in the object's chain. O(members). */
 static uint32_t rank_of(const struct scene *scene, const struct store_object *object)
 {
-    uint64_t seed = chain_seed(object->uid), self = scene->control->config.node;
+    uint64_t seed = chain_seed(scene->view->store, object), self = scene->control->config.node;
     uint64_t own = hash64_pair(seed, self);
     uint32_t rank = 0;
     for (size_t i = 0; i < scene->view->members_count; i++)
@@ -216,9 +246,9 @@ static uint32_t rank_of(const struct scene *scene, const struct store_object *ob
     return rank < RANK_MAX ? rank : RANK_MAX;
 }
 
-uint64_t task_first_node(const struct control_view *view, const uint8_t uid[static 16])
+uint64_t task_first_node(const struct control_view *view, const struct store_object *object)
 {
-    uint64_t seed = chain_seed(uid), first = 0;
+    uint64_t seed = chain_seed(view->store, object), first = 0;
     for (size_t i = 0; i < view->members_count; i++)
         if (first == 0 || hash64_pair(seed, view->members[i].node) > hash64_pair(seed, first))
             first = view->members[i].node;
@@ -261,6 +291,17 @@ static bool is_own(const struct object_writer *writer, const struct store_object
     return count > 0 && memcmp(owners[0].uid, writer->uid, sizeof(writer->uid)) == 0;
 }
 
+/* A version of an earlier workload of the same name, which is gone: nobody else would ever remove
+ * it where that one's deletion was lost. */
+static bool is_left_over(const struct object_writer *writer, const struct store_object *object)
+{
+    struct spec_owner owners[SPEC_OWNERS_MAX];
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    return spec_key_kind(object->key) == spec_kind_info(writer->key.kind)->revisions &&
+           spec_owners_of(object->body, owners) > 0 &&
+           strcmp(owners[0].key, spec_key_format(&writer->key, text)) == 0;
+}
+
 static void put(const struct object_writer *writer, const char *key, struct bytes body,
                 bool never_again)
 {
@@ -269,37 +310,73 @@ static void put(const struct object_writer *writer, const char *key, struct byte
     struct control_write write = {.key = key, .body = body};
     make_uid(writer, key, never_again ? 0 : store_last_deletion(scene->view->store, key),
              write.uid);
-    if (current != NULL && !is_own(writer, current))
+    if (current != NULL && !is_own(writer, current) && !is_left_over(writer, current))
         object_report(writer, "a user's object has the name of one that is to be made");
     else if (current != NULL || !store_is_deleted(scene->view->store, key, write.uid))
         submit(writer, &write);
 }
 
-void object_write(const struct object_writer *writer, json_t *document, bool never_again)
+/* Takes `document`; `ret_key`: where it goes. NULL, and the reason was told: nowhere. Freed with
+ * mem_free. */
+static char *canonicalize(const struct object_writer *writer, json_t *document,
+                          char ret_key[static SPEC_KEY_TEXT_BYTES_MAX], size_t *ret_size_bytes)
 {
-    json_t *metadata = json_object_get(document, "metadata");
+    const json_t *metadata = json_object_get(document, "metadata");
     const struct spec_kind_info *info =
         spec_kind_find_api(json_string_value(json_object_get(document, "apiVersion")),
                            json_string_value(json_object_get(document, "kind")));
     struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX], *body = NULL;
-    size_t size_bytes = 0;
+    char *body = NULL;
     struct error error = ERROR_INIT;
     ASSERT(info != NULL);
-    (void)json_object_set_new(metadata, "ownerReferences",
-                              json_pack("[o]", spec_owner_reference(&writer->key, writer->uid)));
-    if (info->schema == NULL)
-        body = spec_dump_made(document, &size_bytes);
-    if (!spec_key_set(&key, info->kind, writer->key.namespace_name,
+    if (!spec_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
                       json_string_value(json_object_get(metadata, "name"))))
         object_report(writer, "the name of what is to be made is too long");
-    else if (body == NULL && spec_canonicalize(document, &body, &size_bytes, &error) < 0)
+    else if (info->schema == NULL || info == spec_kind_info(writer->key.kind)->revisions)
+        body = spec_dump_made(document, ret_size_bytes); /* made of what was canonical already */
+    else if (spec_canonicalize(document, &body, ret_size_bytes, &error) < 0)
         object_report(writer, error.message);
-    else
-        put(writer, spec_key_format(&key, text), (struct bytes){(const uint8_t *)body, size_bytes},
-            never_again);
-    mem_free(body);
+    if (body != NULL)
+        (void)spec_key_format(&key, ret_key);
     json_decref(document);
+    return body;
+}
+
+void object_write(const struct object_writer *writer, json_t *document, bool never_again)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    (void)json_object_set_new(json_object_get(document, "metadata"), "ownerReferences",
+                              json_pack("[o]", spec_owner_reference(&writer->key, writer->uid)));
+    char *body = canonicalize(writer, document, key, &size_bytes);
+    if (body != NULL)
+        put(writer, key, (struct bytes){(const uint8_t *)body, size_bytes}, never_again);
+    mem_free(body);
+}
+
+void object_write_once(const struct object_writer *writer, json_t *document)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    char *body = canonicalize(writer, document, key, &size_bytes);
+    /* Its uid follows from its name alone: made anew by a node that does not know it yet, it is the
+     * same object, and keeps its data. */
+    struct object_writer nobody = *writer;
+    memset(nobody.uid, 0, sizeof(nobody.uid));
+    if (body != NULL && store_object(writer->scene->view->store, key) == NULL)
+        put(&nobody, key, (struct bytes){(const uint8_t *)body, size_bytes}, false);
+    mem_free(body);
+}
+
+void object_make(const struct scene *scene, const struct store_object *owner, json_t *document)
+{
+    bool failed = false;
+    struct object_writer writer = {.scene = scene, .failed = &failed};
+    memcpy(writer.uid, owner->uid, sizeof(writer.uid));
+    if (spec_key_parse(owner->key, &writer.key))
+        object_write(&writer, document, false);
+    else
+        json_decref(document);
 }
 
 void object_report(const struct object_writer *writer, const char *message)
@@ -309,9 +386,49 @@ void object_report(const struct object_writer *writer, const char *message)
                   message);
 }
 
+void object_track(const struct object_writer *writer)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    effects_track(writer->scene->output->effects, spec_key_format(&writer->key, text));
+}
+
 void object_delete(const struct object_writer *writer, const char *key)
 {
     submit(writer, &(struct control_write){.key = key});
+}
+
+void object_change(const struct object_writer *writer, json_t *document)
+{
+    const json_t *metadata = json_object_get(document, "metadata");
+    const struct spec_kind_info *info =
+        spec_kind_find_api(json_string_value(json_object_get(document, "apiVersion")),
+                           json_string_value(json_object_get(document, "kind")));
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    bool named = info != NULL &&
+                 spec_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
+                              json_string_value(json_object_get(metadata, "name")));
+    ASSERT(named);
+    char *body = spec_dump_made(document, &size_bytes);
+    submit(writer, &(struct control_write){.key = spec_key_format(&key, text),
+                                           .body = {(const uint8_t *)body, size_bytes}});
+    mem_free(body);
+    json_decref(document);
+}
+
+void object_own(const struct object_writer *writer, const char *key, bool owns)
+{
+    const struct store_object *object = store_object(writer->scene->view->store, key);
+    struct buf body = BUF_INIT;
+    if (object == NULL)
+        return;
+    if (owns)
+        spec_own(object->body, &writer->key, writer->uid, &body);
+    else
+        spec_disown(object->body, writer->uid, &body);
+    submit(writer, &(struct control_write){.key = key, .body = {body.data, body.size_bytes}});
+    buf_fini(&body);
 }
 
 void object_each_owned(const struct object_writer *writer,
@@ -319,6 +436,32 @@ void object_each_owned(const struct object_writer *writer,
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
     owned_each(&writer->scene->control->tasks, spec_key_format(&writer->key, text), visit, context);
+}
+
+void object_release(const struct object_writer *writer, const char *finalizer)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    const struct store_object *object =
+        store_object(writer->scene->view->store, spec_key_format(&writer->key, text));
+    struct buf body = BUF_INIT;
+    if (object != NULL) {
+        spec_deletion_release(object->body, finalizer, &body);
+        submit(writer, &(struct control_write){.key = text, .body = {body.data, body.size_bytes}});
+    }
+    buf_fini(&body);
+}
+
+static void note_one(void *context, const char *child)
+{
+    (void)child;
+    *(bool *)context = true;
+}
+
+bool control_owns(const struct control *control, const char *key)
+{
+    bool found = false;
+    owned_each(&control->tasks, key, note_one, &found);
+    return found;
 }
 
 struct children {
@@ -355,13 +498,14 @@ void control_disown(struct control *control, const struct control_view *view, co
 
 /* ---- looking */
 
-/* NULL: it is no workload that runs to an end. Free with workload_view_fini, if it is one. */
-static const struct workload_view *view_run(const struct scene *scene,
-                                            const struct store_object *object,
-                                            struct workload_view *ret_view)
+/* NULL: it is no workload, or one that runs everywhere. Free with workload_view_fini, if it is one.
+ */
+static const struct workload_view *view_workload(const struct scene *scene,
+                                                 const struct store_object *object,
+                                                 struct workload_view *ret_view)
 {
     struct control_workload *workload = workload_find(scene->control, object->uid);
-    if (workload == NULL || !workload->controller->ends)
+    if (workload == NULL || workload->controller->everywhere)
         return NULL;
     workload_refresh(scene, workload);
     bool valid = workload->spec != NULL;
@@ -370,6 +514,14 @@ static const struct workload_view *view_run(const struct scene *scene,
         workload_view_init(scene->control, scene->view, workload, workload->spec, ret_view);
     }
     return valid ? ret_view : NULL;
+}
+
+/* Its spec was decoded to be looked at. */
+static void let_rest(const struct scene *scene, const uint8_t uid[static 16])
+{
+    struct control_workload *workload = workload_find(scene->control, uid);
+    if (workload != NULL)
+        workload_rest(scene->control, workload);
 }
 
 static boot_ms_t reconcile(const struct scene *scene, const char *key)
@@ -384,13 +536,16 @@ static boot_ms_t reconcile(const struct scene *scene, const char *key)
                                    .autoscalers = &scene->control->autoscalers};
         if (view.object == NULL || !spec_key_parse(key, &writer.key))
             return BOOT_MS_NEVER;
-        if (!controllers[i]->concerns(&view))
+        bool ends = spec_deletion_of(view.object->body).marked;
+        if (!controllers[i]->concerns(&view) ||
+            (ends && controllers[i] != &object_controller_garbage))
             continue;
         memcpy(writer.uid, view.object->uid, sizeof(writer.uid));
         struct workload_view workload = {.slots = NULL};
-        view.workload = view_run(scene, view.object, &workload);
+        view.workload = view_workload(scene, view.object, &workload);
         boot_ms_t boot_ms = controllers[i]->reconcile(&view, &writer);
         workload_view_fini(&workload);
+        let_rest(scene, writer.uid);
         if (failed && boot_ms > scene->view->now.boot_ms + RETRY_MS)
             boot_ms = scene->view->now.boot_ms + RETRY_MS;
         next_boot_ms = boot_ms < next_boot_ms ? boot_ms : next_boot_ms;

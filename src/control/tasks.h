@@ -25,7 +25,7 @@ struct object_tasks {
 
 void tasks_fini(struct object_tasks *tasks);
 /* The first live node of the object's chain: its controllers run there. O(members). */
-uint64_t task_first_node(const struct control_view *view, const uint8_t uid[static 16]);
+uint64_t task_first_node(const struct control_view *view, const struct store_object *object);
 boot_ms_t tasks_deadline(const struct object_tasks *tasks);
 
 #endif

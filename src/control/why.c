@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "control_internal.h"
+#include "where.h"
 
 #define REASONS_MAX 8
 
@@ -62,44 +63,66 @@ static bool find_decline(void *context, const struct wire_decline *decline, boot
     return false;
 }
 
-/* Why the node has no pod of the slot: what its record says, else its own answer. */
+struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
+                          const struct wire_slot *slot, uint64_t node)
+{
+    struct answers answers = {.workload = workload, .node = node};
+    store_each_decline_of_slot(view->store, view->now, slot, find_decline, &answers);
+    return answers.reason;
+}
+
+/* By what its record says, by the pods that run there, else by its own answer. */
+bool why_not(const struct control_view *view, const struct control_workload *workload,
+             const struct spec_workload *spec, const struct neighbours *neighbours,
+             const struct wire_slot *slot, const struct control_member *member,
+             char ret_reason[static PLACE_REASON_BYTES])
+{
+    struct volumes_place place;
+    volumes_place(view, spec, slot->ordinal, &place);
+    if (place_explain(spec, member->record, ret_reason) != PLACE_ELIGIBLE ||
+        !volumes_allow(&place, member->record, ret_reason) ||
+        neighbours_explain(neighbours, (size_t)(member - view->members), ret_reason))
+        return true;
+    struct bytes reason = why_declined(view, workload, slot, member->node);
+    (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)reason.size_bytes,
+                   (const char *)reason.data);
+    return reason.size_bytes > 0;
+}
+
 static void explain_member(const struct control_view *view, const struct control_workload *workload,
-                           const struct spec_workload *spec, const struct wire_slot *slot,
-                           const struct control_member *member,
+                           const struct spec_workload *spec, const struct neighbours *neighbours,
+                           const struct wire_slot *slot, const struct control_member *member,
                            char ret_reason[static PLACE_REASON_BYTES])
 {
-    struct answers answers = {.workload = workload, .node = member->node};
-    if (place_explain(spec, member->record, ret_reason) != PLACE_ELIGIBLE)
-        return;
-    store_each_decline_of_slot(view->store, view->now, slot, find_decline, &answers);
-    if (answers.reason.size_bytes > 0)
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "%.*s", (int)answers.reason.size_bytes,
-                       (const char *)answers.reason.data);
-    else
+    if (!why_not(view, workload, spec, neighbours, slot, member, ret_reason))
         (void)snprintf(ret_reason, PLACE_REASON_BYTES, "has not answered yet");
 }
 
-static void describe_nodes(const struct control_view *view, const struct control_workload *workload,
-                           const struct wire_slot *slot, struct tally *tally)
+static void describe_nodes(const struct control *control, const struct control_view *view,
+                           const struct control_workload *workload, const struct wire_slot *slot,
+                           struct tally *tally)
 {
     struct version version;
+    struct neighbours neighbours;
     if (!version_current(view, workload, &version))
         return;
+    neighbours_find(control, view, workload, version.spec, &neighbours);
     for (size_t i = 0; i < view->members_count; i++) {
         char reason[PLACE_REASON_BYTES];
-        explain_member(view, workload, version.spec, slot, &view->members[i], reason);
+        explain_member(view, workload, version.spec, &neighbours, slot, &view->members[i], reason);
         tally_add(tally, reason);
     }
+    neighbours_fini(&neighbours);
     version_fini(&version);
 }
 
-static void append_node_name(const struct control_view *view, uint64_t node, struct buf *why)
+void why_name_node(const struct control_view *view, uint64_t node, struct buf *text)
 {
     const struct control_member *member = member_of(view, node);
     if (member != NULL && member->record->name.size_bytes > 0)
-        buf_append(why, member->record->name.data, member->record->name.size_bytes);
+        buf_append(text, member->record->name.data, member->record->name.size_bytes);
     else
-        buf_printf(why, "node %016llx", (unsigned long long)node);
+        buf_printf(text, "node %016llx", (unsigned long long)node);
 }
 
 static void describe_claim(const struct control_view *view, const struct held *held,
@@ -107,7 +130,7 @@ static void describe_claim(const struct control_view *view, const struct held *h
 {
     const struct wire_claim *claim = store_claim(view->store, held->node, held->pod_uid);
     buf_printf(why, "%s on ", wire_claim_state_name(held->state));
-    append_node_name(view, held->node, why);
+    why_name_node(view, held->node, why);
     if (claim != NULL && claim->message.size_bytes > 0)
         buf_printf(why, ": %.*s", (int)claim->message.size_bytes,
                    (const char *)claim->message.data);
@@ -121,7 +144,7 @@ static void describe_vacancy(const struct control *control, const struct control
     uint64_t node = workload_predecessor_holder(control, view, workload);
     if (node != 0 && workload->controller->names_fixed) {
         buf_append_text(why, "the deleted pod of the same name has not ended yet on ");
-        append_node_name(view, node, why);
+        why_name_node(view, node, why);
         return;
     }
     boot_ms_t pause_end_boot_ms = deaths_pause_end(workload, view->now.boot_ms);
@@ -133,7 +156,14 @@ static void describe_vacancy(const struct control *control, const struct control
                    deaths_known(workload, view->now.boot_ms));
         return;
     }
-    describe_nodes(view, workload, slot, &tally);
+    struct version version;
+    bool has_version = version_current(view, workload, &version);
+    bool by_volumes = has_version && volumes_why(view, version.spec, slot->ordinal, why);
+    if (has_version)
+        version_fini(&version);
+    if (by_volumes)
+        return;
+    describe_nodes(control, view, workload, slot, &tally);
     buf_printf(why, "0/%zu nodes are available", view->members_count);
     for (size_t i = 0; i < tally.reasons_count; i++) {
         buf_printf(why, "%s %s", i == 0 ? ":" : ";", tally.reasons[i]);
@@ -144,8 +174,9 @@ static void describe_vacancy(const struct control *control, const struct control
         buf_append_text(why, "; healing is on hold until the other members are heard");
 }
 
-const char *why_node(const struct control_view *view, const struct control_workload *workload,
-                     const struct held *held, uint64_t node, char *text, size_t text_bytes_max)
+const char *why_node(const struct control *control, const struct control_view *view,
+                     const struct control_workload *workload, const struct held *held,
+                     uint64_t node, char *text, size_t text_bytes_max)
 {
     struct buf why = BUF_INIT;
     struct wire_slot slot = {.ordinal = 0};
@@ -156,8 +187,11 @@ const char *why_node(const struct control_view *view, const struct control_workl
         describe_claim(view, held, &why);
     } else if (member != NULL && version_current(view, workload, &version)) {
         char reason[PLACE_REASON_BYTES];
-        explain_member(view, workload, version.spec, &slot, member, reason);
-        append_node_name(view, node, &why);
+        struct neighbours neighbours;
+        neighbours_find(control, view, workload, version.spec, &neighbours);
+        explain_member(view, workload, version.spec, &neighbours, &slot, member, reason);
+        neighbours_fini(&neighbours);
+        why_name_node(view, node, &why);
         buf_printf(&why, ": %s", reason);
     }
     version_fini(&version);

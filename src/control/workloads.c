@@ -4,6 +4,11 @@
 #include "base/memory.h"
 #include "control_internal.h"
 #include "spec/scaling.h"
+#include "volumes.h"
+#include "where.h"
+
+/* Times the first byte of its uid: within a second. */
+#define RULED_SPREAD_MS 4
 
 static int compare_uids(const struct control_workload *a, const struct control_workload *b)
 {
@@ -75,6 +80,9 @@ void workloads_unsettled_due(struct control *control, boot_ms_t boot_ms)
     RB_FOREACH (workload, control_workloads, &control->workloads)
         if (!workload->settled)
             workload_due(control, workload, boot_ms);
+        else if (workload->is_ruled) /* not all at once: nothing of it is urgent */
+            workload_due(control, workload,
+                         boot_ms + (boot_ms_t)RULED_SPREAD_MS * workload->uid[0]);
 }
 
 /* The first of the name, in uid order. */
@@ -92,6 +100,19 @@ void workloads_name_due(struct control *control, const char *key, boot_ms_t boot
     for (; workload != NULL && strcmp(workload->key, key) == 0;
          workload = RB_NEXT(control_names, &control->names, workload))
         workload_due(control, workload, boot_ms);
+}
+
+struct control_workload *workloads_first(const struct control *control)
+{
+    struct control_names names = control->names;
+    return RB_MIN(control_names, &names);
+}
+
+struct control_workload *workloads_after(const struct control_workload *workload)
+{
+    struct control_workload *next = NULL;
+    memcpy(&next, &workload, sizeof(next)); /* RB_NEXT only reads */
+    return RB_NEXT(control_names, NULL, next);
 }
 
 struct holder_search {
@@ -144,6 +165,7 @@ struct control_workload *workload_ensure(struct control *control, const uint8_t 
     memcpy(workload->uid, uid, sizeof(workload->uid));
     workload->key = mem_strdup(key);
     workload->controller = controller_of(key);
+    workload->leased = workload->controller->leased;
     workload->due_boot_ms = BOOT_MS_NEVER;
     RB_INIT(&workload->pods);
     RB_INSERT(control_workloads, &control->workloads, workload);
@@ -164,6 +186,7 @@ static void wake(struct control *control, struct control_workload *workload)
 static void spec_let_go(struct control *control, struct control_workload *workload)
 {
     wake(control, workload);
+    neighbours_note_spec(control, workload, NULL);
     if (workload->spec == NULL)
         return;
     spec_workload_fini(workload->spec);
@@ -179,6 +202,7 @@ void workload_free(struct control *control, struct control_workload *workload)
     RB_REMOVE(control_due, &control->due, workload);
     spec_let_go(control, workload);
     run_free(workload);
+    neighbours_free_labels(workload);
     mem_free(workload->slots);
     mem_free(workload->vacant_since_boot_ms);
     mem_free(workload->pasts);
@@ -204,8 +228,6 @@ void workload_make_slots(struct control_workload *workload, uint32_t count)
  * far it was stays known. */
 static void resize_slots(struct control_workload *workload, uint32_t slots_count)
 {
-    if (slots_count > SLOTS_MAX)
-        slots_count = SLOTS_MAX;
     workload_make_slots(workload, slots_count);
     for (uint32_t i = workload->slots_count; i < slots_count; i++) {
         slot_set_vacant_since(workload, i, BOOT_MS_NEVER);
@@ -214,6 +236,28 @@ static void resize_slots(struct control_workload *workload, uint32_t slots_count
                       (struct control_past){.generation = slot_past(workload, i).generation});
     }
     workload->slots_count = slots_count;
+}
+
+static bool note_ordinal(void *context, const struct store_claim_brief *claim)
+{
+    uint32_t *slots_count = context;
+    if (claim->ordinal >= *slots_count && claim->ordinal < SLOTS_MAX)
+        *slots_count = claim->ordinal + 1;
+    return true;
+}
+
+void workload_cover_claims(const struct scene *scene, struct control_workload *workload)
+{
+    bool ends = workload->spec->ends;
+    uint32_t slots_count = ends ? 0 : workload->controller->slots(workload->spec);
+    if (workload->controller->wants != NULL && !ends)
+        store_each_claim_brief_of(scene->view->store, workload->uid, note_ordinal, &slots_count);
+    if (slots_count > SLOTS_MAX)
+        slots_count = SLOTS_MAX;
+    if (slots_count == workload->slots_count)
+        return;
+    offers_forget(workload, NULL);
+    resize_slots(workload, slots_count);
 }
 
 void workload_join_decision(const struct store *store, const char *key, struct spec_workload *spec)
@@ -248,6 +292,10 @@ static void decode_spec(const struct scene *scene, struct control_workload *work
     *workload->spec = spec;
     workload_join_decision(scene->view->store, workload->key, workload->spec);
     workload->template_hash = spec.template_hash;
+    workload->leased =
+        workload->controller->leased && !volumes_hold(scene->view, workload->spec, 0);
+    neighbours_note_spec(scene->control, workload, workload->spec);
+    priority_take(scene->control, scene->view->store, workload);
 }
 
 /* Concurrent writes can have one clock: whose it is belongs to the version. */
@@ -269,7 +317,7 @@ static void take_version(const struct scene *scene, struct control_workload *wor
     workload->generation = object->version.hlc;
     if (!workload->spec_valid)
         return;
-    resize_slots(workload, workload->controller->slots(workload->spec));
+    workload_cover_claims(scene, workload);
     offers_forget(workload, NULL);
 }
 
@@ -295,7 +343,7 @@ void workload_refresh(const struct scene *scene, struct control_workload *worklo
 
 void workload_rest(struct control *control, struct control_workload *workload)
 {
-    if (!workload->settled || workload->spec == NULL)
+    if (!workload->settled || workload->spec == NULL || workload->is_ruled)
         return;
     wake(control, workload);
     TAILQ_INSERT_TAIL(&control->resting, workload, resting);

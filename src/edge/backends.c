@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/tree.h"
 #include "edge/feed.h"
+#include "h2_pod.h"
 
 /* Requests that one pod gets at a time: more would wait there, and a client that is told so can go
  * elsewhere. */
@@ -36,6 +37,7 @@ struct pod {
     size_t taking_count; /* by those of them that send it new requests */
     struct idle_queue idle;
     size_t idle_count;
+    struct h2_pod *h2; /* NULL: no connection for new requests */
 };
 
 struct backend {
@@ -137,9 +139,11 @@ struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_
     return forget_idle(idle);
 }
 
-struct stream *pod_connect(struct backends *backends, struct pod *pod,
+struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
                            const struct stream_events *events)
 {
+    if (h2)
+        return h2_pod_connect(&pod->h2, backends->loop, pod->ip, pod->port, events);
     return stream_connect(backends->loop, pod->ip, pod->port, events);
 }
 
@@ -178,6 +182,7 @@ static void drop_unneeded(struct backends *backends, struct pod *pod)
     if (pod->listed_count > 0 || pod->balance.open_count > 0)
         return;
     RB_REMOVE(pods, &backends->pods, pod);
+    h2_pod_free(pod->h2);
     mem_free(pod);
 }
 

@@ -37,7 +37,8 @@ void pod_refused(struct backends *backends, struct pod *pod);
 
 /* A connection that waits for a request, or NULL. `idle_ms_max`: not one that has waited longer. */
 struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_t idle_ms_max);
-struct stream *pod_connect(struct backends *backends, struct pod *pod,
+/* `h2`: the pod speaks HTTP/2 (h2_pod.h). */
+struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
                            const struct stream_events *events);
 /* Nothing is under way on it: keeps it for the next request, if the pod is still in the table. */
 void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *stream);

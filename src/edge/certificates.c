@@ -65,11 +65,11 @@ static int on_name(SSL *ssl, int *alert, void *context)
     return SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
-/* RFC 7301: HTTP/1.1 is what we speak. */
+/* RFC 7301. HTTP/2 shows itself by its first words, too. */
 static int on_protocols(SSL *ssl, const unsigned char **ret_chosen, unsigned char *ret_bytes,
                         const unsigned char *offered, unsigned offered_bytes, void *context)
 {
-    static const unsigned char ours[] = "\10http/1.1";
+    static const unsigned char ours[] = "\2h2\10http/1.1";
     unsigned char *chosen;
     (void)ssl;
     (void)context;

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "h2.h"
 #include "http_internal.h"
 
 /* From the first byte of a head to its last: whoever is slower holds a connection for nothing. */
@@ -70,6 +71,13 @@ static const char *next_id(struct http *http, char text[static 33])
     return text;
 }
 
+uint32_t downstream_number(struct http *http)
+{
+    if (++http->requests_count == 0)
+        http->requests_count++;
+    return http->requests_count;
+}
+
 static void note_request(struct downstream *client, const struct http_head *head,
                          const struct route *route)
 {
@@ -88,9 +96,7 @@ static void note_request(struct downstream *client, const struct http_head *head
     client->request_bytes = 0;
     client->status = 0;
     client->tries = 0;
-    client->request = ++client->http->requests_count;
-    if (client->request == 0) /* 0 is none (proxy/balance.h) */
-        client->request = ++client->http->requests_count;
+    client->request = downstream_number(client->http);
     client->started_ms = now_ms(client);
     http_framing_init(&client->request_body, head);
     buf_clear(&client->sent);
@@ -119,20 +125,43 @@ static void redirect(struct downstream *client, const struct http_head *head)
     downstream_next(client);
 }
 
+static struct target *choose_version(struct downstream *client, const struct route *route,
+                                     const struct http_head *head)
+{
+    const struct route *canary = route->canary;
+    uint64_t draw = hash64_pair(client->request, client->http->seed);
+    if (canary == NULL || !canary_takes(canary->rules, head, draw))
+        return route->target;
+    if (!canary->rules->mirrors)
+        return canary->target;
+    client->shadow = canary->target;
+    client->shadow->references++;
+    return route->target;
+}
+
 static void follow_route(struct downstream *client, const struct route *route,
                          const struct http_head *head)
 {
     struct target *target = route->target;
+    bool redirects = target->redirects && !client->secure;
     client->target = target;
     target->references++;
-    client->backend = target->backend;
-    backend_hold(client->backend);
-    if (target->redirects && !client->secure)
+    exchange_choose(client, redirects ? target : choose_version(client, route, head));
+    if (redirects)
         redirect(client, head);
     else if (head->body_bytes > target->body_bytes_max)
         downstream_answer(client, 413, "The request's body is larger than the Ingress allows.");
     else
         exchange_begin(client);
+}
+
+/* No request of HTTP/1.1 begins so. */
+static bool begins_h2(const struct downstream *client)
+{
+    size_t size_bytes =
+        client->input.size_bytes < H2_PREFACE_BYTES ? client->input.size_bytes : H2_PREFACE_BYTES;
+    return client->request == 0 && size_bytes > 1 &&
+           memcmp(client->input.data, H2_PREFACE, size_bytes) == 0;
 }
 
 void downstream_take_request(struct downstream *client)
@@ -145,6 +174,11 @@ void downstream_take_request(struct downstream *client)
         buf_consume(&client->input, 2);
     if (client->input.size_bytes == 0)
         return;
+    if (begins_h2(client)) {
+        if (client->input.size_bytes >= H2_PREFACE_BYTES)
+            h2_open(client);
+        return;
+    }
     enum http_verdict verdict = http_read_request(
         (struct bytes){client->input.data, client->input.size_bytes}, &head, &status);
     if (verdict == HTTP_REFUSED)
@@ -152,7 +186,7 @@ void downstream_take_request(struct downstream *client)
     if (verdict != HTTP_COMPLETE)
         return;
     const struct route *route =
-        routes_find(http->routes, http->routes_count, head.host, head.target);
+        routes_find(http->routes, http->found_count, head.host, head.target);
     note_request(client, &head, route);
     struct buf input = client->input; /* the head points into it */
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
@@ -227,26 +261,38 @@ static void on_ended(void *user)
     downstream_free(client);
 }
 
-void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
+struct downstream *downstream_begin(struct http *http, struct stream *stream, bool secure,
+                                    const char *address)
 {
+    if (http->clients_count >= http->clients_max)
+        return NULL;
     struct downstream *client = MEM_NEW(struct downstream);
     const struct stream_events events = {
         .user = client, .received = on_received, .drained = on_drained, .ended = on_ended};
-    client->stream =
-        stream_accept(listener, secure ? certificates_session(http->certificates) : NULL, &events);
-    if (client->stream == NULL || http->clients_count >= http->clients_max) {
-        stream_close(client->stream);
-        mem_free(client);
-        return;
-    }
+    client->stream = stream;
+    stream_set_events(stream, &events);
     client->http = http;
     client->secure = secure;
     client->request_body.done = true;
     client->deadline_ms = now_ms(client) + HEAD_MS;
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
-    stream_peer(client->stream, client->address);
+    (void)snprintf(client->address, sizeof(client->address), "%s", address);
     LIST_INSERT_HEAD(&http->clients, client, entry);
     http->clients_count++;
+    return client;
+}
+
+void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
+{
+    static const struct stream_events none = {.user = NULL};
+    char address[46];
+    struct stream *stream =
+        stream_accept(listener, secure ? certificates_session(http->certificates) : NULL, &none);
+    if (stream == NULL)
+        return;
+    stream_peer(stream, address);
+    if (!downstream_begin(http, stream, secure, address))
+        stream_close(stream);
 }
 
 void downstream_check_time(struct downstream *client, uint64_t time_ms)

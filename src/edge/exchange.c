@@ -42,15 +42,43 @@ static void leave_pod(struct downstream *client, bool reusable)
     client->pod = NULL;
 }
 
+void exchange_choose(struct downstream *client, struct target *version)
+{
+    if (client->version != NULL) {
+        backend_release(client->http->backends, client->backend);
+        target_release(client->http, client->version);
+    }
+    version->references++;
+    client->version = version;
+    client->backend = version->backend;
+    backend_hold(client->backend);
+    client->tries = 0;
+}
+
+/* Only a request that was sent on whole, and is still known, has a copy. */
+static void mirror(struct downstream *client)
+{
+    struct target *shadow = client->shadow;
+    if (shadow == NULL)
+        return;
+    client->shadow = NULL;
+    if (client->tries > 0 && client->request_body.done && client->sent_is_whole &&
+        !client->upgrades)
+        mirror_request(client, shadow);
+    target_release(client->http, shadow);
+}
+
 void exchange_end(struct downstream *client, bool finished)
 {
     leave_pod(client, finished);
     if (client->target == NULL)
         return;
-    target_count(client->target, client->status, now_ms(client) - client->started_ms);
+    mirror(client);
+    target_count(client->version, client->status, now_ms(client) - client->started_ms);
     backend_release(client->http->backends, client->backend);
+    target_release(client->http, client->version);
     target_release(client->http, client->target);
-    client->target = NULL;
+    client->target = client->version = NULL;
     client->backend = NULL;
 }
 
@@ -91,28 +119,40 @@ static void send_request(struct downstream *client)
         send_input(client);
 }
 
+/* A canary that has no pod for the request leaves it to the other version. */
+static struct pod *choose_pod(struct downstream *client)
+{
+    struct backends *backends = client->http->backends;
+    struct pod *pod = NULL;
+    if (client->tries < TRIES_MAX)
+        pod = backend_choose(backends, client->backend, client->request);
+    if (pod != NULL || client->version == client->target)
+        return pod;
+    exchange_choose(client, client->target);
+    return backend_choose(backends, client->backend, client->request);
+}
+
 static void try_pod(struct downstream *client)
 {
     struct backends *backends = client->http->backends;
     const struct stream_events events = events_of(client);
     client->state = CLIENT_CONNECT;
-    client->pod = client->tries < TRIES_MAX
-                      ? backend_choose(backends, client->backend, client->request)
-                      : NULL;
+    client->pod = choose_pod(client);
     if (client->pod == NULL) {
         give_up(client);
         return;
     }
     client->tries++;
-    client->upstream =
-        pod_take_idle(backends, client->pod, client->safe ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
+    if (!client->target->pods_speak_h2)
+        client->upstream =
+            pod_take_idle(backends, client->pod, client->safe ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
     client->reused = client->upstream != NULL;
     if (client->reused) {
         stream_set_events(client->upstream, &events);
         send_request(client);
         return;
     }
-    client->upstream = pod_connect(backends, client->pod, &events);
+    client->upstream = pod_connect(backends, client->pod, client->target->pods_speak_h2, &events);
     client->deadline_ms = now_ms(client) + CONNECT_MS;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "h2.h"
 #include "http_internal.h"
 
 #define BACKLOG  4096
@@ -50,6 +51,7 @@ static void on_sweep(uv_timer_t *timer)
     struct downstream *client, *next;
     LIST_FOREACH_SAFE(client, &http->clients, entry, next)
     downstream_check_time(client, uv_now(http->loop));
+    h2_check_time(http);
     backends_sweep(http->backends);
 }
 
@@ -92,6 +94,7 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, uint64_t see
     http->backends = backends_new(loop, seed);
     http->certificates = certificates_new();
     LIST_INIT(&http->clients);
+    LIST_INIT(&http->h2s);
     TAILQ_INIT(&http->ready);
     targets_init(http);
     ASSERT(uv_timer_init(loop, &http->sweep) == 0 && uv_idle_init(loop, &http->next) == 0);
@@ -118,6 +121,7 @@ void http_start(struct http *http)
 void http_stop(struct http *http)
 {
     http->stopping = true;
+    h2_stop(http);
     if (http->has_plain)
         uv_close((uv_handle_t *)&http->plain, NULL);
     if (http->has_secure)

@@ -32,11 +32,12 @@ struct target {
     char *replacement; /* of the path; NULL: it stays (proxy/routes.h) */
     bool replaces_all;
     bool redirects; /* to https */
+    bool pods_speak_h2;
     uint64_t body_bytes_max;
     uint64_t silence_ms_max; /* of pod or client, in the middle of a request */
     uint64_t codes[EDGE_CODES_COUNT], buckets[EDGE_BUCKETS_COUNT + 1], duration_ms;
     bool told;  /* to the agent, as it is now */
-    char key[]; /* "INGRESS HOST PATH" */
+    char key[]; /* "INGRESS HOST PATH BACKEND" */
 };
 RB_HEAD(targets, target);
 
@@ -55,7 +56,9 @@ struct downstream {
     struct buf input; /* that nobody has used yet */
 
     /* The request under way. */
-    struct target *target;
+    struct target *target;  /* its options hold for all versions */
+    struct target *version; /* that answers and counts: `target`, or its canary */
+    struct target *shadow;  /* gets a copy of the request when it has been answered; or NULL */
     struct backend *backend;
     struct pod *pod;
     struct stream *upstream; /* to the pod */
@@ -76,6 +79,8 @@ struct downstream {
 };
 LIST_HEAD(clients, downstream);
 TAILQ_HEAD(client_queue, downstream);
+struct h2;
+LIST_HEAD(h2_list, h2);
 
 struct http {
     uv_loop_t *loop;
@@ -87,13 +92,14 @@ struct http {
     struct backends *backends;
     struct certificates *certificates;
     struct clients clients;
-    size_t clients_count, clients_max;
+    struct h2_list h2s; /* connections of HTTP/2; each of their requests is a client, too */
+    size_t clients_count, clients_max, mirrors_count;
     uint32_t requests_count;
     uint64_t seed, ids_count; /* of request ids */
     struct route_sets *sets;
     struct targets targets;
-    struct route *routes; /* sorted */
-    size_t routes_count;
+    struct route *routes; /* sorted; canaries stand behind the `found_count` others */
+    size_t routes_count, found_count;
     bool routes_stale;
 };
 
@@ -112,6 +118,11 @@ void downstream_unready(struct downstream *client);
 /* Takes a request off the input, if it is whole. */
 void downstream_take_request(struct downstream *client);
 void downstream_accept(struct http *http, uv_stream_t *listener, bool secure);
+/* A client on that stream. Returns NULL if there are too many. */
+struct downstream *downstream_begin(struct http *http, struct stream *stream, bool secure,
+                                    const char *address);
+/* The next request's number; not 0, which is none (proxy/balance.h). */
+uint32_t downstream_number(struct http *http);
 /* Ends what is too slow. */
 void downstream_check_time(struct downstream *client, uint64_t now_ms);
 /* An answer of our own to the request under way, which has none yet. */
@@ -120,7 +131,12 @@ void downstream_answer(struct downstream *client, unsigned status, const char *t
 void downstream_next(struct downstream *client);
 void downstream_free(struct downstream *client);
 
+/* mirror.c: sends what the client's pod was sent to that version, too, and drops the answer. */
+void mirror_request(const struct downstream *client, struct target *version);
+
 /* exchange.c */
+/* Which version of the client's target gets the request, instead of the one chosen before. */
+void exchange_choose(struct downstream *client, struct target *version);
 /* The request stands in `sent` (its head) and `input` (the beginning of its body). */
 void exchange_begin(struct downstream *client);
 /* More of the body, or of the tunnel. */

@@ -27,6 +27,8 @@ struct stream {
     uv_shutdown_t shutdown;
     int handles_count; /* not closed yet; freed with the last */
     struct stream_events events;
+    const struct stream_part *part; /* NULL: a connection; else `tcp` is not used */
+    void *part_user;
     SSL *ssl; /* NULL: none */
     size_t unsent_bytes;
     bool was_full, paused, finishing, closed;
@@ -56,8 +58,11 @@ void stream_close(struct stream *stream)
     if (stream == NULL || stream->closed)
         return;
     stream->closed = true;
-    uv_close((uv_handle_t *)&stream->tcp, on_closed);
     uv_close((uv_handle_t *)&stream->linger, on_closed);
+    if (stream->part != NULL)
+        stream->part->close(stream->part_user);
+    else
+        uv_close((uv_handle_t *)&stream->tcp, on_closed);
 }
 
 /* ---- out */
@@ -117,6 +122,10 @@ void stream_write(struct stream *stream, struct bytes data)
 {
     if (stream->closed || data.size_bytes == 0)
         return;
+    if (stream->part != NULL) {
+        stream->part->write(stream->part_user, data);
+        return;
+    }
     if (stream->ssl == NULL) {
         send_raw(stream, data.data, data.size_bytes);
         return;
@@ -129,6 +138,8 @@ void stream_write(struct stream *stream, struct bytes data)
 
 bool stream_is_full(const struct stream *stream)
 {
+    if (stream->part != NULL)
+        return !stream->closed && stream->part->is_full(stream->part_user);
     return stream->unsent_bytes > FULL_BYTES;
 }
 
@@ -195,16 +206,21 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
 
 void stream_pause(struct stream *stream)
 {
-    if (!stream->closed && !stream->paused)
+    if (!stream->closed && !stream->paused && stream->part != NULL)
+        stream->part->pause(stream->part_user);
+    else if (!stream->closed && !stream->paused)
         (void)uv_read_stop((uv_stream_t *)&stream->tcp);
     stream->paused = true;
 }
 
 void stream_resume(struct stream *stream)
 {
-    if (!stream->closed && stream->paused)
-        (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
+    bool was_paused = stream->paused;
     stream->paused = false;
+    if (!stream->closed && was_paused && stream->part != NULL)
+        stream->part->resume(stream->part_user);
+    else if (!stream->closed && was_paused)
+        (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
 }
 
 /* Closing at once would reset the connection if there is something left to read, and the other end
@@ -215,6 +231,12 @@ void stream_finish(struct stream *stream)
         return;
     stream->finishing = true;
     stream->events = (struct stream_events){0};
+    if (stream->part != NULL) {
+        stream->closed = true;
+        uv_close((uv_handle_t *)&stream->linger, on_closed);
+        stream->part->finish(stream->part_user);
+        return;
+    }
     if (stream->ssl != NULL && SSL_is_init_finished(stream->ssl)) {
         (void)SSL_shutdown(stream->ssl);
         flush_tls(stream);
@@ -304,6 +326,41 @@ struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
         (void)uv_timer_start(&stream->linger, on_failed, 0, 0);
     }
     return stream;
+}
+
+/* ---- parts of other connections */
+
+struct stream *stream_new_part(uv_loop_t *loop, const struct stream_part *part, void *user)
+{
+    struct stream *stream = MEM_NEW(struct stream);
+    *stream = (struct stream){.handles_count = 1, .part = part, .part_user = user};
+    ASSERT(uv_timer_init(loop, &stream->linger) == 0);
+    stream->linger.data = stream;
+    return stream;
+}
+
+void stream_part_connected(struct stream *stream)
+{
+    if (!stream->closed && stream->events.connected != NULL)
+        stream->events.connected(stream->events.user);
+}
+
+void stream_part_received(struct stream *stream, struct bytes data)
+{
+    if (!stream->closed)
+        tell_data(stream, data.data, data.size_bytes);
+}
+
+void stream_part_drained(struct stream *stream)
+{
+    if (!stream->closed && stream->events.drained != NULL)
+        stream->events.drained(stream->events.user);
+}
+
+void stream_part_ended(struct stream *stream)
+{
+    if (!stream->closed)
+        tell_end(stream);
 }
 
 void stream_peer(const struct stream *stream, char text[static 46])

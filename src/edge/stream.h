@@ -44,6 +44,24 @@ void stream_resume(struct stream *stream);
 void stream_finish(struct stream *stream);
 void stream_close(struct stream *stream); /* at once; NULL is fine */
 
+/* A part of another connection that looks like one of its own (HTTP/2): what is done with it goes
+ * to these functions, and what comes for it is told by stream_part_*, from the loop. After `finish`
+ * or `close` no other is called. */
+struct stream_part {
+    void (*write)(void *user, struct bytes data);
+    bool (*is_full)(const void *user);
+    void (*pause)(void *user);
+    void (*resume)(void *user);
+    void (*finish)(void *user);
+    void (*close)(void *user);
+};
+/* Without events until stream_set_events. */
+struct stream *stream_new_part(uv_loop_t *loop, const struct stream_part *part, void *user);
+void stream_part_connected(struct stream *stream);
+void stream_part_received(struct stream *stream, struct bytes data);
+void stream_part_drained(struct stream *stream);
+void stream_part_ended(struct stream *stream);
+
 /* "192.0.2.1", "2001:db8::1". */
 void stream_peer(const struct stream *stream, char text[static 46]);
 

@@ -6,9 +6,10 @@
 #include "edge/feed.h"
 #include "http_internal.h"
 
-/* The routes of one Ingress as they came; `struct route` points into `value`. */
+/* The routes of one Ingress as they came; `struct route` and `canary` point into `value`. */
 struct route_set {
     RB_ENTRY(route_set) node;
+    struct canary canary; /* weight_total 0: it is none */
     uint8_t *value;
     size_t value_bytes;
     char key[];
@@ -74,10 +75,11 @@ void http_counts(struct http *http, bool all, struct buf *frames)
 
 /* ---- the table */
 
-static struct target *obtain(struct http *http, const char *set, const char *host, const char *path)
+static struct target *obtain(struct http *http, const char *set, const struct route *route,
+                             const char *backend)
 {
     struct buf key = BUF_INIT;
-    buf_printf(&key, "%s %s %s", set, host, path);
+    buf_printf(&key, "%s %s %s %s", set, route->host, route->path, backend);
     struct target *target = mem_alloc(1, sizeof(*target) + key.size_bytes + 1);
     memcpy(target->key, key.data, key.size_bytes);
     buf_fini(&key);
@@ -103,9 +105,11 @@ static struct route take_route(struct http *http, const char *set, const struct 
 {
     const char *host = edge_take_text(reader), *path = edge_take_text(reader);
     bool exact = edge_take_number(reader, 1) != 0;
-    struct backend *backend = backends_hold(http->backends, edge_take_text(reader));
+    const char *backend_key = edge_take_text(reader);
+    struct backend *backend = backends_hold(http->backends, backend_key);
     const char *replacement = edge_take_text(reader);
-    struct target *target = obtain(http, set, host, path);
+    struct target *target =
+        obtain(http, set, &(struct route){.host = host, .path = path}, backend_key);
     if (target->backend != NULL)
         backend_release(http->backends, target->backend);
     mem_free(target->replacement);
@@ -113,24 +117,35 @@ static struct route take_route(struct http *http, const char *set, const struct 
     target->replacement = replacement[0] != '\0' ? mem_strdup(replacement) : NULL;
     target->replaces_all = edge_take_number(reader, 1) != 0;
     target->redirects = options->redirects;
+    target->pods_speak_h2 = options->pods_speak_h2;
     target->body_bytes_max = options->body_bytes_max;
     target->silence_ms_max = options->silence_ms_max;
     target->references++;
     return (struct route){.host = host, .path = path, .exact = exact, .target = target};
 }
 
-static void take_set(struct http *http, const struct route_set *set, struct route **routes,
-                     size_t *count, size_t *capacity)
+static void take_set(struct http *http, struct route_set *set, struct route **routes, size_t *count,
+                     size_t *capacity)
 {
     struct edge_reader reader = {set->value, set->value + set->value_bytes, false};
     uint64_t order = edge_take_number(&reader, 8);
     struct target options = {.references = 0};
     options.redirects = edge_take_number(&reader, 1) != 0;
+    options.pods_speak_h2 = edge_take_number(&reader, 1) != 0;
     options.body_bytes_max = edge_take_number(&reader, 8);
     options.silence_ms_max = edge_take_number(&reader, 8);
+    const char *owner = edge_take_text(&reader);
+    set->canary.weight_total = (uint32_t)edge_take_number(&reader, 4);
+    set->canary.weight = (uint32_t)edge_take_number(&reader, 4);
+    set->canary.mirrors = edge_take_number(&reader, 1) != 0;
+    set->canary.header = edge_take_text(&reader);
+    set->canary.header_value = edge_take_text(&reader);
+    set->canary.cookie = edge_take_text(&reader);
     while (edge_more(&reader)) {
         struct route route = take_route(http, set->key, &options, &reader);
         route.order = order;
+        route.owner = owner;
+        route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
         MEM_GROW(*routes, *count, *capacity);
         (*routes)[(*count)++] = route;
     }
@@ -171,7 +186,7 @@ void http_settle(struct http *http)
     http->routes_count = 0;
     RB_FOREACH (set, route_sets, http->sets)
         take_set(http, set, &http->routes, &http->routes_count, &capacity);
-    routes_sort(http->routes, http->routes_count);
+    http->found_count = routes_sort(http->routes, http->routes_count);
     for (size_t i = 0; i < old_count; i++)
         target_release(http, old[i].target);
     mem_free(old);

@@ -124,6 +124,11 @@ void effects_persist(struct effects *effects, uint64_t sequence, enum effect_tab
     effect->payload = copy(effects, payload);
 }
 
+void effects_track(struct effects *effects, const char *key)
+{
+    append(effects, EFFECT_TRACK)->key = copy_text(effects, key);
+}
+
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
                        struct bytes tag, struct bytes body)
 {
@@ -141,6 +146,14 @@ void effects_pod_stop(struct effects *effects, const uint8_t pod_uid[static 16],
     memcpy(effect->pod_uid, pod_uid, sizeof(effect->pod_uid));
     effect->duration_ms = grace_ms;
     effect->text = copy_text(effects, reason);
+}
+
+void effects_pod_until(struct effects *effects, const uint8_t pod_uid[static 16],
+                       boot_ms_t until_boot_ms)
+{
+    struct effect *effect = append(effects, EFFECT_POD_UNTIL);
+    memcpy(effect->pod_uid, pod_uid, sizeof(effect->pod_uid));
+    effect->until_boot_ms = until_boot_ms;
 }
 
 void effects_reply(struct effects *effects, uint64_t request, enum error_code code,
@@ -217,9 +230,10 @@ uint64_t effects_hash(const struct effects *effects, uint64_t hash)
 {
     for (size_t i = 0; i < effects->count; i++) {
         const struct effect *effect = &effects->items[i];
-        const uint64_t words[] = {effect->kind,        effect->table,        effect->code,
-                                  effect->node,        effect->request,      effect->sequence,
-                                  effect->duration_ms, effect->address.port, effect->key_id};
+        const uint64_t words[] = {effect->kind,         effect->table,        effect->code,
+                                  effect->node,         effect->request,      effect->sequence,
+                                  effect->duration_ms,  effect->address.port, effect->key_id,
+                                  effect->until_boot_ms};
         hash = hash64(words, sizeof(words), hash);
         hash = hash64(effect->address.ip, sizeof(effect->address.ip), hash);
         hash = hash64(effect->pod_uid, sizeof(effect->pod_uid), hash);

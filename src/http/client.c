@@ -35,8 +35,9 @@ static int send_request(struct http_exchange *exchange, const struct http_reques
                http_url_authority(request->url, authority),
                request->headers != NULL ? request->headers : "");
     if (request->form != NULL)
-        buf_printf(&text,
-                   "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: %zu\r\n",
+        buf_printf(&text, "Content-Type: %s\r\nContent-Length: %zu\r\n",
+                   request->form_type != NULL ? request->form_type
+                                              : "application/x-www-form-urlencoded",
                    strlen(request->form));
     buf_printf(&text, "\r\n%s", request->form != NULL ? request->form : "");
     int result = line_write(&exchange->line, text.data, text.size_bytes, error);

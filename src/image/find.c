@@ -146,6 +146,7 @@ bool image_store_has(struct image_store *store, const struct image_reference *re
             ret_known->pins_count += strcmp(store->pins[i].image_id, image->id) == 0;
         memcpy(ret_known->id, image->id, sizeof(image->id));
         memcpy(ret_known->manifest_digest, image->manifest_digest, sizeof(image->manifest_digest));
+        memcpy(ret_known->index_digest, image->index_digest, sizeof(image->index_digest));
     }
     pthread_mutex_unlock(&store->fast);
     return position >= 0;

@@ -17,7 +17,6 @@
 #include "files.h"
 #include "image/digest.h"
 #include "layer_internal.h"
-#include "platform.h"
 #include "store_internal.h"
 
 /* As deep as image_store_load() takes it. */
@@ -281,11 +280,6 @@ int image_make_layer(int dir_fd, int out_fd, struct image_made_layer *ret_layer,
     buf_fini(&maker.records);
     tar_writer_free(maker.writer);
     return result;
-}
-
-const char *image_architecture(void)
-{
-    return platform_architecture();
 }
 
 /* ---- archives */

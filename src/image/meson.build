@@ -1,6 +1,6 @@
 image_inc = include_directories('include')
 image_lib = static_library('image',
-  files('bundle.c', 'bundle_reader.c', 'commit.c', 'config.c', 'digest.c', 'files.c', 'find.c', 'gc.c', 'hold.c', 'index.c',
+  files('archive.c', 'bundle.c', 'bundle_reader.c', 'commit.c', 'config.c', 'digest.c', 'files.c', 'find.c', 'gc.c', 'hold.c', 'index.c',
         'json.c', 'layer.c', 'layer_entry.c', 'layer_meta.c', 'layer_path.c', 'layer_way.c', 'load.c', 'make.c', 'make_tar.c', 'manifest.c', 'pin.c',
         'plan.c', 'plan_docker.c', 'plan_oci.c', 'platform.c',
         'pull.c', 'pull_layer.c', 'pull_transfer.c', 'reference.c', 'rootfs.c', 'settle.c', 'store.c', 'stream.c', 'tar.c', 'text.c',

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/architecture.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "config.h"
@@ -196,8 +197,7 @@ int plan_make(const struct bundle *bundle, const struct image_load_options *opti
     struct planner planner = {
         .bundle = bundle,
         .options = options,
-        .architecture =
-            options->architecture != NULL ? options->architecture : platform_architecture(),
+        .architecture = options->architecture != NULL ? options->architecture : ARCHITECTURE,
         .warnings = warnings,
     };
     if (check_option_name(options->name, error) < 0)

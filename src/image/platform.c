@@ -2,28 +2,8 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/utsname.h>
 
 #include "text.h"
-
-const char *platform_architecture(void)
-{
-    /* Machine names of uname(2) and of OCI. */
-    static const struct {
-        const char *machine, *architecture;
-    } table[] = {
-        {"x86_64", "amd64"},    {"aarch64", "arm64"}, {"armv7l", "arm"},
-        {"armv6l", "arm"},      {"i686", "386"},      {"riscv64", "riscv64"},
-        {"ppc64le", "ppc64le"}, {"s390x", "s390x"},   {"loongarch64", "loong64"},
-        {"mips64", "mips64le"},
-    };
-    struct utsname names;
-    if (uname(&names) == 0)
-        for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
-            if (strcmp(names.machine, table[i].machine) == 0)
-                return table[i].architecture;
-    return "amd64";
-}
 
 bool platform_fits(const char *wanted_architecture, const char *os, const char *architecture)
 {

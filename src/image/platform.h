@@ -6,8 +6,6 @@
 
 #include "manifest.h"
 
-/* Of this machine: "amd64". */
-const char *platform_architecture(void);
 /* An image that does not say what it is for fits. */
 bool platform_fits(const char *wanted_architecture, const char *os, const char *architecture);
 /* How well a member of an index fits: 0 not at all, 1 it does not say, 2 with a variant, 3 exactly.

@@ -13,6 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/architecture.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "config.h"
@@ -117,7 +118,10 @@ static int resolve(struct pull *pull, struct error *error)
             return error_prefix(error, "manifest %s", pull->manifest_digest);
         if (!manifest->is_index)
             return 0;
-        memcpy(pull->index_digest, pull->digest, sizeof(pull->index_digest));
+        if (depth == 0) {
+            memcpy(pull->index_digest, pull->digest, sizeof(pull->index_digest));
+            buf_append(&pull->index_text, pull->manifest_text.data, pull->manifest_text.size_bytes);
+        }
         if (choose(pull, &digest, &type, error) < 0)
             return -1;
         memcpy(reference.digest, digest, strlen(digest) + 1);
@@ -269,7 +273,10 @@ static void fill_entry(const struct pull *pull, struct index_image *entry)
     if (pull->name.digest[0] == '\0') /* else it is found by its digest */
         image_texts_add(&entry->references, image_reference_format(&pull->name, text));
     entry->layers = MEM_NEW_ARRAY(struct index_object, pull->layers_count);
-    entry->blobs = MEM_NEW_ARRAY(struct index_object, pull->layers_count + 2);
+    entry->blobs = MEM_NEW_ARRAY(struct index_object, pull->layers_count + 3);
+    if (pull->index_digest[0] != '\0')
+        entry->blobs[entry->blobs_count++] =
+            object_of(pull->index_digest, pull->index_text.size_bytes);
     entry->blobs[entry->blobs_count++] =
         object_of(pull->manifest_digest, pull->manifest_text.size_bytes);
     entry->blobs[entry->blobs_count++] = object_of(entry->id, pull->config_text.size_bytes);
@@ -298,7 +305,11 @@ static int enter(struct pull *pull, struct error *error)
     struct index_image entry;
     struct image_store *store = pull->store;
     pthread_mutex_lock(&store->slow);
-    int result = write_blob(pull, &pull->manifest_text, pull->manifest_digest, error);
+    int result = 0;
+    if (pull->index_digest[0] != '\0') /* for members with another processor */
+        result = write_blob(pull, &pull->index_text, pull->index_digest, error);
+    if (result == 0)
+        result = write_blob(pull, &pull->manifest_text, pull->manifest_digest, error);
     if (result == 0)
         result = write_blob(pull, &pull->config_text, pull->manifest.config.digest, error);
     if (result == 0 && fsync(store->blobs_fd) < 0)
@@ -405,7 +416,8 @@ int image_store_pull(struct image_store *store, const char *reference,
         image_reference_parse(pull.options.name, &pull.name, error) < 0)
         return -1;
     if (pull.options.architecture == NULL)
-        pull.options.architecture = platform_architecture();
+        pull.options.architecture = ARCHITECTURE;
+    buf_init(&pull.index_text, IMAGE_MANIFEST_BYTES_MAX);
     buf_init(&pull.manifest_text, IMAGE_MANIFEST_BYTES_MAX);
     buf_init(&pull.config_text, BUNDLE_JSON_BYTES_MAX);
     ASSERT(pthread_mutex_init(&pull.lock, NULL) == 0);
@@ -418,6 +430,7 @@ int image_store_pull(struct image_store *store, const char *reference,
     manifest_fini(&pull.manifest);
     buf_fini(&pull.config_text);
     buf_fini(&pull.manifest_text);
+    buf_fini(&pull.index_text);
     if (result < 0 && error->code == ERROR_NO_SPACE) {
         struct error ignored = ERROR_INIT;
         (void)image_store_clean(store, &ignored);

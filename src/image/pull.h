@@ -25,7 +25,7 @@ struct pull {
     char digest[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
     char index_digest[IMAGE_DIGEST_BYTES_MAX];
-    struct buf manifest_text, config_text;
+    struct buf index_text, manifest_text, config_text;
     struct manifest manifest;
     struct image_texts diff_ids;
     struct pull_layer *layers; /* bottom first */

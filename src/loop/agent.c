@@ -13,8 +13,11 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "blobs.h"
+#include "devices.h"
 #include "edge.h"
 #include "jobs.h"
+#include "nfsservers.h"
+#include "policies.h"
 #include "pulls.h"
 #include "seal/random.h"
 #include "services.h"
@@ -167,6 +170,15 @@ static struct bytes text_bytes(const char *text)
     return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
 }
 
+/* What no pod gets on this machine. */
+static int find_refused(const struct agent *agent, struct brain_config *config, struct error *error)
+{
+    struct error reason = ERROR_INIT;
+    if (runtime_try_users(agent->options->data_dir, &reason) < 0)
+        (void)snprintf(config->no_own_users, sizeof(config->no_own_users), "%s", reason.message);
+    return machine_forbidden(agent->options->forbid, &config->forbidden, error);
+}
+
 static int open_brain(struct agent *agent, struct error *error)
 {
     struct marks marks;
@@ -183,17 +195,24 @@ static int open_brain(struct agent *agent, struct error *error)
     self->software = text_bytes(AGENT_SOFTWARE);
     uint8_t pod_subnet[5];
     self->pod_subnet = subnet_encode(&agent->pod_subnet, pod_subnet);
+    uint8_t tunnel_key[PODNET_KEY_BYTES];
+    if (podnet_key(agent->podnet, tunnel_key))
+        self->tunnel_key = (struct bytes){tunnel_key, sizeof(tunnel_key)};
+    self->encrypts = agent->options->encrypts;
     self->public_key =
         (struct bytes){agent->identity.public_key, sizeof(agent->identity.public_key)};
     config->signer = seal_signer(&agent->identity);
     config->profile = agent->options->profile;
     config->joining = agent->options->join_count > 0;
+    config->ingress_ports[0] = agent->options->http_port;
+    config->ingress_ports[1] = agent->options->https_port;
     config->seeds_count = agent->seeds_count;
     memcpy(config->seeds, agent->seeds, sizeof(agent->seeds[0]) * agent->seeds_count);
     seal_random_bytes(&config->seed, sizeof(config->seed));
+    devices_open(agent);
     int result = machine_capacity(agent, &self->capacity, error);
     if (result == 0)
-        result = machine_forbidden(agent->options->forbid, &config->forbidden, error);
+        result = find_refused(agent, config, error);
     if (result == 0)
         agent->brain = brain_new(config, agent_now());
     mem_free(config);
@@ -209,7 +228,7 @@ static void init_handles(struct agent *agent)
     uv_timer_t *const timers[] = {
         &agent->commit_retry,  &agent->commit_gather, &agent->resolve_timer, &agent->image_timer,
         &agent->configs_timer, &agent->brain_timer,   &agent->api_timer,     &agent->secrets_timer,
-        &agent->usage_timer,   &agent->left_timer};
+        &agent->usage_timer,   &agent->left_timer,    &agent->clones_timer};
     uv_signal_t *const signals[] = {&agent->sigterm, &agent->sigint};
     for (size_t i = 0; i < sizeof(timers) / sizeof(timers[0]); i++) {
         ASSERT(uv_timer_init(agent->loop, timers[i]) == 0);
@@ -261,6 +280,7 @@ static int open_all(struct agent *agent, struct error *error)
         return -1;
     edge_open(agent);
     services_open(agent);
+    policies_open(agent);
     usage_open(agent);
     secrets_open(agent);
     if (agent->options->join_count > 0)
@@ -286,10 +306,12 @@ static void close_all(struct agent *agent)
     network_stop(agent);
     edge_close(agent);
     services_close(agent);
+    policies_close(agent);
     if (agent->runtime != NULL)
         pods_close(agent);
     pulls_close(agent);
     blobs_close(agent);
+    nfsservers_close(agent);
     jobs_close(agent->jobs);
     if (agent->net != NULL)
         net_close(agent->net, NULL, NULL);
@@ -299,8 +321,9 @@ static void close_all(struct agent *agent)
         (uv_handle_t *)&agent->configs_timer, (uv_handle_t *)&agent->brain_timer,
         (uv_handle_t *)&agent->api_timer,     (uv_handle_t *)&agent->secrets_timer,
         (uv_handle_t *)&agent->usage_timer,   (uv_handle_t *)&agent->left_timer,
-        (uv_handle_t *)&agent->sigterm,       (uv_handle_t *)&agent->sigint,
-        (uv_handle_t *)&agent->socket,        (uv_handle_t *)&agent->turns.prepare};
+        (uv_handle_t *)&agent->clones_timer,  (uv_handle_t *)&agent->sigterm,
+        (uv_handle_t *)&agent->sigint,        (uv_handle_t *)&agent->socket,
+        (uv_handle_t *)&agent->turns.prepare};
     for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++)
         close_handle(handles[i]);
     (void)uv_run(agent->loop, UV_RUN_DEFAULT);
@@ -309,8 +332,10 @@ static void close_all(struct agent *agent)
     network_free(agent);
     edge_free(agent);
     services_release(agent);
+    policies_release(agent);
     image_store_close(agent->images);
     state_close(agent);
+    devices_close(agent);
     json_decref(agent->marks);
     brain_free(agent->brain);
     effects_fini(&agent->effects);

@@ -65,7 +65,9 @@ struct agent_pod {
     size_t pulls_count;
     boot_ms_t retry_boot_ms; /* the runtime refused it: not before; 0: at any time */
     uint64_t retry_pause_ms;
-    bool configs_stale; /* its files may be */
+    bool configs_stale;      /* its files may be */
+    boot_ms_t until_boot_ms; /* it may run until then; 0: it is not limited */
+    bool keeps_files;        /* those that it has left are becoming an image (stepfiles.h) */
 };
 RB_HEAD(agent_pods, agent_pod);
 
@@ -143,8 +145,10 @@ struct agent {
     struct network *network;
     struct edge *edge; /* edge.h */
     struct service_feed *services;
+    struct policy_feed *policies;
     struct runtime *runtime;
     struct agent_pods pods;
+    struct devices *devices;
     struct jobs *jobs;
     struct pulls *pulls;
     struct blobs *blobs;
@@ -152,6 +156,20 @@ struct agent {
     uv_timer_t image_timer;
     uv_timer_t configs_timer;
     uv_timer_t usage_timer;
+    boot_ms_t usage_boot_ms; /* when it last told what pods use */
+
+    struct nfsservers *nfsservers; /* NULL: none was looked up */
+    struct mlflow_sending *mlflow_sendings;
+    bool volumes_reviewing;
+    bool volume_copying; /* volumecopy.c, volumeclone.c */
+    bool volumes_tidied; /* what an earlier run had only begun to get is gone */
+    bool volume_making;  /* claims.c */
+    char volume_failed[SPEC_NAME_CHARS_MAX + 1]; /* the last one, and why */
+    char volume_error[ERROR_MESSAGE_BYTES_MAX];
+    boot_ms_t volumes_boot_ms;                /* not before: volumes are looked at */
+    uv_timer_t clones_timer;                  /* volumeclone.c */
+    boot_ms_t clones_boot_ms;                 /* not before: claims are copied */
+    char clone_last[SPEC_KEY_TEXT_BYTES_MAX]; /* the claim whose turn it was last */
 
     struct brain *brain;
     struct effects effects;
@@ -250,6 +268,8 @@ struct marks {
 void marks_fill(const struct agent *agent, struct marks *marks, struct wire_member *ret_record);
 /* For struct api_host; `context` is the agent. */
 void marks_set(void *context, const json_t *node);
+/* Tells the brain of marks and devices as they are now. */
+void marks_tell(struct agent *agent);
 
 /* ---- join.c */
 /* Runs the loop until a member has given the keys for the token, or the agent closes; -1: it is
@@ -279,7 +299,15 @@ struct podnews {
     char image_ids[WIRE_CLAIM_CONTAINERS_COUNT_MAX][IMAGE_DIGEST_BYTES_MAX];
     /* Why it waits, and what its last end said. */
     char messages[WIRE_CLAIM_CONTAINERS_COUNT_MAX][2 * RUNTIME_MESSAGE_BYTES_MAX];
+    char devices[WIRE_CONTAINER_STATUS_DEVICES_BYTES_MAX]; /* of all of them */
+    size_t devices_bytes;
+    /* Of a step that leaves files: what a container said, with their digest; why they are lost. */
+    char said[WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX +
+              WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX + 1];
+    char trouble[ERROR_MESSAGE_BYTES_MAX];
 };
+/* Puts a line before what the first container of a pod said that has succeeded. */
+void podnews_say_first(struct podnews *told, const struct brain_pod *pod, const char *line);
 /* Whether a pod that waits for this reason cannot be started here, rather than being on its way. */
 bool podnews_is_refusal(const char *reason);
 /* `ret_pod` points into `status` and `told`. */
@@ -290,12 +318,19 @@ void podnews_of(struct agent *agent, const struct runtime_status *status, struct
 #define PIN_NAME_BYTES 64
 /* What holds the image of a pod's container: by its place, init containers first. */
 void pin_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES]);
+/* The same for a volume. */
+void pin_volume_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES]);
 int pods_open(struct agent *agent, struct error *error);
 void pods_start(struct agent *agent, const struct effect *effect);
 void pods_stop(struct agent *agent, const struct effect *effect);
+void pods_limit(struct agent *agent, const struct effect *effect);
 void pods_try_waiting(struct agent *agent);
 /* The pod after this one, the first after NULL; NULL: there is none. */
 struct agent_pod *pods_next(struct agent *agent, struct agent_pod *pod);
+/* NULL: there is none. */
+struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16]);
+/* As if the runtime had said something new of it. */
+void pods_tell_again(struct agent *agent, const uint8_t uid[static 16]);
 void pods_close(struct agent *agent);
 /* Tells the brain how far the images are that pods wait for. */
 void pods_tell_progress(struct agent *agent);
@@ -329,6 +364,9 @@ struct pulls_wait;
 void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16], const char *key,
                         char host_ip[static ADDRESS_TEXT_BYTES_MAX],
                         struct podspec_place *ret_place);
+/* Fills `users_base` of the place, for a pod with users of its own. */
+int podspec_choose_users(struct agent *agent, const struct podspec *podspec,
+                         struct podspec_place *place, struct error *error);
 int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **ret_podspec,
                   struct pulls_wait *wait, struct error *error);
 

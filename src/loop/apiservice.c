@@ -26,6 +26,7 @@ static void add(struct gathering *gathering, const struct brain_member *member)
                                                 (uint32_t)ip[14] << 8 | ip[15],
                                           .pod_name = "",
                                           .hostname = "",
+                                          .node_name = "",
                                           .serving = true,
                                           .ready = true,
                                           .ports = port};

@@ -46,6 +46,7 @@ int configfiles_write(int dir_fd, const char *name, uint32_t mode, struct bytes 
 struct folder {
     int fd;
     int64_t group; /* of the files, which may read them; SPEC_ID_NONE: root's */
+    uint32_t users_base;
 };
 
 /* As the kubelet gives read-only volumes to an fsGroup. */
@@ -53,10 +54,11 @@ static int put_owned(int dir_fd, const char *name, const struct folder *folder,
                      const struct spec_file *file, struct error *error)
 {
     bool owned = folder->group != SPEC_ID_NONE;
+    gid_t group = folder->users_base + (owned ? (gid_t)folder->group : 0);
     if (configfiles_write(dir_fd, name, file->mode | (owned ? 0440 : 0), file->data, error) < 0)
         return -1;
-    return !owned ||
-                   fchownat(dir_fd, name, (uid_t)-1, (gid_t)folder->group, AT_SYMLINK_NOFOLLOW) == 0
+    return (!owned && folder->users_base == 0) ||
+                   fchownat(dir_fd, name, folder->users_base, group, AT_SYMLINK_NOFOLLOW) == 0
                ? 0
                : error_set_errno(error, errno, "cannot give %s to a group", name);
 }
@@ -127,9 +129,9 @@ static void link_names(int volume_fd, const char *generation)
 }
 
 int configfiles_update(int volume_fd, const struct spec_volume *volume, const struct spec_pod *pod,
-                       const struct spec_pod_facts *facts, struct error *error)
+                       const struct spec_pod_facts *facts, uint32_t users_base, struct error *error)
 {
-    uint64_t hash = 0;
+    uint64_t hash = users_base;
     char generation[32], current[32] = "";
     if (spec_config_each_file(volume, pod, facts, add_to_hash, &hash, error) < 0)
         return -1;
@@ -139,7 +141,7 @@ int configfiles_update(int volume_fd, const struct spec_volume *volume, const st
         return 0;
     (void)dirtree_remove(volume_fd, generation); /* half written before a crash */
     int fd = configfiles_open_folder(volume_fd, generation, error);
-    struct folder folder = {.fd = fd, .group = pod->fs_group};
+    struct folder folder = {.fd = fd, .group = pod->fs_group, .users_base = users_base};
     int result = fd < 0 ? -1 : spec_config_each_file(volume, pod, facts, put_file, &folder, error);
     if (fd >= 0)
         (void)close(fd);

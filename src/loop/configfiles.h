@@ -8,8 +8,10 @@
 int configfiles_open_folder(int dir_fd, const char *name, struct error *error);
 int configfiles_write(int dir_fd, const char *name, uint32_t mode, struct bytes data,
                       struct error *error);
-/* Brings the folder up to date. Whoever reads in it sees all files of before or all new ones. */
+/* Brings the folder up to date. Whoever reads in it sees all files of before or all new ones.
+ * `users_base`: what is added to the ids of the files' owner and group. */
 int configfiles_update(int volume_fd, const struct spec_volume *volume, const struct spec_pod *pod,
-                       const struct spec_pod_facts *facts, struct error *error);
+                       const struct spec_pod_facts *facts, uint32_t users_base,
+                       struct error *error);
 
 #endif

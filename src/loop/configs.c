@@ -96,7 +96,9 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
     else if (parent_fd >= 0)
         fd = configfiles_open_folder(parent_fd, volume->name, error);
     if (fd >= 0) {
-        result = configfiles_update(fd, volume, &podspec->spec, &podspec->facts, error);
+        /* On a disk the mount shows other ids, in memory only since Linux 6.3. */
+        result = configfiles_update(fd, volume, &podspec->spec, &podspec->facts,
+                                    volume->secret ? podspec->users_base : 0, error);
         (void)close(fd);
     }
     if (secret_fd >= 0)
@@ -203,8 +205,10 @@ static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struc
     podspec_place_here(agent, uid, (const char *)text->data, host_ip, &place);
     podaccess_add(agent, podspec);
     podspec->configs = configs_read(agent, &podspec->spec, &place);
+    int result = podspec_choose_users(agent, podspec, &place, error);
     podspec_settle(podspec, &place);
-    int result = write_volumes(agent, pod_fd, podspec, error);
+    if (result == 0)
+        result = write_volumes(agent, pod_fd, podspec, error);
     podspec_free(podspec);
     return result;
 }

@@ -11,6 +11,7 @@
 #include "edge_entries.h"
 #include "edge_ingress.h"
 #include "edge_mirror.h"
+#include "services.h"
 #include "spec/kind.h"
 
 /* A turn's share of the loop, and how much of a full table goes out in one. */
@@ -40,7 +41,8 @@ struct edge {
     boot_ms_t opened_boot_ms;
     uint64_t seen_revision;
     bool ingresses_stale, services_stale; /* all of them have to be looked at */
-    bool serves_http;                     /* there are Ingresses: their ports are open */
+    bool serves_http;                     /* there are Ingresses */
+    uint16_t ports[2];                    /* that are open for them */
     struct edge_counts *counts;
     char trouble[ERROR_MESSAGE_BYTES_MAX]; /* that was told in the log */
 };
@@ -115,13 +117,22 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
     *ret_buffer = uv_buf_init(bytes, sizeof(bytes));
 }
 
+static bool judge_canary(void *user, const char *ingress, uint64_t requests_count,
+                         uint64_t failed_count)
+{
+    const struct agent *agent = user;
+    return api_canary_failed(agent->api, ingress, requests_count, failed_count);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct edge *edge = stream->data;
     if ((uv_stream_t *)edge->pipe != stream)
         return;
-    if (count >= 0 && edge_counts_take(edge->counts, buffer->base, (size_t)count))
+    if (count >= 0 && edge_counts_take(edge->counts, buffer->base, (size_t)count)) {
+        edge_counts_judge(edge->counts, judge_canary, edge->agent);
         return;
+    }
     disconnect(edge);
     plan(edge, CONNECT_AGAIN_MS);
 }
@@ -265,15 +276,34 @@ static bool knows_enough(const struct edge *edge)
            agent_now().boot_ms >= edge->opened_boot_ms + SILENCE_MS_MAX;
 }
 
+/* A port that leads to a Service is closed here: the Service would be refused one that a program of
+ * the machine listens on. Returns false if they are open already. */
+static bool choose_ports(struct edge *edge)
+{
+    const struct services *services = brain_services(edge->agent->brain);
+    const uint16_t *all = services_ingress_ports(services);
+    bool changed = false;
+    for (size_t i = 0; i < 2; i++) {
+        bool open =
+            edge->serves_http && services_at_port(services, SPEC_PROTOCOL_TCP, all[i]) == NULL;
+        uint16_t port = open ? all[i] : 0;
+        changed |= port != edge->ports[i];
+        edge->ports[i] = port;
+    }
+    return changed;
+}
+
 /* Opens the ports of Ingresses with the first one and closes them after the last. */
 static void follow_ingresses(struct edge *edge)
 {
-    bool serves = edge_mirror_has(edge->mirror, INGRESS_PREFIX);
-    if (serves == edge->serves_http || !knows_enough(edge))
+    if (!knows_enough(edge))
         return;
+    bool serves = edge_mirror_has(edge->mirror, INGRESS_PREFIX);
+    if (serves != edge->serves_http)
+        edge->services_stale = true; /* tells their pods, or takes them back */
     edge->serves_http = serves;
-    edge->services_stale = true; /* tells their pods, or takes them back */
-    edge_serve_here(edge->agent);
+    if (choose_ports(edge))
+        edge_serve_here(edge->agent);
 }
 
 static void on_turn(uv_timer_t *timer)
@@ -312,6 +342,7 @@ void edge_serving(struct agent *agent, const char *trouble)
         agent_log(agent, "DNS and Ingress: %s", trouble);
     (void)snprintf(edge->trouble, sizeof(edge->trouble), "%s", trouble != NULL ? trouble : "");
     edge->served = true;
+    services_try_again(agent); /* for a Service that waits for a port of the Ingresses */
     plan(edge, 0);
 }
 
@@ -324,13 +355,12 @@ void edge_services_changed(struct agent *agent)
 void edge_serve_here(struct agent *agent)
 {
     struct address gateway;
-    bool http = agent->edge->serves_http;
     podnet_gateway(agent->podnet, &gateway);
     const struct runtime_edge served = {.dns_ip = (uint32_t)gateway.ip[12] << 24 |
                                                   (uint32_t)gateway.ip[13] << 16 |
                                                   (uint32_t)gateway.ip[14] << 8 | gateway.ip[15],
-                                        .http_port = http ? agent->options->http_port : 0,
-                                        .https_port = http ? agent->options->https_port : 0};
+                                        .http_port = agent->edge->ports[0],
+                                        .https_port = agent->edge->ports[1]};
     runtime_serve_edge(agent->runtime, &served);
 }
 
@@ -367,6 +397,12 @@ void edge_requests_each(void *context, api_requests_visit visit, void *user)
         edge_counts_each(agent->edge->counts, visit, user);
 }
 
+void edge_requests_growth(struct agent *agent, edge_growth_visit visit, void *user)
+{
+    if (agent->edge != NULL)
+        edge_counts_growth(agent->edge->counts, visit, user);
+}
+
 static bool note_ingress(void *context, const struct brain_object *object)
 {
     (void)object;
@@ -386,6 +422,7 @@ void edge_open(struct agent *agent)
     edge->ingresses_stale = true;
     /* What an earlier agent has opened stays open. */
     each_ingress(agent, note_ingress, &edge->serves_http);
+    (void)choose_ports(edge);
     agent->edge = edge;
     edge_serve_here(agent);
 }

@@ -4,6 +4,7 @@
 #define SHOAL_LOOP_EDGE_H
 
 #include "agent_internal.h"
+#include "edge_counts.h"
 
 /* Once there is a runtime. */
 void edge_open(struct agent *agent);
@@ -22,5 +23,8 @@ void edge_requests_each(void *context, api_requests_visit visit, void *user);
 /* Before the loop's last turns; the process goes on. edge_free after them. */
 void edge_close(struct agent *agent);
 void edge_free(struct agent *agent);
+
+/* Requests that this machine has passed on since the last call (edge_counts.h). */
+void edge_requests_growth(struct agent *agent, edge_growth_visit visit, void *user);
 
 #endif

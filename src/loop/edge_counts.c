@@ -12,8 +12,12 @@ _Static_assert(API_DURATIONS_COUNT == EDGE_BUCKETS_COUNT, "both have the same du
 struct entry {
     RB_ENTRY(entry) node;
     uint64_t codes[EDGE_CODES_COUNT], buckets[EDGE_BUCKETS_COUNT + 1], duration_ms;
-    const char *host, *path; /* in `key` */
-    char key[];              /* three texts */
+    bool is_seen; /* by edge_counts_growth, when there were so many: */
+    uint64_t seen_count;
+    bool is_judged; /* by edge_counts_judge, from so many on: */
+    uint64_t judged_count, judged_failed_count;
+    const char *host, *path, *service; /* in `key` */
+    char key[];                        /* four texts */
 };
 
 static int compare(const struct entry *a, const struct entry *b)
@@ -21,7 +25,9 @@ static int compare(const struct entry *a, const struct entry *b)
     int order = strcmp(a->key, b->key);
     if (order == 0)
         order = strcmp(a->host, b->host);
-    return order != 0 ? order : strcmp(a->path, b->path);
+    if (order == 0)
+        order = strcmp(a->path, b->path);
+    return order != 0 ? order : strcmp(a->service, b->service);
 }
 
 RB_HEAD(entries, entry);
@@ -56,20 +62,23 @@ void edge_counts_free(struct edge_counts *counts)
     mem_free(counts);
 }
 
-/* "INGRESS HOST PATH"; hosts and paths have no spaces. */
+/* "INGRESS HOST PATH NAMESPACE/SERVICE:PORT"; none of them has a space. */
 static struct entry *obtain(struct edge_counts *counts, struct bytes key)
 {
     struct entry *entry = mem_alloc(1, sizeof(*entry) + key.size_bytes + 1);
     memcpy(entry->key, key.data, key.size_bytes);
     char *host = strchr(entry->key, ' ');
     char *path = host != NULL ? strchr(host + 1, ' ') : NULL;
-    if (path == NULL) {
+    char *service = path != NULL ? strchr(path + 1, ' ') : NULL;
+    char *port = service != NULL ? strrchr(service + 1, ':') : NULL;
+    if (port == NULL) {
         mem_free(entry);
         return NULL;
     }
-    *host = *path = '\0';
+    *host = *path = *service = *port = '\0';
     entry->host = host + 1;
     entry->path = path + 1;
+    entry->service = service + 1;
     struct entry *old = RB_INSERT(entries, &counts->entries, entry);
     if (old != NULL)
         mem_free(entry);
@@ -114,11 +123,48 @@ void edge_counts_each(const struct edge_counts *counts, api_requests_visit visit
             .ingress = entry->key,
             .host = entry->host,
             .path = entry->path,
+            .service = entry->service,
             .by_code = entry->codes,
             .by_duration = entry->buckets,
             .durations_ms = edge_buckets_ms,
             .duration_ms = entry->duration_ms,
         };
         visit(user, &requests);
+    }
+}
+
+static uint64_t requests_of(const struct entry *entry)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < EDGE_CODES_COUNT; i++)
+        count += entry->codes[i];
+    return count;
+}
+
+void edge_counts_judge(struct edge_counts *counts, edge_judge judge, void *user)
+{
+    struct entry *entry;
+    RB_FOREACH (entry, entries, &counts->entries) {
+        uint64_t count = requests_of(entry) - entry->judged_count;
+        uint64_t failed_count = entry->codes[5] - entry->judged_failed_count;
+        if (entry->is_judged &&
+            (failed_count == 0 || !judge(user, entry->key, count, failed_count)) &&
+            count < API_CANARY_REQUESTS)
+            continue;
+        entry->is_judged = true;
+        entry->judged_count = requests_of(entry);
+        entry->judged_failed_count = entry->codes[5];
+    }
+}
+
+void edge_counts_growth(struct edge_counts *counts, edge_growth_visit visit, void *user)
+{
+    struct entry *entry;
+    RB_FOREACH (entry, entries, &counts->entries) {
+        uint64_t count = requests_of(entry);
+        if (entry->is_seen)
+            visit(user, entry->key, entry->service, count - entry->seen_count);
+        entry->is_seen = true;
+        entry->seen_count = count;
     }
 }

@@ -19,8 +19,16 @@ static void put_routes(const struct spec_ingress *ingress, wall_ms_t created_wal
     struct buf value = BUF_INIT;
     edge_put_u64(&value, created_wall_ms);
     edge_put_u8(&value, ingress->redirects);
+    edge_put_u8(&value, ingress->pods_speak_h2);
     edge_put_u64(&value, ingress->body_bytes_max);
     edge_put_u64(&value, ingress->silence_ms_max);
+    edge_put_text(&value, ingress->namespace_name);
+    edge_put_u32(&value, ingress->canary.weight_total);
+    edge_put_u32(&value, ingress->canary.weight);
+    edge_put_u8(&value, ingress->canary.mirrors);
+    edge_put_text(&value, ingress->canary.header);
+    edge_put_text(&value, ingress->canary.header_value);
+    edge_put_text(&value, ingress->canary.cookie);
     for (size_t i = 0; i < ingress->routes_count; i++) {
         const struct spec_ingress_route *route = &ingress->routes[i];
         edge_put_text(&value, route->host);

@@ -146,8 +146,8 @@ void followers_restart(struct agent *agent, const char *namespace_name)
     for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
         const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
         char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-        /* A Pod itself never changes, and new Jobs of a CronJob take what is new. */
-        if (!spec_kind_is_workload(kind) || kind->pod_keys[0] == NULL || !kind->writable)
+        /* The others' pods stay as they are: new Jobs of a CronJob take what is new. */
+        if (!kind->rolled_out)
             continue;
         (void)spec_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
         if (restarts->count < RESTARTS_MAX)

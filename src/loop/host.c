@@ -8,12 +8,17 @@
 #include "blobs.h"
 #include "edge.h"
 #include "edge_ingress.h"
+#include "ephemeral.h"
 #include "loaded.h"
 #include "netcheck.h"
 #include "podexec.h"
+#include "podlogs.h"
 #include "prune.h"
 #include "pulls.h"
 #include "seal/random.h"
+#include "volumecopy.h"
+#include "volumelist.h"
+#include "volumesend.h"
 
 static struct brain *host_brain(void *context)
 {
@@ -62,6 +67,13 @@ static struct usage host_usage_machine(void *context)
 {
     struct agent *agent = context;
     return runtime_machine_usage(agent->runtime);
+}
+
+static size_t host_usage_hour(void *context, const char *namespace_name, const char *name,
+                              uint32_t since_s, struct usage_point *ret_points)
+{
+    const struct agent *agent = context;
+    return runtime_usage_hour(agent->runtime, namespace_name, name, since_s, ret_points);
 }
 
 static uint64_t host_turn(void *context)
@@ -190,53 +202,6 @@ void host_reply(struct agent *agent, const struct effect *effect)
         link = &(*link)->next;
     if (*link != NULL)
         answer(agent, link, effect->code, (const char *)effect->text.data, effect->payload);
-}
-
-/* ---- logs */
-
-static int host_log_open(void *context, const uint8_t pod_uid[static 16],
-                         const struct api_log_options *options, void (*on_more)(void *user),
-                         void *user, void **ret_log, struct error *error)
-{
-    struct agent *agent = context;
-    char id[RUNTIME_POD_ID_CHARS + 1];
-    struct runtime_log *log = NULL;
-    const struct runtime_log_options converted = {
-        .container = options->container,
-        .previous = options->previous,
-        .follow = options->follow,
-        .timestamps = options->timestamps,
-        .tail_lines = options->tail_lines,
-        .since_wall_ms = options->since_wall_ms,
-        .limit_bytes = options->limit_bytes,
-    };
-    pod_id_format(pod_uid, id);
-    if (runtime_log_open(agent->runtime, id, &converted, on_more, user, &log, error) < 0)
-        return -1;
-    *ret_log = log;
-    return 0;
-}
-
-static int host_log_read(void *context, void *log, struct buf *out, size_t size_bytes_max,
-                         enum api_log_state *ret_state, struct error *error)
-{
-    static const enum api_log_state states[] = {
-        [RUNTIME_LOG_MORE] = API_LOG_MORE,
-        [RUNTIME_LOG_WAIT] = API_LOG_WAIT,
-        [RUNTIME_LOG_END] = API_LOG_END,
-    };
-    enum runtime_log_state state = RUNTIME_LOG_END;
-    (void)context;
-    if (runtime_log_read(log, out, size_bytes_max, &state, error) < 0)
-        return -1;
-    *ret_state = states[state];
-    return 0;
-}
-
-static void host_log_close(void *context, void *log)
-{
-    (void)context;
-    runtime_log_close(log);
 }
 
 /* ---- images: the slow end of a load runs in a worker */
@@ -479,16 +444,27 @@ void host_init(struct agent *agent, struct api_host *ret_host)
         .authority = gate_authority,
         .left = host_left,
         .net_check = netcheck_begin,
+        .volumes_measure = volumelist_begin,
+        .volume_open = volumesend_open,
+        .volume_read = volumesend_read,
+        .volume_close = volumesend_close,
+        .volume_copy = volumecopy_begin,
+        .volume_copied_bytes = volumecopy_bytes,
+        .volume_copy_cancel = volumecopy_cancel,
         .random = host_random,
         .check_certificate = edge_check_certificate,
         .log = host_log,
         .usage_each = host_usage_each,
         .usage_machine = host_usage_machine,
+        .usage_hour = host_usage_hour,
         .mark = marks_set,
         .submit = host_submit,
-        .log_open = host_log_open,
-        .log_read = host_log_read,
-        .log_close = host_log_close,
+        .log_open = podlogs_open,
+        .log_open_ended = podlogs_open_ended,
+        .log_ended_when = podlogs_ended_when,
+        .log_read = podlogs_read,
+        .log_close = podlogs_close,
+        .ephemeral_add = ephemeral_add,
         .exec_open = podexec_open,
         .exec_write = podexec_write,
         .exec_queued_bytes = podexec_queued_bytes,

@@ -7,24 +7,26 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/architecture.h"
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/memory.h"
 #include "jobs.h"
 #include "peers.h"
 #include "pulls.h"
 #include "ranking.h"
+#include "spec/pipeline.h"
 
-/* One object an image name; the rest of the key is the hash of the canonical name. */
-#define KEY_PREFIX    "images.shoal.dev//"
-#define KEY_BYTES_MAX (sizeof(KEY_PREFIX) + 16)
-#define LOOK_MS       100
+/* One object an image name. */
+#define KEY_PREFIX "images.shoal.dev//"
+#define LOOK_MS    100
 
 /* ---- the objects */
 
-static void make_key(const char *name, char key[static KEY_BYTES_MAX])
+static void make_key(const char *name, char key[static SPEC_KEY_TEXT_BYTES_MAX])
 {
-    (void)snprintf(key, KEY_BYTES_MAX, KEY_PREFIX "%016" PRIx64, hash64(name, strlen(name), 0));
+    struct spec_key parts;
+    spec_loaded_image_key(name, &parts);
+    (void)spec_key_format(&parts, key);
 }
 
 /* What another member wrote: false if it makes no sense. */
@@ -34,12 +36,15 @@ static bool parse(const struct brain_object *object, struct loaded_image *ret_im
     const char *name = json_string_value(json_object_get(root, "image"));
     const char *digest = json_string_value(json_object_get(root, "manifest"));
     const char *node = json_string_value(json_object_get(root, "node"));
+    const char *architecture = json_string_value(json_object_get(root, "architecture"));
     bool valid = name != NULL && strlen(name) < sizeof(ret_image->name) && digest != NULL &&
                  image_digest_is_valid(digest);
     if (valid) {
         *ret_image = (struct loaded_image){.node = node != NULL ? strtoull(node, NULL, 16) : 0};
         memcpy(ret_image->name, name, strlen(name) + 1);
         memcpy(ret_image->digest, digest, strlen(digest) + 1);
+        (void)snprintf(ret_image->architecture, sizeof(ret_image->architecture), "%s",
+                       architecture != NULL ? architecture : "");
     }
     json_decref(root);
     return valid;
@@ -50,7 +55,7 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
 {
     struct brain_object object;
     char name[IMAGE_REFERENCE_BYTES_MAX];
-    char key[KEY_BYTES_MAX];
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
     if (reference->digest[0] != '\0')
         return false; /* its contents are known, and any source will do */
     make_key(image_reference_format(reference, name), key);
@@ -92,8 +97,9 @@ static void answer_keepers(void *owner, void *context)
 static bool is_copied(const struct telling *telling, const char *digest)
 {
     struct jobs *jobs = telling->agent->jobs;
-    struct keepers_question question = {
-        .ranking = {.digest = digest, .count_max = LOADED_KEEPERS_MAX}};
+    struct keepers_question question = {.ranking = {.digest = digest,
+                                                    .count_max = LOADED_KEEPERS_MAX,
+                                                    .architecture = ARCHITECTURE}};
     bool alone = true;
     jobs_ask(jobs, answer_keepers, &question);
     for (size_t i = 0; i < question.ranking.count; i++) {
@@ -137,13 +143,26 @@ static void on_written(void *user, enum error_code code, const char *message, st
     release(telling);
 }
 
+/* Files of a pipeline's step belong to its runs, which are in the namespace that the name has. */
+static json_t *metadata_of(const char *name, const char *key)
+{
+    const size_t begin = strlen(SPEC_FILES_IMAGE);
+    json_t *metadata = json_pack("{s:s}", "name", strrchr(key, '/') + 1);
+    if (strncmp(name, SPEC_FILES_IMAGE, begin) == 0)
+        (void)json_object_set_new(metadata, "namespace",
+                                  json_stringn(name + begin, strcspn(name + begin, ":")));
+    return metadata;
+}
+
 static void write_object(struct telling *telling, const char *name, const char *digest)
 {
-    char key[KEY_BYTES_MAX];
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
     char node[17];
     make_key(name, key);
     (void)snprintf(node, sizeof(node), "%016" PRIx64, telling->agent->identity.id);
-    json_t *json = json_pack("{s:s, s:s, s:s}", "image", name, "manifest", digest, "node", node);
+    json_t *json = json_pack("{s:s, s:s, s:o, s:s, s:s, s:s, s:s}", "apiVersion", "shoal.dev/v1",
+                             "kind", "LoadedImage", "metadata", metadata_of(name, key), "image",
+                             name, "manifest", digest, "node", node, "architecture", ARCHITECTURE);
     char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL);
     const struct brain_request request = {
@@ -182,7 +201,7 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
                    void *user)
 {
     char name[IMAGE_REFERENCE_BYTES_MAX];
-    char key[KEY_BYTES_MAX];
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
     make_key(image_reference_format(reference, name), key);
     const struct brain_request request = {.verb = BRAIN_DELETE, .key = key};
     host_submit(agent, &request, reply, user);
@@ -199,7 +218,9 @@ static bool keep(void *context, const struct brain_object *object)
     struct error ignored = ERROR_INIT;
     if (!parse(object, &image) || image_reference_parse(image.digest, &reference, &ignored) < 0)
         return true;
-    struct ranking keepers = {.digest = image.digest, .count_max = LOADED_KEEPERS_MAX};
+    struct ranking keepers = {.digest = image.digest,
+                              .count_max = LOADED_KEEPERS_MAX,
+                              .architecture = image.architecture};
     uint64_t self = ranking_add_members(&keepers, agent->brain);
     if (ranking_has(&keepers, self) && !image_store_has(agent->images, &reference, &known))
         pulls_keep(agent, &image);

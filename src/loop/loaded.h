@@ -1,7 +1,7 @@
 /*
  * Images that somebody loaded by hand, at any machine: an object tells all members what the name
- * means, and three of them, chosen by the image's digest, keep the image, so that it runs anywhere
- * and the machine where it was loaded may die.
+ * means, and three of them that can run it, chosen by its digest, keep it, so that the machine
+ * where it was loaded may die.
  */
 #ifndef SHOAL_LOOP_LOADED_H
 #define SHOAL_LOOP_LOADED_H
@@ -13,6 +13,7 @@
 struct loaded_image {
     char name[IMAGE_REFERENCE_BYTES_MAX]; /* canonical */
     char digest[IMAGE_DIGEST_BYTES_MAX];  /* of its manifest */
+    char architecture[16];                /* that it runs on; "": nobody said */
     uint64_t node;                        /* where it was loaded */
 };
 

@@ -13,6 +13,7 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "devices.h"
 #include "spec/podsecurity.h"
 #include "spec/quantity.h"
 
@@ -145,6 +146,7 @@ int machine_capacity(const struct agent *agent, struct wire_resources *ret_capac
     if (agent->options->capacity != NULL &&
         apply_option(agent->options->capacity, &capacity, error) < 0)
         return -1;
+    devices_offer(agent, &capacity);
     *ret_capacity = capacity;
     return 0;
 }

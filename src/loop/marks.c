@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/architecture.h"
 #include "base/memory.h"
+#include "devices.h"
 #include "spec/field.h"
 
 #define MARKS_KEY "marks" /* in DISK_META: JSON */
@@ -24,17 +26,10 @@ static size_t first_labels(const struct agent *agent,
                            struct wire_pair labels[static WIRE_MEMBER_LABELS_COUNT_MAX])
 {
     const struct agent_options *options = agent->options;
-    const char *const arch = sizeof(void *) == 8 ?
-#if defined(__aarch64__)
-                                                 "arm64"
-#else
-                                                 "amd64"
-#endif
-                                                 : "386";
     const char *const fixed[][2] = {
         {"kubernetes.io/hostname", agent->name},
         {"kubernetes.io/os", "linux"},
-        {"kubernetes.io/arch", arch},
+        {"kubernetes.io/arch", ARCHITECTURE},
         {"topology.kubernetes.io/zone", options->zone},
     };
     size_t count = 0;
@@ -134,9 +129,6 @@ int marks_load(struct agent *agent, struct error *error)
 void marks_set(void *context, const json_t *node)
 {
     struct agent *agent = context;
-    struct marks marks;
-    struct brain_member self;
-    struct buf encoded = BUF_INIT;
     json_t *taints = field_at(node, "spec.taints");
     json_decref(agent->marks);
     agent->marks = json_pack("{s:o, s:O?, s:b}", "labels", changed_labels(agent, node), "taints",
@@ -145,10 +137,19 @@ void marks_set(void *context, const json_t *node)
     disk_batch_put(agent->filling, DISK_META, text_bytes(MARKS_KEY), text_bytes(text));
     agent->filling_urgent = true;
     free(text);
+    marks_tell(agent);
+}
+
+void marks_tell(struct agent *agent)
+{
+    struct marks marks;
+    struct brain_member self;
+    struct buf encoded = BUF_INIT;
     if (!brain_member(agent->brain, agent->identity.id, &self))
         return;
     struct wire_member record = *self.record;
     marks_fill(agent, &marks, &record);
+    devices_offer(agent, &record.capacity);
     wire_member_encode(&record, &encoded);
     agent_step(agent, &(struct event){.kind = EVENT_MARKED,
                                       .payload = {encoded.data, encoded.size_bytes}});

@@ -10,8 +10,12 @@
 #include <arpa/inet.h>
 
 #include "agent_internal.h"
+#include "apiservice.h"
+#include "base/arena.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "dns/message.h"
+#include "edge_entries.h"
 #include "service/service.h"
 
 /* Who asks all members waits no longer for one of them. */
@@ -19,13 +23,17 @@
 /* Of larger clusters and many Services a part is enough to find what is wrong. */
 #define MEMBERS_MAX  256
 #define SERVICES_MAX 32
-#define DNS_PORT     53
+/* Every name server has it, from the start. */
+#define KNOWN_NAME "kubernetes.default.svc." CLUSTER_DOMAIN
 
 struct probe {
     char what[16]; /* "machine", "pods", "names", "service", "node port", "outside" */
     char to[320];
     struct sockaddr_in at;
-    const char *hint; /* what is known of the way there; NULL: nothing */
+    const char *hint;  /* what is known of the way there; NULL: nothing */
+    bool plain;        /* by VXLAN, which others on the way can read and forge */
+    const char *name;  /* that is asked for there, by UDP; NULL: a TCP connection is enough */
+    const char *wrong; /* with the answer; NULL: nothing */
     int fd;
     bool answered;
     int errnum;
@@ -65,9 +73,11 @@ static const char *hint_of(const struct agent *agent, const struct address *mach
     enum podnet_way way;
     if (!podnet_way(agent->podnet, machine, &way))
         return "its pods are not known here yet";
-    return way == PODNET_WAY_NONE     ? "there is no route, or only one through another zone"
-           : way == PODNET_WAY_TUNNEL ? "packets go by VXLAN, UDP port 7601"
-                                      : "packets go straight to the machine";
+    return way == PODNET_WAY_NONE
+               ? "there is no route, or only one that would need WireGuard, which a kernel lacks"
+           : way == PODNET_WAY_WIREGUARD ? "packets go by WireGuard, UDP port 7602"
+           : way == PODNET_WAY_VXLAN     ? "packets go by VXLAN, UDP port 7601"
+                                         : "packets go straight to the machine";
 }
 
 /* A name server listens at the gateway of each node's pods. */
@@ -93,6 +103,10 @@ static bool add_member(void *context, const struct brain_member *member)
                        (const char *)record->name.data);
         probes[1]->hint = member->self ? "the process shoal edge does not answer"
                                        : hint_of(check->agent, &machine);
+        probes[1]->name = member->self ? KNOWN_NAME : NULL;
+        enum podnet_way way;
+        probes[1]->plain =
+            podnet_way(check->agent->podnet, &machine, &way) && way == PODNET_WAY_VXLAN;
     }
     return ++check->members_count < MEMBERS_MAX;
 }
@@ -104,7 +118,8 @@ static bool add_service(void *context, const struct service *service)
     bool ready = false;
     for (size_t i = 0; i < service->endpoints_count; i++)
         ready = ready || service->endpoints[i].ready;
-    for (size_t i = 0; i < spec->ports_count && ready; i++) {
+    /* With the policy Local, machines without such a pod do not answer. */
+    for (size_t i = 0; i < spec->ports_count && ready && !spec->internal_local; i++) {
         if (spec->ports[i].protocol != SPEC_PROTOCOL_TCP || service->cluster_ip == 0)
             continue;
         struct probe *probe = add(check, "service", service->cluster_ip, spec->ports[i].port);
@@ -129,15 +144,42 @@ static uint64_t now_ms(void)
     return agent_now().boot_ms;
 }
 
+/* Sends a query for the address of the name (RFC 1035 4.1). */
+static ssize_t ask_name(const struct probe *probe)
+{
+    uint8_t query[DNS_HEADER_BYTES + DNS_NAME_BYTES_MAX + 4] = {[1] = 1, [2] = 1, [5] = 1};
+    struct dns_name name;
+    ASSERT(dns_name_parse(probe->name, &name));
+    size_t size_bytes = DNS_HEADER_BYTES + (size_t)name.size_bytes;
+    memcpy(query + DNS_HEADER_BYTES, name.data, name.size_bytes);
+    query[size_bytes + 1] = DNS_TYPE_A;
+    query[size_bytes + 3] = DNS_CLASS_IN;
+    return send(probe->fd, query, size_bytes + 4, 0);
+}
+
 static void begin(struct probe *probe)
 {
-    probe->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int type = probe->name != NULL ? SOCK_DGRAM : SOCK_STREAM;
+    probe->fd = socket(AF_INET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (probe->fd < 0 ||
         (connect(probe->fd, (const struct sockaddr *)&probe->at, sizeof(probe->at)) < 0 &&
-         errno != EINPROGRESS)) {
+         errno != EINPROGRESS) ||
+        (probe->name != NULL && ask_name(probe) < 0)) {
         probe->answered = true;
         probe->errnum = errno;
     }
+}
+
+static void read_answer(struct probe *probe)
+{
+    uint8_t answer[DNS_DATAGRAM_BYTES_MAX];
+    struct dns_reader reader;
+    ssize_t size_bytes = recv(probe->fd, answer, sizeof(answer), 0);
+    if (size_bytes < 0)
+        probe->errnum = errno;
+    else if (!dns_reader_init(&reader, (struct bytes){answer, (size_t)size_bytes}) ||
+             reader.code != DNS_CODE_OK || reader.answers_count == 0)
+        probe->wrong = "the name server does not know " KNOWN_NAME;
 }
 
 static void look(struct probe *probe, uint64_t began_ms)
@@ -147,6 +189,8 @@ static void look(struct probe *probe, uint64_t began_ms)
     probe->took_ms = (uint32_t)(now_ms() - began_ms);
     if (getsockopt(probe->fd, SOL_SOCKET, SO_ERROR, &probe->errnum, &size_bytes) < 0)
         probe->errnum = errno;
+    if (probe->name != NULL && probe->errnum == 0)
+        read_answer(probe);
 }
 
 static void work(uv_work_t *request)
@@ -161,7 +205,8 @@ static void work(uv_work_t *request)
         left_count = 0;
         for (size_t i = 0; i < check->count; i++) {
             const struct probe *probe = &check->probes[i];
-            waits[i] = (struct pollfd){.fd = probe->answered ? -1 : probe->fd, .events = POLLOUT};
+            waits[i] = (struct pollfd){.fd = probe->answered ? -1 : probe->fd,
+                                       .events = probe->name != NULL ? POLLIN : POLLOUT};
             left_count += !probe->answered;
         }
         if (left_count > 0)
@@ -187,16 +232,32 @@ static json_t *present(const struct probe *probe)
     json_t *json = json_pack("{s:s, s:s, s:s, s:i, s:i}", "what", probe->what, "to", probe->to,
                              "address", address, "port", (int)ntohs(probe->at.sin_port),
                              "milliseconds", (int)probe->took_ms);
+    if (probe->plain)
+        (void)json_object_set_new(json, "plain", json_true());
     if (!probe->answered)
         buf_append_text(&error, "no answer within 1 s: something on the way drops the packets");
     else if (probe->errnum != 0)
         buf_append_text(&error, strerror(probe->errnum));
+    else if (probe->wrong != NULL)
+        buf_append_text(&error, probe->wrong);
     if (error.size_bytes > 0 && probe->hint != NULL)
         buf_printf(&error, " (%s)", probe->hint);
     if (error.size_bytes > 0)
         (void)json_object_set_new(json, "error", json_string(buf_text(&error)));
     buf_fini(&error);
     return json;
+}
+
+/* Nothing is sent: only the route is looked up. */
+static bool has_route_outside(void)
+{
+    struct sockaddr_in anywhere = {.sin_family = AF_INET, .sin_port = htons(9)};
+    (void)inet_pton(AF_INET, "192.0.2.1", &anywhere.sin_addr); /* RFC 5737: nobody's */
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool found = fd >= 0 && connect(fd, (const struct sockaddr *)&anywhere, sizeof(anywhere)) == 0;
+    if (fd >= 0)
+        close(fd);
+    return found;
 }
 
 /* Whether pods reach the world is seen by what they send. */
@@ -207,6 +268,8 @@ static json_t *present_outside(const struct agent *agent)
     if (brain_member(agent->brain, agent->identity.id, &self) && self.cut_off.size_bytes > 0)
         (void)json_object_set_new(
             json, "error", json_stringn((const char *)self.cut_off.data, self.cut_off.size_bytes));
+    else if (!has_route_outside())
+        (void)json_object_set_new(json, "error", json_string("the machine has no default route"));
     return json;
 }
 
@@ -227,9 +290,13 @@ void netcheck_begin(void *context, void (*done)(void *user, json_t *probes), voi
 {
     struct agent *agent = context;
     struct netcheck *check = MEM_NEW(struct netcheck);
+    struct arena arena;
     *check = (struct netcheck){.agent = agent, .done = done, .user = user};
     check->work.data = check;
     brain_each_member(agent->brain, add_member, check);
+    arena_init(&arena, SIZE_MAX);
+    (void)add_service(check, apiservice_make(agent, &arena));
+    arena_fini(&arena);
     services_each(brain_services(agent->brain), NULL, add_service, check);
     ASSERT(uv_queue_work(agent->loop, &check->work, work, on_worked) == 0);
 }

@@ -41,6 +41,7 @@ int network_open(struct agent *agent, struct error *error)
         return -1;
     config.subnet = agent->pod_subnet.network;
     config.prefix_bits = agent->pod_subnet.prefix_bits;
+    config.encrypts = agent->options->encrypts;
     config.virtual_network = virtual_network();
     config.virtual_bits = SPEC_SERVICE_PREFIX_BITS;
     if (podnet_open(&config, &agent->podnet, error) < 0)

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "edge.h"
+#include "policies.h"
 
 /* What belongs together comes within this. */
 #define GATHER_MS 20
@@ -49,16 +50,28 @@ struct network {
 
 /* ---- the worker's part */
 
+/* The nodes first: with a table that lacks them, connections that begin meanwhile through a port of
+ * this machine to a pod of another one would never get an answer. */
+static int settle(struct network *network)
+{
+    struct podnet *podnet = network->agent->podnet;
+    struct error ignored = ERROR_INIT; /* work() tells the nodes again */
+    (void)podnet_set_nodes(podnet, network->nodes, network->nodes_count, &ignored);
+    if (podnet_settle(podnet, &network->error) == 0)
+        return 0;
+    if (network->error.code != ERROR_UNSUPPORTED)
+        return -1;
+    network->error = ERROR_INIT; /* podnet_trouble will say it */
+    return 0;
+}
+
 static void work(uv_work_t *request)
 {
     struct network *network = request->data;
     struct podnet *podnet = network->agent->podnet;
     struct error *error = &network->error;
-    if (network->unsettled && podnet_settle(podnet, error) < 0) {
-        if (error->code != ERROR_UNSUPPORTED)
-            return;
-        *error = ERROR_INIT; /* podnet_trouble will say it */
-    }
+    if (network->unsettled && settle(network) < 0)
+        return;
     if (network->move &&
         podnet_move(podnet, &network->move_to.network, network->move_to.prefix_bits, error) < 0)
         return;
@@ -170,6 +183,9 @@ static bool visit_node(void *context, const struct brain_member *member)
     MEM_GROW(network->nodes, network->nodes_count, network->nodes_capacity);
     struct podnet_node *node = &network->nodes[network->nodes_count++];
     *node = (struct podnet_node){.may_tunnel = may_tunnel(agent, member)};
+    node->encrypts = member->record->encrypts;
+    if (member->record->tunnel_key.size_bytes == sizeof(node->key))
+        memcpy(node->key, member->record->tunnel_key.data, sizeof(node->key));
     memcpy(node->machine.ip, member->record->address.ip, sizeof(node->machine.ip));
     if (!subnet_decode(member->record->pod_subnet, &subnet))
         return true;
@@ -226,6 +242,8 @@ static void on_worked(uv_work_t *request, int status)
     if (failed || network->news.repaired)
         slow_down(network);
     network->unsettled = network->unsettled && failed;
+    if (network->news.fences_lost)
+        policies_again(network->agent);
     if (network->news.machine_moved)
         (void)uv_timer_start(&network->moved_timer, on_moved, MOVED_MS, 0);
     if (!failed && network->move)

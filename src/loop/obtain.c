@@ -32,8 +32,7 @@ static int obtain_loaded(struct agent *agent, const struct loaded_image *loaded,
 {
     char reference[IMAGE_REFERENCE_BYTES_MAX + IMAGE_DIGEST_BYTES_MAX];
     (void)snprintf(reference, sizeof(reference), "%s@%s", loaded->name, loaded->digest);
-    from->loaded_digest = loaded->digest;
-    from->loaded_node = loaded->node;
+    from->loaded = loaded;
     return pull(agent, reference, loaded->name, from, progress, error);
 }
 

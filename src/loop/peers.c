@@ -4,15 +4,12 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "bridge.h"
-#include "http/client.h"
 #include "image/digest.h"
+#include "memberget.h"
 #include "ranking.h"
 
 /* Whose turn it is to ask the registry for a blob: two may fail. */
@@ -32,8 +29,8 @@ struct peers {
     struct peers_options options;
     struct image_source source;
     pthread_mutex_t lock; /* for the following: layers come in several threads */
-    char
-        running[IMAGE_DIGEST_BYTES_MAX]; /* the manifest, as claims name it; "" until it is there */
+    /* The index or manifest, as claims name it; "" until it is there. */
+    char running[IMAGE_DIGEST_BYTES_MAX];
     uint64_t failed[FAILED_MAX];
     size_t failed_count;
     bool doubted; /* some member lied: the registry alone from here on */
@@ -80,15 +77,18 @@ static void answer_whom(void *owner, void *context)
 {
     const struct agent *agent = owner;
     struct question *question = context;
-    const char *loaded = question->options->loaded_digest;
+    const struct loaded_image *loaded = question->options->loaded;
     struct holders holders = {
         .running = question->running,
         .ranking = {.digest = question->digest, .count_max = HOLDERS_MAX},
     };
     /* A loaded image is kept as a whole, by three; a newcomer may have taken the turn of one that
      * still has it. */
-    struct ranking homes = {.digest = loaded != NULL ? loaded : question->digest,
-                            .count_max = loaded != NULL ? RANKING_MAX : HOMES_MAX};
+    struct ranking homes = {.digest = question->digest, .count_max = HOMES_MAX};
+    if (loaded != NULL)
+        homes = (struct ranking){.digest = loaded->digest,
+                                 .count_max = RANKING_MAX,
+                                 .architecture = loaded->architecture};
     if (agent->closing)
         return;
     uint64_t self = ranking_add_members(&homes, agent->brain);
@@ -103,18 +103,7 @@ static void answer_whom(void *owner, void *context)
         add(question, homes.nodes[i], self);
     }
     if (loaded != NULL)
-        add(question, question->options->loaded_node, self);
-}
-
-struct connection_question {
-    uint64_t node;
-    int fd; /* the loop's end of the connection */
-};
-
-static void answer_connect(void *owner, void *context)
-{
-    const struct connection_question *question = context;
-    bridge_open(owner, question->node, question->fd);
+        add(question, loaded->node, self);
 }
 
 /* ---- asking one */
@@ -141,40 +130,6 @@ static int copy_body(struct http_exchange *exchange, struct transfer *transfer, 
     return 0;
 }
 
-static int connect_to(struct jobs *jobs, uint64_t node, struct error *error)
-{
-    int fds[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0)
-        return error_set(error, ERROR_UNAVAILABLE, "no connection");
-    struct connection_question question = {.node = node, .fd = fds[1]};
-    jobs_ask(jobs, answer_connect, &question);
-    return fds[0];
-}
-
-/* A GET to the API of a member; only 200 is a success. */
-static int get(struct jobs *jobs, uint64_t node, const char *path, uint32_t head_ms_max,
-               const atomic_bool *cancelled, struct http_exchange **ret_exchange,
-               struct error *error)
-{
-    struct http_exchange *exchange = NULL;
-    struct http_url url = {.host = "member", .port = 80};
-    (void)snprintf(url.target, sizeof(url.target), "%s", path);
-    int fd = connect_to(jobs, node, error);
-    if (fd < 0)
-        return -1;
-    const struct http_request request = {
-        .url = &url, .connected_fd = fd, .silence_ms_max = head_ms_max, .cancelled = cancelled};
-    if (http_begin(&request, &exchange, error) < 0)
-        return -1;
-    if (http_status(exchange) != 200) {
-        http_end(exchange);
-        return error_set(error, ERROR_NOT_FOUND, "it does not have it");
-    }
-    http_set_silence(exchange, BODY_MS_MAX);
-    *ret_exchange = exchange;
-    return 0;
-}
-
 bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
                     const atomic_bool *cancelled)
 {
@@ -182,7 +137,7 @@ bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
     struct error ignored = ERROR_INIT;
     char path[128];
     (void)snprintf(path, sizeof(path), "/shoal/v1/blobs/%s", digest);
-    if (get(jobs, node, path, HEAD_MS_MAX, cancelled, &exchange, &ignored) < 0)
+    if (member_get(jobs, node, path, HEAD_MS_MAX, cancelled, &exchange, &ignored) < 0)
         return false;
     http_end(exchange);
     return true;
@@ -193,9 +148,10 @@ static int ask(struct peers *peers, uint64_t node, const char *path, struct tran
 {
     struct http_exchange *exchange = NULL;
     uint32_t head_ms_max = peers->options.registry != NULL ? HEAD_MS_MAX : HEAD_LOADED_MS_MAX;
-    if (get(peers->options.jobs, node, path, head_ms_max, peers->options.cancelled, &exchange,
-            error) < 0)
+    if (member_get(peers->options.jobs, node, path, head_ms_max, peers->options.cancelled,
+                   &exchange, error) < 0)
         return -1;
+    http_set_silence(exchange, BODY_MS_MAX);
     atomic_store(&peers->options.news->node, node);
     int result = copy_body(exchange, transfer, error);
     http_end(exchange);
@@ -222,13 +178,14 @@ static void remember_failure(struct peers *peers, uint64_t node)
     pthread_mutex_unlock(&peers->lock);
 }
 
-/* By this digest the claims of those who run the image name it. */
+/* By the digest of the first document the claims of those who run the image name it. */
 static void learn_digest(struct peers *peers, const struct buf *manifest)
 {
     char digest[IMAGE_DIGEST_BYTES_MAX];
     digest_of(manifest->data, manifest->size_bytes, digest);
     pthread_mutex_lock(&peers->lock);
-    memcpy(peers->running, digest, sizeof(digest));
+    if (peers->running[0] == '\0')
+        memcpy(peers->running, digest, sizeof(digest));
     pthread_mutex_unlock(&peers->lock);
 }
 

@@ -11,6 +11,7 @@
 
 #include "image/source.h"
 #include "jobs.h"
+#include "loaded.h"
 
 /* For the loop to look at. */
 struct peers_news {
@@ -24,8 +25,7 @@ struct peers_options {
     const char *secrets;                 /* its passwords (logins.h), for members that ask it */
     const struct image_source *registry; /* NULL: the image was loaded by hand */
     const char *twin_digest;             /* of a manifest that the pod's version runs already */
-    const char *loaded_digest;           /* then: of its manifest */
-    uint64_t loaded_node;                /* and where */
+    const struct loaded_image *loaded;   /* then: what is known of it */
     const atomic_bool *cancelled;
     struct peers_news *news;
 };

@@ -11,7 +11,10 @@ int podexec_open(void *context, const uint8_t pod_uid[static 16],
     struct agent *agent = context;
     struct runtime_exec *exec = NULL;
     char id[RUNTIME_POD_ID_CHARS + 1];
+    static const enum runtime_copy copies[] = {
+        [API_EXEC_COPY_OUT] = RUNTIME_COPY_OUT, [API_EXEC_COPY_IN] = RUNTIME_COPY_IN};
     const struct runtime_exec_options converted = {
+        .copy = copies[options->kind],
         .container = options->container,
         .argv = options->argv,
         .argv_count = options->argv_count,
@@ -24,7 +27,11 @@ int podexec_open(void *context, const uint8_t pod_uid[static 16],
         .on_ended = callbacks->on_ended,
     };
     pod_id_format(pod_uid, id);
-    if (runtime_exec_start(agent->runtime, id, &converted, &passed, &exec, error) < 0)
+    int result = options->kind == API_EXEC_ATTACH
+                     ? runtime_exec_attach(agent->runtime, id, options->container, options->input,
+                                           &passed, &exec, error)
+                     : runtime_exec_start(agent->runtime, id, &converted, &passed, &exec, error);
+    if (result < 0)
         return -1;
     *ret_exec = exec;
     return 0;

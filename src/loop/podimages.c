@@ -1,20 +1,31 @@
-/* The images of a pod's containers: got before it starts, held while it runs. */
+/* The images of a pod's containers and volumes: got before it starts, held while it runs. */
 #include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "claims.h"
 #include "configs.h"
+#include "devices.h"
 #include "logins.h"
+#include "nfsservers.h"
 #include "podaccess.h"
 #include "pulls.h"
+#include "servicelinks.h"
 #include "spec/config.h"
+#include "stepfiles.h"
 #include "twin.h"
 
 /* ---- are they here? */
 
+struct wanted_image {
+    const char *name;
+    enum spec_pull_policy policy;
+    const char *container; /* that runs it; NULL: a volume has its files */
+};
+
 /* Has the node what is wanted, without asking anybody? */
-static bool has_it(struct agent *agent, const struct spec_container *container,
+static bool has_it(struct agent *agent, const struct wanted_image *wanted,
                    const struct image_reference *reference, const struct obtain_order *order)
 {
     struct image_known known;
@@ -26,51 +37,62 @@ static bool has_it(struct agent *agent, const struct spec_container *container,
     }
     if (order->loaded.digest[0] != '\0')
         return has && strcmp(known.manifest_digest, order->loaded.digest) == 0;
-    return has && (container->pull_policy != SPEC_PULL_ALWAYS || !known.is_pulled);
+    return has && (wanted->policy != SPEC_PULL_ALWAYS || !known.is_pulled);
 }
 
 /* Is the image there, as its policy wants it? If not, somebody has to do something: `wait` says who
  * and what. */
-static bool is_there(struct agent *agent, struct agent_pod *pod,
-                     const struct spec_container *container, const char *secrets,
-                     struct pulls_wait *wait)
+static bool is_there(struct agent *agent, struct agent_pod *pod, const struct wanted_image *wanted,
+                     const char *secrets, struct pulls_wait *wait)
 {
     struct image_reference reference;
     struct error error = ERROR_INIT;
-    struct obtain_order order = {.image = container->image, .secrets = secrets};
-    if (image_reference_parse(container->image, &reference, &error) < 0) {
+    struct obtain_order order = {.image = wanted->name, .secrets = secrets};
+    if (image_reference_parse(wanted->name, &reference, &error) < 0) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
         (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
         return false;
     }
-    if (reference.digest[0] == '\0')
-        twin_image(agent, pod, container->name, order.twin_digest);
+    if (reference.digest[0] == '\0' && wanted->container != NULL)
+        twin_image(agent, pod, wanted->container, order.twin_digest);
     bool loaded = loaded_find(agent, &reference, &order.loaded);
-    if (has_it(agent, container, &reference, &order))
+    if (has_it(agent, wanted, &reference, &order))
         return true;
-    if (container->pull_policy != SPEC_PULL_NEVER || loaded)
+    if (wanted->policy != SPEC_PULL_NEVER || loaded)
         return pulls_join(agent, pod, &order);
     (void)snprintf(wait->reason, sizeof(wait->reason), "ErrImageNeverPull");
     (void)snprintf(wait->message, sizeof(wait->message),
-                   "image \"%s\" is not on node %s and its imagePullPolicy is Never; load it "
-                   "with: shoal image load FILE",
-                   container->image, agent->name);
+                   "image \"%s\" is not on node %s and its %s is Never; load it with: shoal image "
+                   "load FILE",
+                   wanted->name, agent->name,
+                   wanted->container != NULL ? "imagePullPolicy" : "pullPolicy");
     return false;
 }
 
-/* True if the images of all containers are there as their policies want it. Otherwise they are on
- * their way, or never will be: `ret_wait` says which. */
-static bool all_are_there(struct agent *agent, struct agent_pod *pod, const struct spec_pod *spec,
+/* True if all images are there as their policies want it. Otherwise they are on their way, or never
+ * will be: `ret_wait` says which. */
+static bool all_are_there(struct agent *agent, struct agent_pod *pod, const struct podspec *podspec,
                           struct pulls_wait *ret_wait)
 {
+    const struct spec_pod *spec = &podspec->spec;
+    size_t containers_count = spec->init_containers_count + spec->containers_count;
     struct pulls_wait wait = {.reason = ""};
     struct buf secrets = BUF_INIT;
     bool ready = true;
     logins_name(agent, spec, &secrets);
-    for (size_t i = 0; i < spec->init_containers_count; i++)
-        ready = is_there(agent, pod, &spec->init_containers[i], buf_text(&secrets), &wait) && ready;
-    for (size_t i = 0; i < spec->containers_count; i++)
-        ready = is_there(agent, pod, &spec->containers[i], buf_text(&secrets), &wait) && ready;
+    for (size_t i = 0; i < containers_count; i++) {
+        const struct spec_container *container = podspec_container(podspec, i);
+        const struct wanted_image wanted = {container->image, container->pull_policy,
+                                            container->name};
+        ready = is_there(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
+    }
+    for (size_t i = 0; i < spec->volumes_count; i++) {
+        const struct spec_volume *volume = &spec->volumes[i];
+        const struct wanted_image wanted = {volume->image, volume->pull_policy, NULL};
+        if (volume->kind == SPEC_VOLUME_IMAGE)
+            ready = is_there(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
+    }
+    ready = stepfiles_are_there(agent, pod, spec, &wait) && ready;
     buf_fini(&secrets);
     if (!ready && wait.reason[0] == '\0')
         pulls_describe(pod, &wait);
@@ -97,6 +119,20 @@ static int hold_image(struct agent *agent, struct podspec *podspec, const struct
     return image_store_pin(agent->images, name, (*image)->id, error);
 }
 
+static int hold_volume(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+                       size_t index, struct error *error)
+{
+    char name[PIN_NAME_BYTES];
+    const struct spec_volume *volume = &podspec->spec.volumes[index];
+    struct image **image = &podspec->volume_images[index];
+    if (volume->kind != SPEC_VOLUME_IMAGE)
+        return 0;
+    if (image_store_find(agent->images, volume->image, image, error) < 0)
+        return -1;
+    pin_volume_name(pod->uid, index, name);
+    return image_store_pin(agent->images, name, (*image)->id, error);
+}
+
 static int hold_images(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
                        struct error *error)
 {
@@ -107,6 +143,9 @@ static int hold_images(struct agent *agent, struct podspec *podspec, const struc
                          RUNTIME_CONTAINERS_MAX, count);
     for (size_t i = 0; i < count; i++)
         if (hold_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0)
+            return -1;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (hold_volume(agent, podspec, pod, i, error) < 0)
             return -1;
     return 0;
 }
@@ -138,6 +177,16 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
                    gateway.ip[13], gateway.ip[14], gateway.ip[15]);
 }
 
+int podspec_choose_users(struct agent *agent, const struct podspec *podspec,
+                         struct podspec_place *place, struct error *error)
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    if (!podspec->spec.own_users)
+        return 0;
+    pod_id_format(place->uid, id);
+    return runtime_choose_users(agent->runtime, id, &place->users_base, error);
+}
+
 int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **ret_podspec,
                   struct pulls_wait *wait, struct error *error)
 {
@@ -149,14 +198,23 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     struct podspec *podspec = podspec_new(body, error);
     if (podspec == NULL)
         return -1;
+    servicelinks_add(agent, podspec);
     podaccess_add(agent, podspec);
     podspec->configs = configs_read(agent, &podspec->spec, &place);
-    bool complete = all_are_there(agent, pod, &podspec->spec, wait);
+    bool complete = all_are_there(agent, pod, podspec, wait);
     int result = complete ? spec_config_check(&podspec->spec, podspec->configs, error)
                           : error_set(error, ERROR_UNAVAILABLE, "%s", wait->message);
     if (complete)
         (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
+    if (result == 0 &&
+        (claims_read(agent, podspec, error) < 0 || nfsservers_find(agent, podspec, error) < 0)) {
+        (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+        result = -1;
+    }
     if (result == 0 && hold_images(agent, podspec, pod, error) == 0 &&
+        stepfiles_add(agent, pod, podspec, error) == 0 &&
+        devices_grant(agent->devices, agent->runtime, podspec, error) == 0 &&
+        podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0 &&
         configs_write(agent, pod, podspec, error) == 0) {
         *ret_podspec = podspec;

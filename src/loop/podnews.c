@@ -34,6 +34,8 @@ static void container_status(const struct runtime_container_status *from,
     *to = (struct wire_container_status){
         .name = limited(from->name, WIRE_CONTAINER_STATUS_NAME_BYTES_MAX),
         .init = from->init_container,
+        .ephemeral = limited(from->ephemeral != NULL ? from->ephemeral : "",
+                             WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX),
         .ready = from->ready,
         .restarts = from->restart_count,
         .started_wall_ms = from->started_wall_ms,
@@ -48,7 +50,11 @@ static void container_status(const struct runtime_container_status *from,
     } else {
         to->state = WIRE_CONTAINER_STATE_TERMINATED;
         to->reason = limited(from->last.reason, WIRE_CONTAINER_STATUS_REASON_BYTES_MAX);
-        to->message = limited(from->last.message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        const char *message = from->said[0] != '\0' ? from->said : from->last.message;
+        to->message = limited(message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        if (from->said[0] != '\0')
+            to->message_rest = limited(message + to->message.size_bytes,
+                                       WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
         to->exit_code = from->last.exit_code;
         to->started_wall_ms = from->last.started_wall_ms;
         to->finished_wall_ms = from->last.finished_wall_ms;
@@ -77,6 +83,8 @@ static bool is_refused(const struct runtime_status *status)
     bool refused = podnews_is_refusal(status->reason);
     for (size_t i = 0; i < status->containers_count && !refused; i++) {
         const struct runtime_container_status *container = &status->containers[i];
+        if (container->ephemeral != NULL)
+            continue;
         refused = container->state == RUNTIME_CONTAINER_WAITING &&
                   (podnews_is_refusal(container->reason) ||
                    (container->has_terminated && podnews_is_refusal(container->last.reason)));
@@ -111,6 +119,8 @@ static void summarize(const struct runtime_status *status, const struct podnews 
     *ret_message = status->message;
     for (size_t i = 0; i < status->containers_count && (*ret_reason)[0] == '\0'; i++) {
         const struct runtime_container_status *container = &status->containers[i];
+        if (container->ephemeral != NULL)
+            continue;
         if (container->state == RUNTIME_CONTAINER_WAITING) {
             *ret_reason = container->reason;
             *ret_message = i < WIRE_CLAIM_CONTAINERS_COUNT_MAX ? told->messages[i] : "";
@@ -131,7 +141,8 @@ static void explain(const struct runtime_container_status *from, char *message, 
     (void)snprintf(message, bytes_max, "%s%s%s", from->message, both ? ": " : "", last);
 }
 
-/* What a registry and other members call the image that the pin holds. */
+/* What a registry and other members call the image that the pin holds, whatever processor they
+ * have. */
 static bool find_manifest(const struct agent *agent, const char *pin,
                           char ret_digest[static IMAGE_DIGEST_BYTES_MAX])
 {
@@ -140,8 +151,43 @@ static bool find_manifest(const struct agent *agent, const char *pin,
     if (!image_store_pinned(agent->images, pin, reference.digest) ||
         !image_store_has(agent->images, &reference, &known))
         return false;
-    memcpy(ret_digest, known.manifest_digest, sizeof(known.manifest_digest));
+    /* What was loaded by hand is for one processor, and known by its manifest (loaded.h). */
+    bool any = known.is_pulled && known.index_digest[0] != '\0';
+    memcpy(ret_digest, any ? known.index_digest : known.manifest_digest, IMAGE_DIGEST_BYTES_MAX);
     return true;
+}
+
+void podnews_say_first(struct podnews *told, const struct brain_pod *pod, const char *line)
+{
+    for (size_t i = 0; i < pod->containers_count; i++) {
+        struct wire_container_status *container = &told->containers[i];
+        if (container->init || container->state != WIRE_CONTAINER_STATE_TERMINATED)
+            continue;
+        (void)snprintf(told->said, sizeof(told->said), "%s%.*s%.*s", line,
+                       (int)container->message.size_bytes, (const char *)container->message.data,
+                       (int)container->message_rest.size_bytes,
+                       (const char *)container->message_rest.data);
+        container->message = limited(told->said, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        container->message_rest = limited(told->said + container->message.size_bytes,
+                                          WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
+        return;
+    }
+}
+
+/* Whole names only, as many as there is room for. */
+static void name_devices(const struct runtime_container_status *from, struct podnews *told,
+                         struct wire_container_status *to)
+{
+    to->devices.data = (const uint8_t *)told->devices + told->devices_bytes;
+    for (size_t i = 0; i < from->held_count; i++) {
+        size_t room_bytes = sizeof(told->devices) - told->devices_bytes;
+        int chars = snprintf(told->devices + told->devices_bytes, room_bytes, "%s%s",
+                             i > 0 ? "," : "", from->held[i]);
+        if (chars < 0 || (size_t)chars >= room_bytes)
+            return;
+        told->devices_bytes += (size_t)chars;
+        to->devices.size_bytes += (size_t)chars;
+    }
 }
 
 void podnews_of(struct agent *agent, const struct runtime_status *status, struct podnews *told,
@@ -152,9 +198,11 @@ void podnews_of(struct agent *agent, const struct runtime_status *status, struct
         count = WIRE_CLAIM_CONTAINERS_COUNT_MAX;
     uint8_t uid[16];
     pod_id_parse(status->id, uid);
+    told->devices_bytes = 0;
     for (size_t i = 0; i < count; i++) {
         char name[PIN_NAME_BYTES];
         container_status(&status->containers[i], &told->containers[i]);
+        name_devices(&status->containers[i], told, &told->containers[i]);
         explain(&status->containers[i], told->messages[i], sizeof(told->messages[i]));
         if (status->containers[i].state == RUNTIME_CONTAINER_WAITING)
             told->containers[i].message =

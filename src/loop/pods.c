@@ -7,13 +7,17 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "blobs.h"
+#include "claims.h"
 #include "configs.h"
+#include "devices.h"
 #include "edge.h"
 #include "jobs.h"
 #include "podspec.h"
 #include "prune.h"
 #include "pulls.h"
 #include "secretdir.h"
+#include "stepfiles.h"
+#include "volumeclone.h"
 
 static int compare_pods(const struct agent_pod *a, const struct agent_pod *b)
 {
@@ -28,7 +32,7 @@ void pod_id_format(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_C
         (void)snprintf(id + 2 * i, 3, "%02x", uid[i]);
 }
 
-static struct agent_pod *find(struct agent *agent, const uint8_t uid[static 16])
+struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16])
 {
     struct agent_pod key;
     memcpy(key.uid, uid, sizeof(key.uid));
@@ -65,6 +69,13 @@ void pin_name(const uint8_t uid[static 16], size_t index, char name[static PIN_N
     char id[RUNTIME_POD_ID_CHARS + 1];
     pod_id_format(uid, id);
     (void)snprintf(name, PIN_NAME_BYTES, "%s-%zu", id, index);
+}
+
+void pin_volume_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES])
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(uid, id);
+    (void)snprintf(name, PIN_NAME_BYTES, "%s-volume-%zu", id, index);
 }
 
 static struct deferred *defer_status(struct agent *agent, const struct agent_pod *pod,
@@ -115,13 +126,17 @@ void pods_tell_progress(struct agent *agent)
 /* What the node kept for the pod: its images, the files of ConfigMaps and Secrets. */
 static void unpin(struct agent *agent, const uint8_t uid[static 16])
 {
-    configs_remove(agent, uid);
     struct error error = ERROR_INIT;
-    char name[PIN_NAME_BYTES];
-    for (size_t i = 0; i < RUNTIME_CONTAINERS_MAX; i++) {
-        pin_name(uid, i, name);
-        (void)image_store_unpin(agent->images, name, &error);
-    }
+    struct image_texts names = {.items = NULL};
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    configs_remove(agent, uid);
+    stepfiles_forget(agent, uid);
+    pod_id_format(uid, id);
+    image_store_pins(agent->images, &names);
+    for (size_t i = 0; i < names.count; i++)
+        if (strncmp(names.items[i], id, RUNTIME_POD_ID_CHARS) == 0)
+            (void)image_store_unpin(agent->images, names.items[i], &error);
+    image_texts_fini(&names);
 }
 
 /* ---- starting */
@@ -134,6 +149,13 @@ static void try_later(struct agent_pod *pod)
     if (pod->retry_pause_ms > REFUSED_RETRY_MS_MAX)
         pod->retry_pause_ms = REFUSED_RETRY_MS_MAX;
     pod->retry_boot_ms = agent_now().boot_ms + pod->retry_pause_ms;
+}
+
+static void limit(struct agent *agent, const struct agent_pod *pod)
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(pod->uid, id);
+    runtime_limit_pod(agent->runtime, id, pod->until_boot_ms);
 }
 
 static void try_start(struct agent *agent, struct agent_pod *pod)
@@ -151,13 +173,15 @@ static void try_start(struct agent *agent, struct agent_pod *pod)
         try_later(pod);
     } else {
         pod->in_runtime = true;
+        if (pod->until_boot_ms != 0)
+            limit(agent, pod);
     }
     podspec_free(podspec);
 }
 
 void pods_start(struct agent *agent, const struct effect *effect)
 {
-    struct agent_pod *pod = find(agent, effect->pod_uid);
+    struct agent_pod *pod = agent_pod_find(agent, effect->pod_uid);
     if (pod == NULL)
         pod = add(agent, effect->pod_uid);
     buf_clear(&pod->tag);
@@ -177,7 +201,7 @@ void pods_stop(struct agent *agent, const struct effect *effect)
 {
     struct error error = ERROR_INIT;
     char id[RUNTIME_POD_ID_CHARS + 1];
-    struct agent_pod *pod = find(agent, effect->pod_uid);
+    struct agent_pod *pod = agent_pod_find(agent, effect->pod_uid);
     uint32_t grace_ms =
         effect->duration_ms > UINT32_MAX ? UINT32_MAX : (uint32_t)effect->duration_ms;
     pod_id_format(effect->pod_uid, id);
@@ -198,6 +222,16 @@ void pods_stop(struct agent *agent, const struct effect *effect)
     (void)defer_status(agent, pod, WIRE_CLAIM_STATE_RELEASED, "", "");
     unpin(agent, pod->uid);
     drop(agent, pod);
+}
+
+void pods_limit(struct agent *agent, const struct effect *effect)
+{
+    struct agent_pod *pod = agent_pod_find(agent, effect->pod_uid);
+    if (pod == NULL)
+        return;
+    pod->until_boot_ms = effect->until_boot_ms;
+    if (pod->in_runtime)
+        limit(agent, pod);
 }
 
 void pods_try_waiting(struct agent *agent)
@@ -242,7 +276,7 @@ static void on_status(void *user, const struct runtime_status *status)
     if (agent->closing)
         return;
     podnews_of(agent, status, &told, &event.pod);
-    struct agent_pod *pod = find(agent, event.pod.pod_uid);
+    struct agent_pod *pod = agent_pod_find(agent, event.pod.pod_uid);
     if (pod != NULL && pod->remains) {
         if (status->gone)
             on_remains_gone(agent, pod);
@@ -250,7 +284,19 @@ static void on_status(void *user, const struct runtime_status *status)
     }
     if (status->gone)
         on_gone(agent, pod, &event);
+    else if (pod != NULL)
+        stepfiles_tell(agent, pod, &told, &event.pod);
     agent_step(agent, &event);
+}
+
+void pods_tell_again(struct agent *agent, const uint8_t uid[static 16])
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    struct runtime_status status;
+    struct error ignored = ERROR_INIT;
+    pod_id_format(uid, id);
+    if (runtime_pod_status(agent->runtime, id, &status, &ignored) == 0)
+        on_status(agent, &status);
 }
 
 static void on_adopted(void *user, const struct runtime_status *status, bool lost)
@@ -263,7 +309,7 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
         .payload = {.data = status->tag, .size_bytes = status->tag_bytes},
     };
     podnews_of(agent, status, &told, &event.pod);
-    struct agent_pod *pod = find(agent, event.pod.pod_uid);
+    struct agent_pod *pod = agent_pod_find(agent, event.pod.pod_uid);
     if (pod == NULL)
         pod = add(agent, event.pod.pod_uid);
     pod->in_runtime = true;
@@ -277,6 +323,7 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
         agent_log(agent, "pod %s does not run any more", status->id);
         return;
     }
+    stepfiles_tell(agent, pod, &told, &event.pod);
     agent_log(agent, "adopted pod %s", status->id);
     agent_step(agent, &event);
 }
@@ -293,7 +340,7 @@ static void unpin_strangers(struct agent *agent)
             continue;
         (void)snprintf(id, sizeof(id), "%.*s", RUNTIME_POD_ID_CHARS, names.items[i]);
         pod_id_parse(id, uid);
-        if (find(agent, uid) != NULL)
+        if (agent_pod_find(agent, uid) != NULL)
             continue;
         configs_remove(agent, uid);
         (void)image_store_unpin(agent->images, names.items[i], &error);
@@ -305,6 +352,7 @@ static void on_adoption_done(void *user)
 {
     struct agent *agent = user;
     unpin_strangers(agent);
+    stepfiles_settle(agent);
     network_settle(agent);
     configs_look_again(agent); /* tokens may have ended meanwhile */
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
@@ -343,8 +391,12 @@ static void on_unusable(void *user, const struct error *error)
 
 static void on_image_timer(uv_timer_t *timer)
 {
+    devices_look_again(timer->data);
     pods_try_waiting(timer->data);
     loaded_review(timer->data);
+    stepfiles_review(timer->data);
+    claims_review(timer->data);
+    volumeclone_look(timer->data);
     prune_if_full(timer->data);
 }
 
@@ -371,7 +423,11 @@ int pods_open(struct agent *agent, struct error *error)
         .pods_pids_max = machine_pods_pids(),
         .network = network_of_runtime(agent),
         .vault = podvault_of(agent),
+        .keep_volumes = stepfiles_keep,
+        .keep_volumes_user = agent,
     };
+    if (stepfiles_open(agent, error) < 0)
+        return -1;
     agent->jobs = jobs_new(agent->loop, agent);
     pulls_open(agent);
     blobs_open(agent);

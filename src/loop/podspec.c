@@ -11,11 +11,11 @@
 #include "edge_entries.h"
 #include "resolver.h"
 #include "secretdir.h"
+#include "spec/field.h"
 #include "spec/kind.h"
 #include "spec/process.h"
 
-/* A copy that lives as long as the podspec. */
-static const char *podspec_keep(struct podspec *podspec, const char *text)
+const char *podspec_keep(struct podspec *podspec, const char *text)
 {
     return (const char *)arena_copy(&podspec->arena, text, strlen(text)).data;
 }
@@ -69,6 +69,7 @@ static void build_action(struct podspec *podspec, const struct spec_action *spec
                                                  : NULL,
         .headers = headers,
         .headers_count = spec->headers_count,
+        .tls = spec->tls,
         .sleep_ms = ms_of(spec->sleep_seconds),
     };
 }
@@ -96,12 +97,16 @@ static void build_mounts(struct podspec *podspec, const struct spec_container *s
         arena_alloc(&podspec->arena, spec->mounts_count + 1, sizeof(*mounts));
     for (size_t i = 0; i < spec->mounts_count; i++) {
         const char *sub_path = process->sub_paths[i];
+        const struct spec_volume *volume = &podspec->spec.volumes[spec->mounts[i].volume];
         mounts[i] = (struct runtime_mount){
-            .volume = podspec->spec.volumes[spec->mounts[i].volume].name,
+            .volume = volume->name,
             .target = spec->mounts[i].path,
             .sub_path = sub_path[0] != '\0' ? sub_path : NULL,
-            .read_only = spec->mounts[i].read_only ||
-                         podspec->spec.volumes[spec->mounts[i].volume].kind == SPEC_VOLUME_FILES,
+            .sharing = !spec->mounts[i].is_shared              ? RUNTIME_SHARING_NONE
+                       : volume->kind == SPEC_VOLUME_HOST_PATH ? RUNTIME_SHARING_NODE
+                                                               : RUNTIME_SHARING_POD,
+            .read_only = spec->mounts[i].read_only || volume->read_only ||
+                         volume->kind == SPEC_VOLUME_FILES || volume->kind == SPEC_VOLUME_IMAGE,
         };
     }
     container->mounts = mounts;
@@ -128,8 +133,11 @@ static void build_security(struct podspec *podspec, const struct spec_container 
     container->read_only_rootfs = security->read_only_root;
     container->privileged = security->privileged;
     container->no_new_privs = security->no_new_privileges;
-    container->seccomp =
-        security->seccomp_unconfined ? RUNTIME_SECCOMP_UNCONFINED : RUNTIME_SECCOMP_DEFAULT;
+    container->seccomp = security->seccomp_unconfined           ? RUNTIME_SECCOMP_UNCONFINED
+                         : security->seccomp_profile[0] != '\0' ? RUNTIME_SECCOMP_OWN
+                                                                : RUNTIME_SECCOMP_DEFAULT;
+    container->seccomp_profile =
+        container->seccomp == RUNTIME_SECCOMP_OWN ? security->seccomp_profile : NULL;
     container->caps_add = security->capabilities_add.items;
     container->caps_add_count = security->capabilities_add.count;
     container->caps_drop = security->capabilities_drop.items;
@@ -172,6 +180,36 @@ static int build_process(struct podspec *podspec, const struct spec_container *s
     return 0;
 }
 
+/* What the devices bring counts more than what the image says of them. */
+static void set_variable(struct runtime_env *env, size_t *count, const struct runtime_env *variable)
+{
+    size_t at = 0;
+    while (at < *count && strcmp(env[at].name, variable->name) != 0)
+        at++;
+    env[at] = *variable;
+    *count += at == *count;
+}
+
+static void build_devices(struct podspec *podspec, const struct podspec_grant *grant,
+                          struct runtime_container *container)
+{
+    size_t count = container->env_count;
+    struct runtime_env *env =
+        arena_alloc(&podspec->arena, count + grant->env_count + 1, sizeof(*env));
+    for (size_t i = 0; i < count; i++)
+        env[i] = container->env[i];
+    for (size_t i = 0; i < grant->env_count; i++)
+        set_variable(env, &count, &grant->env[i]);
+    container->env = env;
+    container->env_count = count;
+    container->devices = grant->devices;
+    container->devices_count = grant->devices_count;
+    container->files = grant->files;
+    container->files_count = grant->files_count;
+    container->held = grant->held;
+    container->held_count = grant->held_count;
+}
+
 static int build_container(struct podspec *podspec, const struct podspec_place *place, size_t index,
                            struct runtime_container *container, struct error *error)
 {
@@ -185,6 +223,9 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
         .pids = podspec->spec.host_pid     ? RUNTIME_PIDS_HOST
                 : podspec->spec.share_pids ? RUNTIME_PIDS_POD
                                            : RUNTIME_PIDS_CONTAINER,
+        .input = spec->input,
+        .input_once = spec->input_once,
+        .terminal = spec->terminal,
         .message_path = spec->message_path,
         .image = spec->image,
         .layers = (const char *const *)image->lowerdirs.items,
@@ -197,11 +238,14 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
                       .cpu_limit_milli = milli_of(spec->resources.cpu_limit_milli),
                       .memory_limit_bytes = spec->resources.memory_limit_bytes,
                       .disk_limit_bytes = spec->resources.ephemeral_limit_bytes},
-        .stop_signal = image_stop_signal(image->config.stop_signal),
+        .stop_signal = image_stop_signal(spec->stop_signal[0] != '\0' ? spec->stop_signal
+                                                                      : image->config.stop_signal),
         .oom_score_adj = spec_oom_score_adj(&podspec->spec, spec, place->pods_memory_bytes),
     };
     if (build_process(podspec, spec, image, container, &process, error) < 0)
         return -1;
+    if (podspec->grants[index] != NULL)
+        build_devices(podspec, podspec->grants[index], container);
     build_security(podspec, spec, container);
     build_mounts(podspec, spec, &process, container);
     build_probe(podspec, &spec->startup, &process.startup, &container->startup_probe);
@@ -237,6 +281,40 @@ static enum runtime_host_path_kind host_path_kind(enum spec_host_path_type type)
     UNREACHABLE();
 }
 
+static void build_nfs(struct podspec *podspec, const char *server, const char *path,
+                      const char *options, struct runtime_volume *volume)
+{
+    const char *address = json_string_value(json_object_get(podspec->servers, server));
+    volume->kind = RUNTIME_VOLUME_NFS;
+    volume->nfs =
+        (struct runtime_nfs){.server = podspec_keep(podspec, server),
+                             .address = address != NULL ? podspec_keep(podspec, address) : NULL,
+                             .path = podspec_keep(podspec, path),
+                             .options = podspec_keep(podspec, options)};
+}
+
+static void build_claim(struct podspec *podspec, const char *claim, struct runtime_volume *volume)
+{
+    const json_t *data = json_object_get(podspec->claims, claim);
+    if (json_is_object(data)) {
+        build_nfs(podspec, field_text(data, "server"), field_text(data, "path"),
+                  field_text(data, "options"), volume);
+        return;
+    }
+    volume->kind = RUNTIME_VOLUME_HOST_PATH;
+    volume->host_path = podspec_keep(podspec, json_string_value(data));
+    volume->host_path_kind = RUNTIME_HOST_PATH_DIRECTORY;
+    volume->persistent = true;
+}
+
+/* For a container that is added later the volume is there already. */
+static void build_image(const struct image *image, struct runtime_volume *volume)
+{
+    volume->kind = RUNTIME_VOLUME_IMAGE;
+    volume->layers = image != NULL ? (const char *const *)image->lowerdirs.items : NULL;
+    volume->layers_count = image != NULL ? image->lowerdirs.count : 0;
+}
+
 static void build_volumes(struct podspec *podspec, const struct podspec_place *place)
 {
     const struct spec_pod *spec = &podspec->spec;
@@ -258,7 +336,15 @@ static void build_volumes(struct podspec *podspec, const struct podspec_place *p
             volumes[i].kind = RUNTIME_VOLUME_HOST_PATH;
             volumes[i].host_path = podspec_keep(podspec, buf_text(&path));
             volumes[i].host_path_kind = RUNTIME_HOST_PATH_DIRECTORY;
+            volumes[i].has_node_ids = volume->secret;
             buf_fini(&path);
+        } else if (volume->kind == SPEC_VOLUME_CLAIM) {
+            build_claim(podspec, volume->claim, &volumes[i]);
+        } else if (volume->kind == SPEC_VOLUME_NFS) {
+            build_nfs(podspec, volume->server, volume->path, volume->read_only ? "ro" : "rw",
+                      &volumes[i]);
+        } else if (volume->kind == SPEC_VOLUME_IMAGE) {
+            build_image(podspec->volume_images[i], &volumes[i]);
         } else {
             volumes[i].kind = volume->memory ? RUNTIME_VOLUME_MEMORY : RUNTIME_VOLUME_EMPTY_DIR;
         }
@@ -303,6 +389,7 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
         .tag_bytes = place->tag.size_bytes,
         .host_network = spec->host_network,
         .host_ipc = spec->host_ipc,
+        .users_base = place->users_base,
         .sysctls = sysctls,
         .sysctls_count = spec->sysctls_count,
         .has_fs_group = spec->fs_group != SPEC_ID_NONE,
@@ -371,6 +458,7 @@ void podspec_settle(struct podspec *podspec, const struct podspec_place *place)
     ASSERT(slash != NULL);
     format_id(place->uid, podspec->id);
     podspec_format_uid(place->uid, podspec->uid);
+    podspec->users_base = place->users_base;
     podspec->facts = (struct spec_pod_facts){
         .pod_name = podspec_keep(podspec, slash + 1),
         .pod_uid = podspec->uid,
@@ -409,8 +497,12 @@ void podspec_free(struct podspec *podspec)
         return;
     for (size_t i = 0; i < podspec->images_count; i++)
         image_free(podspec->images[i]);
+    for (size_t i = 0; i < RUNTIME_VOLUMES_MAX; i++)
+        image_free(podspec->volume_images[i]);
     spec_pod_fini(&podspec->spec);
     json_decref(podspec->configs);
+    json_decref(podspec->claims);
+    json_decref(podspec->servers);
     arena_fini(&podspec->arena);
     mem_free(podspec);
 }

@@ -72,6 +72,7 @@ static void add_digests(struct image_texts *wanted, struct bytes body)
 static void add_body(struct image_texts *wanted, struct bytes body)
 {
     add_values(wanted, body, "\"image\":\"");
+    add_values(wanted, body, "\"reference\":\""); /* of a volume */
     add_digests(wanted, body);
 }
 

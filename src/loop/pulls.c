@@ -247,6 +247,7 @@ static void on_review(uv_timer_t *timer)
 {
     const struct pulls *pulls = timer->data;
     loaded_review(pulls->agent);
+    pods_try_waiting(pulls->agent); /* for one that was not known here yet */
 }
 
 void pulls_review_soon(struct agent *agent)

@@ -34,6 +34,22 @@ void ranking_add(struct ranking *ranking, uint64_t node)
     ranking->nodes[at] = node;
 }
 
+static bool is_text(struct bytes bytes, const char *text)
+{
+    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
+}
+
+bool ranking_fits(const struct ranking *ranking, const struct wire_member *record)
+{
+    const char *wanted = ranking->architecture;
+    if (wanted == NULL || wanted[0] == '\0')
+        return true;
+    for (size_t i = 0; i < record->labels_count; i++)
+        if (is_text(record->labels[i].name, "kubernetes.io/arch"))
+            return is_text(record->labels[i].value, wanted);
+    return true;
+}
+
 struct add {
     struct ranking *ranking;
     uint64_t self;
@@ -44,7 +60,8 @@ static bool add_member(void *context, const struct brain_member *member)
     struct add *add = context;
     if (member->self)
         add->self = member->node;
-    if (member->self || member->status == BRAIN_MEMBER_ALIVE)
+    if ((member->self || member->status == BRAIN_MEMBER_ALIVE) &&
+        ranking_fits(add->ranking, member->record))
         ranking_add(add->ranking, member->node);
     return true;
 }

@@ -8,18 +8,22 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "policies.h"
 #include "service/service.h"
 
 /* Objects and workloads that are looked at in one turn of the loop: a millisecond. */
 #define STEPS_PER_TURN 500
 /* What failed, or a port that a program of the machine had, is tried again this often. */
 #define RETRY_MS 30000
+/* At first after a port was given back: its former owner needs a moment to close it. */
+#define RETRY_SOON_MS 250
 
 /* Invariant: `arena` holds all that `owners` points to; both belong to the worker while `working`.
  */
 struct service_feed {
     struct agent *agent;
     uv_timer_t timer, retry_timer;
+    uint64_t retry_ms; /* doubles up to RETRY_MS */
     uv_work_t work;
     bool working, stopped;
     bool changed;          /* since the last batch */
@@ -46,6 +50,25 @@ static uint8_t protocol_of(enum spec_protocol protocol)
     return numbers[protocol];
 }
 
+/* No pod with an address of its own: one of the machine's network, or an address outside. */
+static bool is_foreign(const struct service_feed *feed, const struct service_endpoint *endpoint)
+{
+    struct brain_member member;
+    if (endpoint->pod_name[0] == '\0')
+        return true;
+    if (!brain_member(feed->agent->brain, endpoint->node, &member) || member.record == NULL)
+        return false;
+    const uint8_t *ip = member.record->address.ip + 12;
+    return endpoint->ip ==
+           ((uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3]);
+}
+
+static bool is_here(const struct service_feed *feed, const struct service_endpoint *endpoint)
+{
+    return endpoint->node == feed->agent->identity.id ||
+           strcmp(endpoint->node_name, feed->agent->name) == 0;
+}
+
 /* `local`: only pods of this machine, so that they see the client's address, and no packet travels
  * twice. */
 static void put_backends(struct service_feed *feed, const struct service *service, size_t port,
@@ -55,10 +78,11 @@ static void put_backends(struct service_feed *feed, const struct service *servic
         arena_alloc(&feed->arena, service->endpoints_count + 1, sizeof(backends[0]));
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
-        if (endpoint->ready && endpoint->ports[port] != 0 &&
-            (!local || endpoint->node == feed->agent->identity.id))
-            backends[frontend->backends_count++] =
-                (struct podnet_backend){.ip = endpoint->ip, .port = endpoint->ports[port]};
+        if (!endpoint->ready || endpoint->ports[port] == 0 || (local && !is_here(feed, endpoint)))
+            continue;
+        backends[frontend->backends_count++] =
+            (struct podnet_backend){.ip = endpoint->ip, .port = endpoint->ports[port]};
+        frontend->masqueraded = frontend->masqueraded || is_foreign(feed, endpoint);
     }
     frontend->backends = backends;
 }
@@ -153,12 +177,16 @@ static void tell_refused(struct service_feed *feed)
             if (!frontend->refused)
                 continue;
             any = true;
-            agent_log(feed->agent,
-                      "Service %s: a program of this machine has port %u, which leads to no pod",
-                      feed->names[i], (unsigned)frontend->port);
+            if (feed->retry_ms == RETRY_MS)
+                agent_log(
+                    feed->agent,
+                    "Service %s: a program of this machine has port %u, which leads to no pod",
+                    feed->names[i], (unsigned)frontend->port);
         }
-    if (any)
-        (void)uv_timer_start(&feed->retry_timer, on_retry, RETRY_MS, 0);
+    if (!any)
+        return;
+    (void)uv_timer_start(&feed->retry_timer, on_retry, feed->retry_ms, 0);
+    feed->retry_ms = 2 * feed->retry_ms < RETRY_MS ? 2 * feed->retry_ms : RETRY_MS;
 }
 
 static void on_worked(uv_work_t *request, int status)
@@ -195,6 +223,7 @@ static void on_timer(uv_timer_t *timer)
     if (feed->changed)
         api_services_changed(feed->agent->api);
     feed->changed = false;
+    policies_look(feed->agent);
     arena_clear(&feed->arena);
     const struct service *api = apiservice_make(feed->agent, &feed->arena);
     if (feed->settled && feed->revision == services_revision(services) &&
@@ -235,10 +264,21 @@ void services_member_changed(struct agent *agent)
         wake(agent->services);
 }
 
+void services_try_again(struct agent *agent)
+{
+    struct service_feed *feed = agent->services;
+    if (feed == NULL || feed->stopped)
+        return;
+    feed->retry_ms = RETRY_SOON_MS;
+    if (uv_is_active((uv_handle_t *)&feed->retry_timer))
+        (void)uv_timer_start(&feed->retry_timer, on_retry, RETRY_SOON_MS, 0);
+}
+
 void services_open(struct agent *agent)
 {
     struct service_feed *feed = MEM_NEW(struct service_feed);
     feed->agent = agent;
+    feed->retry_ms = RETRY_MS;
     arena_init(&feed->arena, SIZE_MAX);
     ASSERT(uv_timer_init(agent->loop, &feed->timer) == 0 &&
            uv_timer_init(agent->loop, &feed->retry_timer) == 0);

@@ -16,5 +16,7 @@ void services_member_changed(struct agent *agent);
 /* services_free after the loop has ended. */
 void services_close(struct agent *agent);
 void services_release(struct agent *agent);
+/* A port of the machine may be free now that a Service could not have. */
+void services_try_again(struct agent *agent);
 
 #endif

@@ -11,7 +11,9 @@
 #include "configs.h"
 #include "edge.h"
 #include "loaded.h"
+#include "mlflow.h"
 #include "services.h"
+#include "volumeclone.h"
 
 static uint64_t clock_us(clockid_t clock)
 {
@@ -96,6 +98,7 @@ static void on_object(struct agent *agent, struct bytes key)
     drop_banned(agent, key);
     loaded_changed(agent, key);
     configs_changed(agent, key);
+    volumeclone_changed(agent, key);
     edge_object_changed(agent, key);
 }
 
@@ -127,6 +130,9 @@ static void carry_out(struct agent *agent, const struct effect *effect)
     case EFFECT_POD_STOP:
         pods_stop(agent, effect);
         return;
+    case EFFECT_POD_UNTIL:
+        pods_limit(agent, effect);
+        return;
     case EFFECT_REPLY:
         host_reply(agent, effect);
         return;
@@ -143,6 +149,9 @@ static void carry_out(struct agent *agent, const struct effect *effect)
         }
         if (agent->api != NULL)
             api_changed(agent->api, effect);
+        return;
+    case EFFECT_TRACK:
+        mlflow_send(agent, (const char *)effect->key.data);
         return;
     case EFFECT_SERVICES:
         edge_services_changed(agent);

@@ -1,5 +1,6 @@
 #include "twin.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -43,34 +44,28 @@ static bool look_at(void *context, const struct wire_claim *claim)
     return true;
 }
 
-/* The pod is called as its version is, and five letters (control/controller.h). */
-static void look_into_history(const struct agent *agent, const struct agent_pod *pod,
-                              const struct search *search)
+static void look_into_history(const struct agent *agent, const struct search *search)
 {
-    struct spec_key key;
+    const struct wire_claim *own = search->own;
+    struct spec_key workload, revision;
     struct brain_object object;
     struct spec_owner owners[SPEC_OWNERS_MAX];
     char text[SPEC_KEY_TEXT_BYTES_MAX];
-    const char *slash = strchr(pod->key, '/');
-    const char *dash = strrchr(pod->key, '-');
-    if (slash == NULL || dash == NULL || dash < slash)
+    (void)snprintf(text, sizeof(text), "%.*s", (int)own->workload_key.size_bytes,
+                   (const char *)own->workload_key.data);
+    if (!spec_key_parse(text, &workload) ||
+        !spec_revision_key(&workload, own->template_hash, &revision) ||
+        !brain_object(agent->brain, spec_key_format(&revision, text), &object) ||
+        spec_owners_of(object.body, owners) == 0 ||
+        memcmp(owners[0].uid, own->slot.workload_uid, sizeof(owners[0].uid)) != 0)
         return;
-    char *namespace_name = mem_strndup(pod->key, (size_t)(slash - pod->key));
-    char *name = mem_strndup(slash + 1, (size_t)(dash - slash - 1));
-    if (spec_key_set(&key, SPEC_KIND_REPLICASET, namespace_name, name) &&
-        brain_object(agent->brain, spec_key_format(&key, text), &object) &&
-        spec_owners_of(object.body, owners) > 0 &&
-        memcmp(owners[0].uid, search->own->slot.workload_uid, sizeof(owners[0].uid)) == 0) {
-        json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
-        const struct bytes digest = spec_revision_image(json, search->container);
-        if (digest.size_bytes < IMAGE_DIGEST_BYTES_MAX) {
-            memcpy(search->digest, digest.data, digest.size_bytes);
-            search->digest[digest.size_bytes] = '\0';
-        }
-        json_decref(json);
+    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    const struct bytes digest = spec_revision_image(json, search->container);
+    if (digest.size_bytes < IMAGE_DIGEST_BYTES_MAX) {
+        memcpy(search->digest, digest.data, digest.size_bytes);
+        search->digest[digest.size_bytes] = '\0';
     }
-    mem_free(namespace_name);
-    mem_free(name);
+    json_decref(json);
 }
 
 void twin_image(const struct agent *agent, const struct agent_pod *pod, const char *container,
@@ -84,7 +79,7 @@ void twin_image(const struct agent *agent, const struct agent_pod *pod, const ch
         return;
     brain_each_claim_of(agent->brain, search.own->slot.workload_uid, look_at, &search);
     if (ret_digest[0] == '\0')
-        look_into_history(agent, pod, &search);
+        look_into_history(agent, &search);
     if (!image_digest_is_valid(ret_digest))
         ret_digest[0] = '\0';
 }

@@ -1,8 +1,11 @@
-/* Tells the brain every 15 s what this node's pods use: autoscalers decide by it. */
+/* Tells the brain every 15 s what this node's pods use, and how many requests its proxy passes on:
+ * autoscalers decide by it. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "edge.h"
 
 #define USAGE_MS 15000
 
@@ -32,20 +35,90 @@ static void add_pod(void *user, const struct pod_usage *usage)
     pod_id_parse(usage->id, use->pod_uid);
 }
 
+/* ---- requests */
+
+struct rates {
+    struct agent *agent;
+    uint64_t elapsed_ms; /* since the last time */
+    struct wire_request_rate *items;
+    size_t count, capacity;
+};
+
+/* `name`: "namespace/name". */
+static void add_rate(struct rates *rates, enum spec_kind kind, const char *name,
+                     uint64_t requests_count)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct brain_object object;
+    (void)spec_key_prefix(spec_kind_info(kind), NULL, text);
+    size_t prefix_bytes = strlen(text);
+    if (prefix_bytes + strlen(name) >= sizeof(text))
+        return;
+    memcpy(text + prefix_bytes, name, strlen(name) + 1);
+    if (!brain_object(rates->agent->brain, text, &object))
+        return;
+    MEM_GROW(rates->items, rates->count, rates->capacity);
+    struct wire_request_rate *rate = &rates->items[rates->count++];
+    *rate = (struct wire_request_rate){.requests_milli =
+                                           limited(requests_count * 1000000 / rates->elapsed_ms)};
+    memcpy(rate->object_uid, object.uid, sizeof(rate->object_uid));
+}
+
+static void add_route(void *user, const char *ingress, const char *service, uint64_t requests_count)
+{
+    add_rate(user, SPEC_KIND_INGRESS, ingress, requests_count);
+    add_rate(user, SPEC_KIND_SERVICE, service, requests_count);
+}
+
+static int compare(const void *a, const void *b)
+{
+    const struct wire_request_rate *x = a, *y = b;
+    return memcmp(x->object_uid, y->object_uid, sizeof(x->object_uid));
+}
+
+/* An Ingress has several routes, and a Service several Ingresses. */
+static void add_up(struct rates *rates)
+{
+    size_t count = 0;
+    if (rates->count > 1)
+        qsort(rates->items, rates->count, sizeof(rates->items[0]), compare);
+    for (size_t i = 0; i < rates->count; i++) {
+        struct wire_request_rate *last = count > 0 ? &rates->items[count - 1] : NULL;
+        if (last != NULL && compare(last, &rates->items[i]) == 0)
+            last->requests_milli =
+                limited((uint64_t)last->requests_milli + rates->items[i].requests_milli);
+        else
+            rates->items[count++] = rates->items[i];
+    }
+    rates->count = count;
+}
+
+/* ---- every 15 s */
+
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     struct uses uses = {.items = NULL};
-    if (agent->closing || agent->ended)
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    struct rates rates = {.agent = agent, .elapsed_ms = now_boot_ms - agent->usage_boot_ms};
+    if (agent->closing || agent->ended || rates.elapsed_ms == 0)
         return;
+    agent->usage_boot_ms = now_boot_ms;
     runtime_each_usage(agent->runtime, false, add_pod, &uses);
-    if (uses.count > 0)
-        agent_step(agent, &(struct event){
-                              .kind = EVENT_USAGE, .uses = uses.items, .uses_count = uses.count});
+    edge_requests_growth(agent, add_route, &rates);
+    add_up(&rates);
+    const struct wire_usage usage = {.uses = uses.items,
+                                     .uses_count = uses.count,
+                                     .rates = rates.items,
+                                     .rates_count = rates.count};
+    if (uses.count + rates.count > 0)
+        agent_step(agent, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
     mem_free(uses.items);
+    mem_free(rates.items);
 }
 
 void usage_open(struct agent *agent)
 {
+    agent->usage_boot_ms = agent_now().boot_ms;
     (void)uv_timer_start(&agent->usage_timer, on_timer, USAGE_MS, USAGE_MS);
 }

@@ -54,6 +54,8 @@ static int compare_candidates(const void *left, const void *right)
 {
     const struct place_candidate *a = left;
     const struct place_candidate *b = right;
+    if (a->points != b->points)
+        return a->points > b->points ? -1 : 1;
     if (a->replicas != b->replicas)
         return a->replicas < b->replicas ? -1 : 1;
     if (a->zone_replicas != b->zone_replicas)

@@ -56,18 +56,38 @@ static bool requirement_holds(const struct spec_node_requirement *requirement,
                                                       : number<requirement->number);
 }
 
+static bool all_hold(const struct spec_node_term *term, const struct wire_member *member)
+{
+    size_t held_count = 0;
+    while (held_count < term->requirements_count &&
+           requirement_holds(&term->requirements[held_count], member))
+        held_count++;
+    return held_count == term->requirements_count;
+}
+
 static bool affinity_matches(const struct spec_workload *workload, const struct wire_member *member)
 {
-    for (size_t i = 0; i < workload->node_terms_count; i++) {
-        const struct spec_node_term *term = &workload->node_terms[i];
-        size_t held_count = 0;
-        while (held_count < term->requirements_count &&
-               requirement_holds(&term->requirements[held_count], member))
-            held_count++;
-        if (held_count == term->requirements_count && held_count > 0)
+    for (size_t i = 0; i < workload->node_terms_count; i++)
+        if (workload->node_terms[i].requirements_count > 0 &&
+            all_hold(&workload->node_terms[i], member))
             return true;
-    }
     return workload->node_terms_count == 0;
+}
+
+bool place_is_chosen(const struct spec_workload *workload, const struct wire_member *member)
+{
+    return selector_matches(&workload->node_selector, member) && affinity_matches(workload, member);
+}
+
+/* An empty term fits every node here, unlike a required one (Kubernetes: PreferredSchedulingTerm).
+ */
+int64_t place_node_points(const struct spec_workload *workload, const struct wire_member *member)
+{
+    int64_t points = 0;
+    for (size_t i = 0; i < workload->node_preferences_count; i++)
+        if (all_hold(&workload->node_preferences[i].term, member))
+            points += workload->node_preferences[i].weight;
+    return points;
 }
 
 static void copy_text(struct bytes bytes, char text[static TAINT_TEXT_BYTES_MAX])
@@ -147,6 +167,18 @@ enum place_verdict place_eligible(const struct spec_workload *workload,
             return PLACE_TAINT;
     return is_too_small(&workload->requests, &member->capacity, NULL) ? PLACE_TOO_SMALL
                                                                       : PLACE_ELIGIBLE;
+}
+
+bool place_is_tainted(const struct spec_workload *workload, const struct wire_member *member)
+{
+    if (member->unschedulable &&
+        !tolerates(workload, "node.kubernetes.io/unschedulable", "", SPEC_TAINT_NO_SCHEDULE))
+        return true;
+    for (size_t i = 0; i < member->taints_count; i++)
+        if (effect_of(member->taints[i].effect) != SPEC_TAINT_PREFER_NO_SCHEDULE &&
+            !tolerated(workload, &member->taints[i]))
+            return true;
+    return false;
 }
 
 bool place_repels(const struct wire_member *member)

@@ -43,13 +43,26 @@ void place_ledger_init(struct place_ledger *ledger, const struct wire_resources 
     ledger->capacity.devices = NULL;
     ledger->capacity.devices_count = 0;
     ledger->capacity.unknown = (struct bytes){.data = NULL};
+    place_ledger_set_devices(ledger, capacity);
+}
+
+void place_ledger_set_devices(struct place_ledger *ledger, const struct wire_resources *capacity)
+{
     ASSERT(capacity->devices_count <= PLACE_DEVICES_MAX);
+    for (size_t i = 0; i < ledger->devices_count; i++)
+        ledger->devices[i].capacity = 0;
     for (size_t i = 0; i < capacity->devices_count; i++) {
-        struct place_device *device = &ledger->devices[ledger->devices_count++];
-        (void)snprintf(device->name, sizeof(device->name), "%.*s",
-                       (int)capacity->devices[i].name.size_bytes,
+        char name[PLACE_DEVICE_NAME_MAX];
+        size_t at = 0;
+        (void)snprintf(name, sizeof(name), "%.*s", (int)capacity->devices[i].name.size_bytes,
                        (const char *)capacity->devices[i].name.data);
-        device->capacity = capacity->devices[i].count;
+        while (at < ledger->devices_count && strcmp(ledger->devices[at].name, name) != 0)
+            at++;
+        if (at == PLACE_DEVICES_MAX) /* of kinds that came and went */
+            return;
+        if (at == ledger->devices_count)
+            (void)snprintf(ledger->devices[ledger->devices_count++].name, sizeof(name), "%s", name);
+        ledger->devices[at].capacity = capacity->devices[i].count;
     }
 }
 
@@ -109,6 +122,11 @@ bool place_ledger_fits(const struct place_ledger *ledger, const struct spec_work
     if (refused != 0) {
         (void)snprintf(reason, PLACE_REASON_BYTES, "the node forbids %s (agent --forbid)",
                        spec_privilege_name(refused));
+        return false;
+    }
+    if (workload->own_users && ledger->no_own_users[0] != '\0') {
+        (void)snprintf(reason, PLACE_REASON_BYTES, "no hostUsers: false here: %.130s",
+                       ledger->no_own_users);
         return false;
     }
     if (is_short_of("pods", AMOUNT_COUNT, 1, ledger->pods, capacity->pods, reason) ||
@@ -187,6 +205,35 @@ void place_ledger_release(struct place_ledger *ledger, const uint8_t pod_uid[sta
 bool place_ledger_holds(const struct place_ledger *ledger, const uint8_t pod_uid[static 16])
 {
     return find(ledger, pod_uid) != NULL;
+}
+
+static bool shares_ports(const struct place_entry *a, const struct place_entry *b)
+{
+    for (size_t i = 0; i < a->host_ports_count; i++)
+        for (size_t j = 0; j < b->host_ports_count; j++)
+            if (spec_host_port_conflicts(&a->host_ports[i], &b->host_ports[j]))
+                return true;
+    return false;
+}
+
+bool place_ledger_is_clear(const struct place_ledger *ledger, const uint8_t pod_uid[static 16])
+{
+    const struct place_entry *own = find(ledger, pod_uid);
+    const struct wire_resources *capacity = &ledger->capacity;
+    struct place_entry *entry = NULL;
+    struct place_ledger *mutable = NULL;
+    memcpy(&mutable, &ledger, sizeof(mutable)); /* RB_FOREACH only reads */
+    if (own == NULL || ledger->pods > capacity->pods || ledger->cpu_milli > capacity->cpu_milli ||
+        ledger->memory_bytes > capacity->memory_bytes ||
+        ledger->ephemeral_bytes > capacity->ephemeral_bytes)
+        return false;
+    for (size_t i = 0; i < ledger->devices_count; i++)
+        if (ledger->devices[i].used > ledger->devices[i].capacity)
+            return false;
+    RB_FOREACH (entry, place_entries, &mutable->entries)
+        if (entry != own && shares_ports(own, entry))
+            return false;
+    return true;
 }
 
 void place_ledger_validate(const struct place_ledger *ledger)

@@ -40,11 +40,11 @@ bool is_short_of(const char *resource, enum amount_unit unit, uint64_t asked, ui
     format(unit, capacity, exact, capacity_text);
     if (asked > capacity)
         (void)snprintf(reason, PLACE_REASON_BYTES,
-                       "not enough %s: the pod asks for %s, the node has %s", resource, asked_text,
-                       capacity_text);
+                       PLACE_SHORTAGE_PREFIX "%s: the pod asks for %s, the node has %s", resource,
+                       asked_text, capacity_text);
     else
         (void)snprintf(reason, PLACE_REASON_BYTES,
-                       "not enough %s: the pod asks for %s, %s of %s free", resource, asked_text,
-                       free_text, capacity_text);
+                       PLACE_SHORTAGE_PREFIX "%s: the pod asks for %s, %s of %s free", resource,
+                       asked_text, free_text, capacity_text);
     return true;
 }

@@ -180,6 +180,7 @@ static int attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
 {
     const struct podnet_attached *attached = remember(podnet, pod->id, ip);
     struct nl_sock *inside = open_inside(netns_fd, error);
+    podnet_keep_apart(podnet, ip);
     int result = inside == NULL || make_pair(podnet, netns_fd, attached, error) < 0 ||
                          podnet_publish(podnet, pod, ip, error) < 0 ||
                          podnet_connect_link(podnet, attached, error) < 0 ||

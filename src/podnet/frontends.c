@@ -105,6 +105,7 @@ static struct frontend make(const uint8_t owner[static 16], const struct podnet_
                                 .protocol = wanted->protocol,
                                 .port = wanted->port,
                                 .sticky = wanted->sticky,
+                                .masqueraded = wanted->masqueraded,
                                 .buckets_count = podnet_buckets_for(wanted->backends_count)};
     memcpy(frontend.owner, owner, sizeof(frontend.owner));
     frontend.buckets = MEM_NEW_ARRAY(struct podnet_backend, frontend.buckets_count + 1);
@@ -177,6 +178,8 @@ static struct change begin(const struct podnet *podnet, struct nft *nft,
         for (uint32_t j = 0; j < before->buckets_count; j++)
             if (!keeps_bucket(before, after, j))
                 podnet_put_bucket(nft, before, j, false);
+        if (before->masqueraded && (after == NULL || !after->masqueraded))
+            podnet_put_masqueraded(nft, before, false);
     }
     return change;
 }
@@ -191,6 +194,8 @@ static void finish(struct podnet *podnet, struct nft *nft, const uint8_t id[stat
         for (uint32_t j = 0; j < after->buckets_count; j++)
             if (!keeps_bucket(before, after, j))
                 podnet_put_bucket(nft, after, j, true);
+        if (after->masqueraded && (before == NULL || !before->masqueraded))
+            podnet_put_masqueraded(nft, after, true);
     }
     resize(podnet, place, change->old_count, change->new_count);
     if (change->new_count > 0)

@@ -4,13 +4,18 @@
  * with the virtual network 10.96.0.0/12:
  *
  *     chain virtual {            # one rule for each number of buckets in `spreads`; here 16
- *         dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16 map
- * @buckets } chain machine {            # ports of all addresses of the machine stand under 0.0.0.0
+ *         dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16
+ *             map @buckets }
+ *     chain machine {            # ports of all addresses of the machine stand under 0.0.0.0
  *         dnat ip to 0.0.0.0 . meta l4proto . th dport . numgen random ... map @buckets }
  *     chain prerouting { type nat hook prerouting priority dstnat + 1;
  *         ip daddr 10.96.0.0/12 jump virtual
  *         ip daddr != 127.0.0.0/8 fib daddr type local jump machine }
  *     chain output { type nat hook output priority -99; the same }
+ *     chain postrouting { type nat hook postrouting priority srcnat + 1; # behind that of rules.c
+ *         ct status dnat ct original ip daddr . meta l4proto . ct original proto-dst @masqueraded
+ *             masquerade
+ *         ct status dnat 0.0.0.0 . meta l4proto . ct original proto-dst @masqueraded masquerade }
  *     chain forward { type filter hook forward priority filter - 2;
  *         oifname "shoal0" ip daddr 10.96.0.0/12 jump refuse }      # nobody is behind it
  *     chain outgoing { type filter hook output priority filter; the same }
@@ -20,6 +25,7 @@
 #include <string.h>
 
 #include <arpa/inet.h>
+#include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter_ipv4.h>
 
 #include "base/assert.h"
@@ -46,6 +52,11 @@ static const struct nft_set buckets_map = {
     .data_type = NFT_TYPE_2(NFT_TYPE_ADDRESS, NFT_TYPE_PORT),
     .data_bytes = 8};
 
+static const struct nft_set masqueraded_set = {
+    .name = "masqueraded",
+    .key_type = NFT_TYPE_3(NFT_TYPE_ADDRESS, NFT_TYPE_PROTOCOL, NFT_TYPE_PORT),
+    .key_bytes = 12};
+
 static const struct nft_chain chains[] = {
     {.name = "virtual"},
     {.name = "machine"},
@@ -55,6 +66,10 @@ static const struct nft_chain chains[] = {
      .hook = NF_INET_PRE_ROUTING,
      .priority = NF_IP_PRI_NAT_DST + 1},
     {.name = "output", .type = "nat", .hook = NF_INET_LOCAL_OUT, .priority = NF_IP_PRI_NAT_DST + 1},
+    {.name = "postrouting",
+     .type = "nat",
+     .hook = NF_INET_POST_ROUTING,
+     .priority = NF_IP_PRI_NAT_SRC + 1},
     {.name = "forward",
      .type = "filter",
      .hook = NF_INET_FORWARD,
@@ -106,6 +121,22 @@ static void put_jumps(const struct podnet *podnet, struct nft *nft, const char *
     nft_rule_end(nft);
 }
 
+static void put_masquerade(const struct podnet *podnet, struct nft *nft, bool machine)
+{
+    const uint32_t any = 0;
+    nft_rule_begin(nft, "postrouting");
+    nft_match_status(nft, IPS_DST_NAT);
+    if (machine)
+        nft_load_value(nft, &any, sizeof(any), 0);
+    else
+        nft_load_original_address(nft, 0);
+    nft_load_protocol(nft, 1);
+    nft_load_original_port(nft, 2);
+    nft_match_set(nft, masqueraded_set.name, 0, true);
+    podnet_masquerade(podnet, nft);
+    nft_rule_end(nft);
+}
+
 static void put_refusal(const struct podnet *podnet, struct nft *nft, const char *chain)
 {
     nft_rule_begin(nft, chain);
@@ -126,6 +157,8 @@ static void put_rules(const struct podnet *podnet, struct nft *nft)
         }
     put_jumps(podnet, nft, "prerouting");
     put_jumps(podnet, nft, "output");
+    put_masquerade(podnet, nft, false);
+    put_masquerade(podnet, nft, true);
     put_refusal(podnet, nft, "forward");
     put_refusal(podnet, nft, "outgoing");
     nft_rule_begin(nft, "refuse");
@@ -173,6 +206,18 @@ void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_
         nft_element_delete(nft, buckets_map.name, &element);
 }
 
+void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bool add)
+{
+    const struct bucket_element storage = {.ip = htonl(frontend->ip),
+                                           .protocol = {frontend->protocol},
+                                           .port = {htons(frontend->port)}};
+    const struct nft_element element = {.key = &storage, .key_bytes = masqueraded_set.key_bytes};
+    if (add)
+        nft_element_add(nft, masqueraded_set.name, &element);
+    else
+        nft_element_delete(nft, masqueraded_set.name, &element);
+}
+
 /* ---- the table */
 
 void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTENDS_NAME_BYTES])
@@ -199,12 +244,16 @@ int podnet_write_frontends(struct podnet *podnet, struct error *error)
     nft_table_delete(&nft);
     nft_table(&nft);
     nft_set(&nft, &buckets_map);
+    nft_set(&nft, &masqueraded_set);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         nft_chain(&nft, &chains[i]);
     put_rules(podnet, &nft);
-    for (size_t i = 0; i < podnet->frontends_count; i++)
+    for (size_t i = 0; i < podnet->frontends_count; i++) {
         for (uint32_t j = 0; j < podnet->frontends[i].buckets_count; j++)
             podnet_put_bucket(&nft, &podnet->frontends[i], j, true);
+        if (podnet->frontends[i].masqueraded)
+            podnet_put_masqueraded(&nft, &podnet->frontends[i], true);
+    }
     int result = podnet_commit_frontends(podnet, &nft, error);
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         return error_set(error, ERROR_UNSUPPORTED,

@@ -84,5 +84,5 @@ int podnet_make_gateway(struct podnet *podnet, struct error *error)
     if (podnet_add_route(podnet->socket, &subnet, error) < 0 ||
         (podnet->virtual_bits != 0 && podnet_add_route(podnet->socket, &virtuals, error) < 0))
         return -1;
-    return podnet_enable_forwarding(error);
+    return podnet_enable_forwarding(podnet, error);
 }

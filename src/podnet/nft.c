@@ -263,6 +263,8 @@ static int read_answers(int fd, uint32_t sequence_first, struct error *error)
     int errnum = 0;
     for (;;) {
         ssize_t size_bytes = recv(fd, answer, sizeof(answer), MSG_DONTWAIT);
+        if (size_bytes < 0 && errno == ENOBUFS)
+            continue; /* there were more than fit; the first are still there */
         if (size_bytes <= 0)
             break;
         int rest_bytes = (int)size_bytes;
@@ -285,6 +287,8 @@ int nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
 {
     int fd = nl_socket_get_fd(socket);
     close_elements(nft);
+    if (nft->last_offset_bytes == 0) /* only the beginning, which Linux answers since 6.10 */
+        return 0;
     struct nlmsghdr *last =
         (struct nlmsghdr *)(void *)(nft->messages.data + nft->last_offset_bytes);
     last->nlmsg_flags |= NLM_F_ACK;

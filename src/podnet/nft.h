@@ -126,6 +126,9 @@ enum nft_end { NFT_SOURCE, NFT_DESTINATION };
 void nft_load_address(struct nft *nft, enum nft_end end, uint32_t reg);
 void nft_load_port(struct nft *nft, enum nft_end end, uint32_t reg); /* of TCP, UDP, SCTP */
 void nft_load_protocol(struct nft *nft, uint32_t reg);
+/* What the connection's first packet had before it was translated. */
+void nft_load_original_address(struct nft *nft, uint32_t reg);
+void nft_load_original_port(struct nft *nft, uint32_t reg);
 void nft_load_value(struct nft *nft, const void *value, size_t size_bytes, uint32_t reg);
 
 /* A number from `offset` to `offset + count - 1`: at random, or always the same for a source
@@ -138,6 +141,7 @@ void nft_match_address(struct nft *nft, enum nft_end end, uint32_t network, uint
                        bool inside);
 /* The destination is this port of IPPROTO_TCP, _UDP or _SCTP. */
 void nft_match_port(struct nft *nft, uint8_t protocol, uint16_t port);
+void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t last);
 void nft_match_protocol(struct nft *nft, uint8_t protocol);
 /* The interface that the packet came in by has a name that begins so. */
 void nft_match_input(struct nft *nft, const char *name_prefix);
@@ -159,11 +163,12 @@ void nft_count(struct nft *nft, const char *counter);
 /* Changes the destination to the address, and port, in the registers. */
 void nft_translate_destination(struct nft *nft, uint32_t address_reg, uint32_t port_reg);
 void nft_translate_source(struct nft *nft, uint32_t address_reg);
-/* Changes the source to the address of the interface that the packet leaves by. */
-void nft_masquerade(struct nft *nft);
+/* Changes the source to the address of the interface that the packet leaves by, and a port of that
+ * range (two bytes each, in network order). */
+void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port_reg);
 /* Answers that nobody listens there: to TCP by a reset, else by ICMP. In chains of filters. */
 void nft_refuse(struct nft *nft, bool tcp);
-/* NF_ACCEPT, NF_DROP, or NFT_JUMP to `chain`. */
+/* NF_ACCEPT, NF_DROP, NFT_RETURN, or NFT_JUMP to `chain`. */
 void nft_verdict(struct nft *nft, int verdict, const char *chain);
 
 #endif

@@ -2,6 +2,7 @@
 #include <netinet/ip.h>
 #include <string.h>
 
+#include <linux/netfilter/nf_conntrack_tuple_common.h>
 #include <linux/netfilter/nf_nat.h>
 #include <linux/rtnetlink.h>
 #include <netlink/attr.h>
@@ -93,6 +94,25 @@ void nft_load_protocol(struct nft *nft, uint32_t reg)
     load_meta(nft, NFT_META_L4PROTO, reg);
 }
 
+static void load_original(struct nft *nft, uint32_t key, uint32_t reg)
+{
+    struct expression expression = begin(nft, "ct");
+    nft_put_u32(nft->message, NFTA_CT_KEY, key);
+    nft_put_u32(nft->message, NFTA_CT_DREG, register_number(reg));
+    ASSERT(nla_put_u8(nft->message, NFTA_CT_DIRECTION, IP_CT_DIR_ORIGINAL) == 0);
+    end(nft, expression);
+}
+
+void nft_load_original_address(struct nft *nft, uint32_t reg)
+{
+    load_original(nft, NFT_CT_DST_IP, reg);
+}
+
+void nft_load_original_port(struct nft *nft, uint32_t reg)
+{
+    load_original(nft, NFT_CT_PROTO_DST, reg);
+}
+
 void nft_load_value(struct nft *nft, const void *value, size_t size_bytes, uint32_t reg)
 {
     struct expression expression = begin(nft, "immediate");
@@ -167,10 +187,17 @@ void nft_match_protocol(struct nft *nft, uint8_t protocol)
 
 void nft_match_port(struct nft *nft, uint8_t protocol, uint16_t port)
 {
-    uint16_t value = htons(port);
+    nft_match_ports(nft, protocol, port, port);
+}
+
+void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t last)
+{
+    const uint16_t values[] = {htons(first), htons(last)};
     nft_match_protocol(nft, protocol);
     nft_load_port(nft, NFT_DESTINATION, REG_SCRATCH);
-    compare(nft, NFT_CMP_EQ, &value, sizeof(value));
+    compare(nft, first == last ? NFT_CMP_EQ : NFT_CMP_GTE, &values[0], sizeof(values[0]));
+    if (first != last)
+        compare(nft, NFT_CMP_LTE, &values[1], sizeof(values[1]));
 }
 
 void nft_match_input(struct nft *nft, const char *name_prefix)
@@ -281,10 +308,13 @@ void nft_translate_source(struct nft *nft, uint32_t address_reg)
 
 /* With ports at random: two pods that send from the same port at the same moment (DNS does) would
  * else be given the same one, and one of the packets is dropped. */
-void nft_masquerade(struct nft *nft)
+void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port_reg)
 {
     struct expression expression = begin(nft, "masq");
-    nft_put_u32(nft->message, NFTA_MASQ_FLAGS, NF_NAT_RANGE_PROTO_RANDOM_FULLY);
+    nft_put_u32(nft->message, NFTA_MASQ_FLAGS,
+                NF_NAT_RANGE_PROTO_RANDOM_FULLY | NF_NAT_RANGE_PROTO_SPECIFIED);
+    nft_put_u32(nft->message, NFTA_MASQ_REG_PROTO_MIN, register_number(first_port_reg));
+    nft_put_u32(nft->message, NFTA_MASQ_REG_PROTO_MAX, register_number(last_port_reg));
     end(nft, expression);
 }
 

@@ -1,7 +1,7 @@
 /*
  * The other machines of the cluster and the subnets of their pods: who may reach pods here, and by
  * which way packets get there. A machine on one link with this one is the next hop itself; to
- * others there is a tunnel (tunnel.c).
+ * others there is WireGuard (wireguard.c) or, without it, VXLAN (tunnel.c).
  */
 #include <stdlib.h>
 #include <string.h>
@@ -54,6 +54,45 @@ static int remove_route(struct podnet *podnet, const struct podnet_peer *peer, s
     return 0;
 }
 
+static enum podnet_way choose_way(const struct podnet *podnet, const struct podnet_peer *peer,
+                                  bool on_link)
+{
+    static const uint8_t none[PODNET_KEY_BYTES] = {0};
+    bool encrypts = podnet->encrypts || peer->encrypts;
+    if (on_link && !encrypts)
+        return PODNET_WAY_LINK;
+    if (podnet->wireguard_index != 0 && memcmp(peer->key, none, sizeof(none)) != 0)
+        return PODNET_WAY_WIREGUARD;
+    return peer->may_tunnel && !encrypts ? PODNET_WAY_VXLAN : PODNET_WAY_NONE;
+}
+
+/* `index`: of the interface that leads to its machine. */
+static int open_way(struct podnet *podnet, const struct podnet_peer *peer, enum podnet_way way,
+                    int index, struct podnet_route *route, struct error *error)
+{
+    switch (way) {
+    case PODNET_WAY_LINK:
+        route->via = peer->machine;
+        route->index = index;
+        return 0;
+    case PODNET_WAY_WIREGUARD:
+        if (podnet_add_wireguard_peer(podnet, peer, index, error) < 0)
+            return -1;
+        route->index = podnet->wireguard_index;
+        return 0;
+    case PODNET_WAY_VXLAN:
+        if (podnet_open_tunnel(podnet, peer, index, error) < 0)
+            return -1;
+        route->via = peer->network + POOL_GATEWAY;
+        route->index = podnet->tunnel_index;
+        route->on_link = true;
+        return 0;
+    case PODNET_WAY_NONE:
+        break;
+    }
+    return error_set(error, ERROR_INTERNAL, "no way to the pods of a machine");
+}
+
 static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct error *error)
 {
     int index = 0;
@@ -64,21 +103,15 @@ static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct 
                                  .origin = PODNET_ROUTE_ORIGIN};
     peer->doubted = false;
     peer->way = PODNET_WAY_NONE;
-    if (!look_up(podnet, peer->machine, &index, &on_link) || (!on_link && !peer->may_tunnel))
+    enum podnet_way way = look_up(podnet, peer->machine, &index, &on_link)
+                              ? choose_way(podnet, peer, on_link)
+                              : PODNET_WAY_NONE;
+    if (way == PODNET_WAY_NONE)
         return remove_route(podnet, peer, error);
-    if (on_link) {
-        route.via = peer->machine;
-        route.index = index;
-    } else {
-        if (podnet_open_tunnel(podnet, peer, index, error) < 0)
-            return -1;
-        route.via = peer->network + POOL_GATEWAY;
-        route.index = podnet->tunnel_index;
-        route.on_link = true;
-    }
-    if (podnet_add_route(podnet->socket, &route, error) < 0)
+    if (open_way(podnet, peer, way, index, &route, error) < 0 ||
+        podnet_add_route(podnet->socket, &route, error) < 0)
         return -1;
-    peer->way = on_link ? PODNET_WAY_LINK : PODNET_WAY_TUNNEL;
+    peer->way = way;
     return 0;
 }
 
@@ -144,8 +177,10 @@ static struct podnet_peer *copy_nodes(struct podnet *podnet, const struct podnet
                                               .network = has_pods ? podnet_ip_of(&node->subnet) : 0,
                                               .prefix_bits = has_pods ? node->prefix_bits : 0,
                                               .may_tunnel = node->may_tunnel,
+                                              .encrypts = node->encrypts,
                                               .rank = i,
                                               .doubted = true};
+        memcpy(peers[count - 1].key, node->key, sizeof(node->key));
     }
     if (count > 1)
         qsort(peers, count, sizeof(peers[0]), compare);
@@ -157,7 +192,8 @@ static struct podnet_peer *copy_nodes(struct podnet *podnet, const struct podnet
 static bool is_same(const struct podnet_peer *a, const struct podnet_peer *b)
 {
     return a->machine == b->machine && a->network == b->network &&
-           a->prefix_bits == b->prefix_bits && a->may_tunnel == b->may_tunnel;
+           a->prefix_bits == b->prefix_bits && a->may_tunnel == b->may_tunnel &&
+           a->encrypts == b->encrypts && memcmp(a->key, b->key, sizeof(a->key)) == 0;
 }
 
 /* Both lists are sorted. What stays as it is keeps its way; routes to what is gone are removed. */
@@ -178,6 +214,8 @@ static size_t take_over(struct podnet *podnet, struct podnet_peer *peers, size_t
                          before->prefix_bits == peers[i].prefix_bits;
             if (before->prefix_bits != 0 && before->way != PODNET_WAY_NONE && !again)
                 (void)remove_route(podnet, before, &ignored);
+            if (before->way == PODNET_WAY_WIREGUARD)
+                podnet_remove_wireguard_peer(podnet, before);
             old++;
         } else {
             i++;
@@ -196,6 +234,7 @@ int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, siz
     mem_free(podnet->peers);
     podnet->peers = peers;
     podnet->peers_count = count;
+    podnet->fences_lost |= podnet->fenced && !same;
     int result = same ? 0 : podnet_write_peers(podnet, error);
     if (podnet_repair_peers(podnet, error) < 0)
         result = -1;

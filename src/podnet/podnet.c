@@ -42,19 +42,22 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
     podnet->prefix_bits = config->prefix_bits;
     podnet->mtu = config->mtu;
     podnet->agents_port = config->agents_port;
+    podnet->encrypts = config->encrypts;
     podnet->virtual_network = podnet_ip_of(&config->virtual_network);
     podnet->virtual_bits = config->virtual_bits;
     podnet->watch_fd = -1;
+    podnet->fenced = true;
     ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
     pool_init(&podnet->pool, UINT32_C(1) << (32 - config->prefix_bits));
     (void)open_socket(NETLINK_NETFILTER, &podnet->rules_socket, error);
     (void)open_socket(NETLINK_NETFILTER, &podnet->flows_socket, error);
     if (open_socket(NETLINK_ROUTE, &podnet->socket, error) < 0 ||
-        podnet_forget_routes(podnet, error) < 0 || podnet_make_gateway(podnet, error) < 0 ||
-        podnet_open_watch(podnet, error) < 0) {
+        podnet_make_gateway(podnet, error) < 0 || podnet_open_watch(podnet, error) < 0) {
         podnet_close(podnet);
         return error_prefix(error, "pod network");
     }
+    if (podnet_open_wireguard(podnet, error) < 0)
+        *error = ERROR_INIT; /* there is VXLAN */
     *ret_podnet = podnet;
     return 0;
 }
@@ -72,6 +75,7 @@ void podnet_close(struct podnet *podnet)
     mem_free(podnet->published);
     mem_free(podnet->peers);
     podnet_free_frontends(podnet);
+    explicit_bzero(podnet->private_key, sizeof(podnet->private_key));
     pthread_mutex_destroy(&podnet->lock);
     mem_free(podnet);
 }
@@ -92,8 +96,11 @@ int podnet_destroy(struct podnet *podnet, struct error *error)
     pthread_mutex_lock(&podnet->lock);
     int result =
         podnet_remove_rules(podnet, error) < 0 || podnet_remove_frontends(podnet, error) < 0 ||
-                podnet_forget_routes(podnet, error) < 0 ||
-                podnet_remove_tunnel(podnet, error) < 0 || remove_gateway(podnet, error) < 0
+                podnet_remove_fences(podnet, error) < 0 ||
+                podnet_forget_routes(podnet, true, error) < 0 ||
+                podnet_remove_tunnel(podnet, error) < 0 ||
+                podnet_remove_wireguard(podnet, error) < 0 ||
+                podnet_restore_forwarding(podnet, error) < 0 || remove_gateway(podnet, error) < 0
             ? -1
             : 0;
     pthread_mutex_unlock(&podnet->lock);
@@ -112,7 +119,7 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
         result = error_set(error, ERROR_CONFLICT, "%zu pods have addresses of the old subnet",
                            podnet->attached_count);
     else
-        result = podnet_forget_routes(podnet, error);
+        result = podnet_forget_routes(podnet, true, error);
     if (result == 0) {
         podnet->network = podnet_ip_of(subnet);
         podnet->prefix_bits = prefix_bits;
@@ -121,11 +128,26 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].doubted = true;
         result = podnet_make_gateway(podnet, error);
+        if (podnet->wireguard_index != 0 && result == 0) /* its address is that of the gateway */
+            result = podnet_remove_wireguard(podnet, error) < 0 ||
+                             podnet_open_wireguard(podnet, error) < 0
+                         ? -1
+                         : 0;
     }
     if (result == 0 && podnet->settled)
         result = podnet_settle_all(podnet, error);
     pthread_mutex_unlock(&podnet->lock);
     return result;
+}
+
+bool podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES])
+{
+    pthread_mutex_lock(&podnet->lock);
+    bool found = podnet->wireguard_index != 0;
+    if (found)
+        memcpy(ret_key, podnet->public_key, PODNET_KEY_BYTES);
+    pthread_mutex_unlock(&podnet->lock);
+    return found;
 }
 
 void podnet_gateway(const struct podnet *podnet, struct address *ret_address)

@@ -29,8 +29,9 @@ struct podnet_peer {
     uint32_t machine; /* host order, as `network` */
     uint32_t network;
     uint8_t prefix_bits; /* 0: no pods there, or its subnet is another node's */
-    bool may_tunnel;
-    size_t rank; /* of two that overlap, the smaller one counts */
+    bool may_tunnel, encrypts;
+    uint8_t key[PODNET_KEY_BYTES]; /* of WireGuard; all zero: none */
+    size_t rank;                   /* of two that overlap, the smaller one counts */
     enum podnet_way way;
     bool doubted; /* its route has to be made (again) */
 };
@@ -46,7 +47,7 @@ struct frontend {
     uint32_t ip;
     uint8_t protocol;
     uint16_t port;
-    bool sticky;
+    bool sticky, masqueraded;
     uint32_t buckets_count;
     struct podnet_backend *buckets;
 };
@@ -76,6 +77,8 @@ struct podnet {
     size_t frontends_count, frontends_capacity;
     bool frontends_settled; /* their table holds what `frontends` says */
     bool frontends_doubted;
+    bool fenced;      /* there is a table of fences, perhaps of an earlier agent */
+    bool fences_lost; /* somebody has changed it, or it names other machines than there are */
     struct pool pool;
     struct podnet_attached *attached;
     size_t attached_count, attached_capacity;
@@ -83,12 +86,16 @@ struct podnet {
     size_t published_count, published_capacity;
     struct podnet_peer *peers; /* other machines, by `network` and `rank` */
     size_t peers_count;
-    int tunnel_index;                 /* of the VXLAN device; 0: it was not needed yet */
+    int tunnel_index;    /* of the VXLAN device; 0: it was not needed yet */
+    int wireguard_index; /* 0: the kernel has no WireGuard */
+    uint8_t private_key[PODNET_KEY_BYTES], public_key[PODNET_KEY_BYTES];
+    bool encrypts;
     bool settled;                     /* the table holds what `published` says */
     uint64_t tried_count, left_count; /* at the last look */
     bool blocked;                     /* packets tried to leave since, and none did */
     bool gateway_doubted, rules_doubted;
-    bool unsupported; /* the kernel has no nf_tables */
+    bool unsupported;                            /* the kernel has no nf_tables */
+    bool forwarding_was_off, redirects_were_off; /* before there was an agent */
 };
 
 /* Fills `error` for a libnl code. Returns -1. */
@@ -132,7 +139,10 @@ int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, s
 /* /proc/sys/net/FAMILY/conf/INTERFACE/NAME, in the namespace of the calling thread. */
 int podnet_sysctl(const char *family, const char *interface, const char *name, const char *value,
                   struct error *error);
-int podnet_enable_forwarding(struct error *error);
+/* Remembers what it changes, also for later agents. */
+int podnet_enable_forwarding(struct podnet *podnet, struct error *error);
+/* As it was before the first agent. */
+int podnet_restore_forwarding(const struct podnet *podnet, struct error *error);
 /* What the node does with packets from a pod's interface. */
 int podnet_restrict_link(const char *link, struct error *error);
 
@@ -164,6 +174,14 @@ int podnet_commit_frontends(struct podnet *podnet, struct nft *nft, struct error
 uint32_t podnet_buckets_for(size_t backends_count);
 /* Adds an element, or deletes it. */
 void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_t index, bool add);
+/* The same for one that is masqueraded. */
+void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bool add);
+
+/* ---- fences.c */
+bool podnet_is_fences_table(const struct podnet *podnet, const char *table);
+int podnet_remove_fences(struct podnet *podnet, struct error *error);
+/* Nobody knows yet what may reach the new pod. Does nothing without fences. */
+void podnet_keep_apart(struct podnet *podnet, uint32_t ip);
 
 /* ---- watch.c */
 int podnet_open_watch(struct podnet *podnet, struct error *error);
@@ -173,7 +191,9 @@ int podnet_settle_all(struct podnet *podnet, struct error *error);
 int podnet_repair(struct podnet *podnet, struct error *error);
 
 /* ---- routes.c */
-int podnet_forget_routes(struct podnet *podnet, struct error *error);
+/* Removes the routes that this agent or an earlier one has made: all, or those that nobody wants.
+ */
+int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error);
 
 /* ---- nodes.c */
 int podnet_repair_peers(struct podnet *podnet, struct error *error);
@@ -185,6 +205,21 @@ int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, in
                        struct error *error);
 int podnet_remove_tunnel(struct podnet *podnet, struct error *error);
 
+/* 0: there is no such interface. */
+unsigned podnet_mtu_of(struct podnet *podnet, int index);
+
+/* ---- wireguard.c */
+#define PODNET_WIREGUARD_PORT 7602 /* UDP */
+/* Makes or adopts the device. */
+int podnet_open_wireguard(struct podnet *podnet, struct error *error);
+int podnet_remove_wireguard(struct podnet *podnet, struct error *error);
+/* `index`: of the interface that leads to the peer's machine. */
+int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer, int index,
+                              struct error *error);
+void podnet_remove_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer);
+/* Those that an earlier agent had and that are none now. */
+int podnet_forget_wireguard_peers(struct podnet *podnet, struct error *error);
+
 /* ---- rules.c */
 /* The peers are others. */
 int podnet_write_peers(struct podnet *podnet, struct error *error);
@@ -194,6 +229,9 @@ int podnet_remove_rules(struct podnet *podnet, struct error *error);
 /* Both empty `nft`. The second is for changes of elements, and repairs the table if need be. */
 struct nft;
 int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error);
+/* In a rule: the source becomes this machine's, with a port that is no door of the cluster's own,
+ * to which `guard` would drop the answers. */
+void podnet_masquerade(const struct podnet *podnet, struct nft *nft);
 int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error *error);
 
 /* ---- ports.c */

@@ -7,9 +7,26 @@
 #include "base/assert.h"
 #include "podnet_internal.h"
 
-/* An earlier agent's routes may lead to nodes that have gone; the agent sets what holds now. Those
- * of another agent of this machine have another gateway as their source. */
-int podnet_forget_routes(struct podnet *podnet, struct error *error)
+/* To a machine that there still is; or without a next hop, to this one's own pods and Services. */
+static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
+{
+    struct nl_addr *to = rtnl_route_get_dst(route);
+    struct rtnl_nexthop *hop = rtnl_route_nexthop_n(route, 0);
+    uint32_t network = 0;
+    if (hop == NULL || (rtnl_route_nh_get_gateway(hop) == NULL &&
+                        rtnl_route_nh_get_ifindex(hop) != podnet->wireguard_index))
+        return true;
+    if (nl_addr_get_len(to) == sizeof(network))
+        memcpy(&network, nl_addr_get_binary_addr(to), sizeof(network));
+    for (size_t i = 0; i < podnet->peers_count; i++)
+        if (podnet->peers[i].way != PODNET_WAY_NONE && podnet->peers[i].network == ntohl(network) &&
+            podnet->peers[i].prefix_bits == nl_addr_get_prefixlen(to))
+            return true;
+    return false;
+}
+
+/* Those of another agent of this machine have another gateway as their source. */
+int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error)
 {
     struct nl_cache *cache;
     struct nl_addr *own = podnet_nl_addr(podnet_gateway_ip(podnet), 32);
@@ -24,7 +41,8 @@ int podnet_forget_routes(struct podnet *podnet, struct error *error)
         struct nl_addr *source = rtnl_route_get_pref_src(route);
         struct nl_addr *to = rtnl_route_get_dst(route);
         if (rtnl_route_get_protocol(route) == PODNET_ROUTE_ORIGIN && source != NULL &&
-            nl_addr_cmp(source, own) == 0 && to != NULL && nl_addr_get_prefixlen(to) != 32)
+            nl_addr_cmp(source, own) == 0 && to != NULL && nl_addr_get_prefixlen(to) != 32 &&
+            (all || !is_wanted(podnet, route)))
             code = rtnl_route_delete(podnet->socket, route, 0);
         if (code == -NLE_OBJ_NOTFOUND)
             code = 0;

@@ -31,6 +31,7 @@
  *
  * Only elements of sets and maps change while pods come and go.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -45,6 +46,7 @@
 
 #define LOOPBACK_NETWORK     0x7f000000u
 #define LOOPBACK_PREFIX_BITS 8
+#define COVER_NAME_BYTES     (PODNET_NAME_BYTES_MAX + 8)
 
 static const struct nft_set sets[] = {
     {.name = "pods", .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4, .ranges = true},
@@ -112,6 +114,29 @@ static void put_published(struct nft *nft)
     nft_rule_end(nft);
 }
 
+/* Of the ports between the doors it takes the longest row. */
+void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
+{
+    const uint32_t doors[] = {1023, podnet->agents_port, PODNET_TUNNEL_PORT, PODNET_WIREGUARD_PORT};
+    const size_t count = sizeof(doors) / sizeof(doors[0]);
+    uint32_t longest = 0;
+    uint16_t first = 0, last = 0;
+    for (size_t i = 0; i < count; i++) {
+        uint32_t next = 65536;
+        for (size_t j = 0; j < count; j++)
+            if (doors[j] > doors[i] && doors[j] < next)
+                next = doors[j];
+        if (next - doors[i] <= longest)
+            continue;
+        longest = next - doors[i];
+        first = htons((uint16_t)(doors[i] + 1));
+        last = htons((uint16_t)(next - 1));
+    }
+    nft_load_value(nft, &first, sizeof(first), 0);
+    nft_load_value(nft, &last, sizeof(last), 1);
+    nft_masquerade(nft, 0, 1);
+}
+
 static void put_postrouting(const struct podnet *podnet, struct nft *nft)
 {
     uint32_t gateway = htonl(podnet_gateway_ip(podnet));
@@ -137,7 +162,7 @@ static void put_postrouting(const struct podnet *podnet, struct nft *nft)
     nft_match_set(nft, "pods", 0, true);
     nft_load_address(nft, NFT_SOURCE, 0);
     nft_match_set(nft, "pods", 0, false);
-    nft_masquerade(nft);
+    podnet_masquerade(podnet, nft);
     nft_rule_end(nft);
 
     nft_rule_begin(nft, "postrouting");
@@ -146,7 +171,7 @@ static void put_postrouting(const struct podnet *podnet, struct nft *nft)
     nft_load_address(nft, NFT_DESTINATION, 0);
     nft_match_set(nft, "pods", 0, false);
     nft_count(nft, "left");
-    nft_masquerade(nft);
+    podnet_masquerade(podnet, nft);
     nft_rule_end(nft);
 }
 
@@ -315,28 +340,69 @@ int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error)
     return result < 0 ? error_prefix(error, "table %s", podnet->name) : 0;
 }
 
-int podnet_write_rules(struct podnet *podnet, struct error *error)
+static void begin_table(struct nft *nft, const char *name)
+{
+    nft_init(nft, name);
+    nft_table(nft); /* so that there is one to delete */
+    nft_table_delete(nft);
+    nft_table(nft);
+    for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++)
+        nft_set(nft, &sets[i]);
+    nft_counter(nft, "tried");
+    nft_counter(nft, "left");
+}
+
+static void put_elements(const struct podnet *podnet, struct nft *nft)
+{
+    put_peers(podnet, nft);
+    podnet_put_ports(podnet, nft);
+}
+
+/* While the kernel commits changed ranges of a set, rules do not find them for a moment (before
+ * "netfilter: nf_tables: call set ops .commit when building new ruleset blob"). A connection that
+ * begins then would leave with its client's address, and never get an answer. So a second table
+ * translates sources until `uncover`. */
+static void cover(struct podnet *podnet, char name[static COVER_NAME_BYTES])
 {
     struct nft nft;
-    nft_init(&nft, podnet->name);
-    nft_table(&nft); /* so that there is one to delete */
-    nft_table_delete(&nft);
+    struct error ignored = ERROR_INIT; /* then there is that moment */
+    (void)snprintf(name, COVER_NAME_BYTES, "%s-cover", podnet->name);
+    begin_table(&nft, name);
+    for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
+        if (chains[i].hook == NF_INET_POST_ROUTING)
+            nft_chain(&nft, &chains[i]);
+    put_postrouting(podnet, &nft);
+    put_elements(podnet, &nft);
+    (void)podnet_commit(podnet, &nft, &ignored);
+}
+
+static void uncover(struct podnet *podnet, const char *name)
+{
+    struct nft nft;
+    struct error ignored = ERROR_INIT;
+    nft_init(&nft, name);
     nft_table(&nft);
-    for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++)
-        nft_set(&nft, &sets[i]);
+    nft_table_delete(&nft);
+    (void)podnet_commit(podnet, &nft, &ignored);
+}
+
+int podnet_write_rules(struct podnet *podnet, struct error *error)
+{
+    char name[COVER_NAME_BYTES];
+    struct nft nft;
+    cover(podnet, name);
+    begin_table(&nft, podnet->name);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         nft_chain(&nft, &chains[i]);
-    nft_counter(&nft, "tried");
-    nft_counter(&nft, "left");
     put_published(&nft);
     put_postrouting(podnet, &nft);
     put_forward(podnet, &nft);
     put_loopback(&nft);
     put_agents(podnet, &nft);
     put_tunnel(podnet, &nft);
-    put_peers(podnet, &nft);
-    podnet_put_ports(podnet, &nft);
+    put_elements(podnet, &nft);
     int result = podnet_commit(podnet, &nft, error);
+    uncover(podnet, name);
     /* Everything that the rules name is in the batch: what is not found is a module. */
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         error->code = ERROR_UNSUPPORTED;
@@ -367,10 +433,16 @@ int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error 
 
 int podnet_write_peers(struct podnet *podnet, struct error *error)
 {
+    char name[COVER_NAME_BYTES];
     struct nft nft;
+    if (!podnet->settled) /* podnet_settle will write them */
+        return 0;
+    cover(podnet, name);
     nft_init(&nft, podnet->name);
     nft_set_clear(&nft, "nodes");
     nft_set_clear(&nft, "pods");
     put_peers(podnet, &nft);
-    return podnet_commit_elements(podnet, &nft, error);
+    int result = podnet_commit_elements(podnet, &nft, error);
+    uncover(podnet, name);
+    return result;
 }

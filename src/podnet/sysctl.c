@@ -5,6 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <netlink/route/link.h>
+
+#include "base/assert.h"
 #include "podnet_internal.h"
 
 static int write_setting(const char *path, const char *value, struct error *error)
@@ -26,9 +29,85 @@ int podnet_sysctl(const char *family, const char *interface, const char *name, c
     return write_setting(path, value, error);
 }
 
-int podnet_enable_forwarding(struct error *error)
+/* ---- forwarding */
+
+#define FORWARDING "/proc/sys/net/ipv4/ip_forward"
+#define REDIRECTS  "/proc/sys/net/ipv4/conf/all/accept_redirects"
+/* What the gateway's device says of them, for the agent that removes it one day. */
+#define NOTE_FORWARDING "ip_forward was 0"
+#define NOTE_REDIRECTS  ", accept_redirects was 0"
+
+static bool is_off(const char *path)
 {
-    return write_setting("/proc/sys/net/ipv4/ip_forward", "1", error);
+    char value = '1';
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0 && read(fd, &value, 1) < 0)
+        value = '1';
+    if (fd >= 0)
+        close(fd);
+    return value == '0';
+}
+
+/* Adopts the note of an earlier agent, or writes this one's. */
+static int keep_note(struct podnet *podnet, struct error *error)
+{
+    struct rtnl_link *link, *noted = rtnl_link_alloc();
+    ASSERT(noted != NULL);
+    int code = rtnl_link_get_kernel(podnet->socket, podnet->gateway_index, NULL, &link);
+    if (code == 0) {
+        const char *note = rtnl_link_get_ifalias(link);
+        if (note != NULL && strstr(note, NOTE_FORWARDING) != NULL) {
+            podnet->forwarding_was_off = true;
+            podnet->redirects_were_off = strstr(note, NOTE_REDIRECTS) != NULL;
+        } else if (podnet->forwarding_was_off) {
+            rtnl_link_set_ifalias(noted, podnet->redirects_were_off ? NOTE_FORWARDING NOTE_REDIRECTS
+                                                                    : NOTE_FORWARDING);
+            code = rtnl_link_change(podnet->socket, link, noted, 0);
+        }
+        rtnl_link_put(link);
+    }
+    rtnl_link_put(noted);
+    return code < 0 ? podnet_nl_error(error, code, "alias of %s", podnet->name) : 0;
+}
+
+int podnet_enable_forwarding(struct podnet *podnet, struct error *error)
+{
+    if (is_off(FORWARDING)) {
+        podnet->forwarding_was_off = true;
+        podnet->redirects_were_off = is_off(REDIRECTS);
+    }
+    return keep_note(podnet, error) < 0 ? -1 : write_setting(FORWARDING, "1", error);
+}
+
+/* Docker, libvirt, a VPN or another agent may have come later and found it on: they would lose
+ * their network. Each has a device of one of these types. */
+static bool is_needed_by_others(const struct podnet *podnet)
+{
+    static const char *const types[] = {"bridge", "tun", "wireguard", "macvlan", "ipvlan"};
+    struct nl_cache *cache;
+    bool needed = false;
+    if (rtnl_link_alloc_cache(podnet->socket, AF_UNSPEC, &cache) < 0)
+        return true;
+    for (struct nl_object *object = nl_cache_get_first(cache); object != NULL;
+         object = nl_cache_get_next(object)) {
+        struct rtnl_link *link = (struct rtnl_link *)object;
+        const char *type = rtnl_link_get_type(link);
+        for (size_t i = 0; i < sizeof(types) / sizeof(types[0]) && type != NULL; i++)
+            needed |=
+                strcmp(type, types[i]) == 0 && rtnl_link_get_ifindex(link) != podnet->gateway_index;
+    }
+    nl_cache_free(cache);
+    return needed;
+}
+
+/* The kernel sets accept_redirects to the opposite each time (inet_forward_change). */
+int podnet_restore_forwarding(const struct podnet *podnet, struct error *error)
+{
+    if (!podnet->forwarding_was_off || is_needed_by_others(podnet))
+        return 0;
+    if (write_setting(FORWARDING, "0", error) < 0)
+        return -1;
+    return podnet->redirects_were_off ? write_setting(REDIRECTS, "0", error) : 0;
 }
 
 int podnet_restrict_link(const char *link, struct error *error)

@@ -1,7 +1,8 @@
 /*
- * Pods of machines behind a router: one VXLAN device (RFC 7348), which knows for each node the
- * machine to send to. Nothing is learnt or flooded; all entries come from podnet_set_nodes.
- * It neither encrypts nor authenticates: whoever is on the way can read and forge what it carries.
+ * Pods of machines behind a router, where a kernel has no WireGuard: one VXLAN device (RFC 7348),
+ * which knows for each node the machine to send to. Nothing is learnt or flooded; all entries come
+ * from podnet_set_nodes. It neither encrypts nor authenticates: whoever is on the way can read and
+ * forge what it carries.
  */
 #include <stdio.h>
 
@@ -27,7 +28,7 @@ static void set_mac(struct rtnl_link *link, uint32_t ip)
     nl_addr_put(address);
 }
 
-static unsigned mtu_of(struct podnet *podnet, int index)
+unsigned podnet_mtu_of(struct podnet *podnet, int index)
 {
     struct rtnl_link *link;
     if (rtnl_link_get_kernel(podnet->socket, index, NULL, &link) < 0)
@@ -41,7 +42,7 @@ static unsigned mtu_of(struct podnet *podnet, int index)
 static int make_device(struct podnet *podnet, const char *name, int index, struct error *error)
 {
     struct rtnl_link *link = rtnl_link_vxlan_alloc();
-    unsigned mtu = mtu_of(podnet, index);
+    unsigned mtu = podnet_mtu_of(podnet, index);
     ASSERT(link != NULL);
     rtnl_link_set_name(link, name);
     set_mac(link, podnet_gateway_ip(podnet));

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <linux/filter.h>
 #include <linux/netconf.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
@@ -42,6 +43,24 @@ static int subscribe(struct nl_sock **ret_socket, int protocol, const int *group
     return 0;
 }
 
+/* The kernel tells each element of a table that this module writes, many more than the socket
+ * holds: what others do would be lost among them. Drops them before they are queued. */
+static int leave_out_own(const struct podnet *podnet, struct error *error)
+{
+    uint32_t own = nl_socket_get_local_port(podnet->rules_socket);
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct nlmsghdr, nlmsg_pid)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ntohl(own), 0, 1), /* it loads in network order */
+        BPF_STMT(BPF_RET | BPF_K, 0),
+        BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
+    };
+    const struct sock_fprog filter = {.len = sizeof(code) / sizeof(code[0]), .filter = code};
+    if (setsockopt(nl_socket_get_fd(podnet->rules_news), SOL_SOCKET, SO_ATTACH_FILTER, &filter,
+                   sizeof(filter)) < 0)
+        return error_set_errno(error, errno, "watch the network");
+    return 0;
+}
+
 static int add_to_set(const struct podnet *podnet, struct nl_sock *socket, struct error *error)
 {
     struct epoll_event event = {.events = EPOLLIN};
@@ -64,7 +83,8 @@ int podnet_open_watch(struct podnet *podnet, struct error *error)
         return -1;
     if (podnet->rules_socket == NULL)
         return 0;
-    if (subscribe(&podnet->rules_news, NETLINK_NETFILTER, rules, 1, error) < 0)
+    if (subscribe(&podnet->rules_news, NETLINK_NETFILTER, rules, 1, error) < 0 ||
+        leave_out_own(podnet, error) < 0)
         return -1;
     return add_to_set(podnet, podnet->rules_news, error);
 }
@@ -100,6 +120,10 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
     bool enslaved = nlmsg_find_attr(header, sizeof(*link), IFLA_MASTER) != NULL;
     if (link->ifi_index == podnet->gateway_index && (gone || down))
         doubt_all(podnet);
+    /* The kernel does not tell of the routes that went with it. */
+    for (size_t i = 0; i < podnet->peers_count && (gone || down); i++)
+        podnet->peers[i].doubted |=
+            link->ifi_index == podnet->tunnel_index || link->ifi_index == podnet->wireguard_index;
     if (name == NULL || (!down && !enslaved))
         return;
     for (size_t i = 0; i < podnet->attached_count; i++)
@@ -111,6 +135,8 @@ static void read_address(struct podnet *podnet, struct nlmsghdr *header,
                          struct podnet_news *ret_news)
 {
     const struct ifaddrmsg *address = nlmsg_data(header);
+    if (podnet->wireguard_index != 0 && (int)address->ifa_index == podnet->wireguard_index)
+        return; /* that of the gateway, once more */
     if ((int)address->ifa_index != podnet->gateway_index)
         ret_news->machine_moved |= address->ifa_scope < RT_SCOPE_LINK;
     else if (header->nlmsg_type == RTM_DELADDR && address->ifa_family == AF_INET)
@@ -152,10 +178,11 @@ static void read_setting(struct podnet *podnet, struct nlmsghdr *header)
 static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
 {
     const struct nlattr *table = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_TABLE_NAME);
-    if (header->nlmsg_pid == nl_socket_get_local_port(podnet->rules_socket) || table == NULL)
+    if (table == NULL)
         return;
     bool frontends = podnet_is_frontends_table(podnet, nla_data(table));
-    if (!frontends && strcmp(nla_data(table), podnet->name) != 0)
+    bool fences = podnet_is_fences_table(podnet, nla_data(table));
+    if (!frontends && !fences && strcmp(nla_data(table), podnet->name) != 0)
         return;
     switch (NFNL_MSG_TYPE(header->nlmsg_type)) {
     case NFT_MSG_DELTABLE:
@@ -163,7 +190,8 @@ static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
     case NFT_MSG_DELRULE:
     case NFT_MSG_DELSET:
     case NFT_MSG_DELSETELEM:
-        podnet->rules_doubted |= !frontends;
+        podnet->rules_doubted |= !frontends && !fences;
+        podnet->fences_lost |= fences;
         podnet->frontends_doubted |= frontends;
     }
 }
@@ -256,6 +284,8 @@ int podnet_attend(struct podnet *podnet, struct podnet_news *ret_news, struct er
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].doubted = true;
     int result = podnet_repair(podnet, error);
+    ret_news->fences_lost = podnet->fences_lost;
+    podnet->fences_lost = false;
     pthread_mutex_unlock(&podnet->lock);
     return result;
 }
@@ -274,7 +304,11 @@ int podnet_settle_all(struct podnet *podnet, struct error *error)
 int podnet_settle(struct podnet *podnet, struct error *error)
 {
     pthread_mutex_lock(&podnet->lock);
-    int result = podnet_settle_all(podnet, error);
+    int result = podnet_forget_routes(podnet, false, error);
+    if (result == 0)
+        result = podnet_forget_wireguard_peers(podnet, error);
+    if (result == 0)
+        result = podnet_settle_all(podnet, error);
     pthread_mutex_unlock(&podnet->lock);
     return result;
 }

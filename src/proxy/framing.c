@@ -100,6 +100,18 @@ static size_t take_data(struct http_framing *framing, size_t size_bytes)
 
 bool http_framing_take(struct http_framing *framing, struct bytes data, size_t *ret_size_bytes)
 {
+    return http_framing_decode(framing, data, NULL, NULL, ret_size_bytes);
+}
+
+static void put(struct buf *out, const uint8_t *data, size_t size_bytes)
+{
+    if (out != NULL)
+        buf_append(out, data, size_bytes);
+}
+
+bool http_framing_decode(struct http_framing *framing, struct bytes data, struct buf *out,
+                         struct buf *trailers, size_t *ret_size_bytes)
+{
     size_t at = 0;
     if (framing->body == HTTP_BODY_TO_END) {
         at = data.size_bytes;
@@ -107,13 +119,19 @@ bool http_framing_take(struct http_framing *framing, struct bytes data, size_t *
         at = take_data(framing, data.size_bytes);
         framing->done = framing->left_bytes == 0;
     }
+    put(out, data.data, at);
     while (framing->body == HTTP_BODY_CHUNKED && !framing->done && at < data.size_bytes) {
         if (framing->state != CHUNK_DATA) {
+            bool in_trailers = framing->state >= TRAILER_BEGIN && framing->state < LAST_LF;
             if (!take_byte(framing, data.data[at++]))
                 return false;
+            if (in_trailers && framing->state != LAST_LF)
+                put(trailers, &data.data[at - 1], 1);
             continue;
         }
-        at += take_data(framing, data.size_bytes - at);
+        size_t taken_bytes = take_data(framing, data.size_bytes - at);
+        put(out, data.data + at, taken_bytes);
+        at += taken_bytes;
         if (framing->left_bytes == 0)
             framing->state = CHUNK_DATA_CR;
     }

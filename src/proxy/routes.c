@@ -4,9 +4,8 @@
 #include <string.h>
 
 /* By host; longer paths first; of the same path the exact one first. */
-static int compare(const void *left, const void *right)
+static int compare_places(const struct route *a, const struct route *b)
 {
-    const struct route *a = left, *b = right;
     int order = strcmp(a->host, b->host);
     if (order != 0)
         return order;
@@ -16,15 +15,33 @@ static int compare(const void *left, const void *right)
     order = strcmp(a->path, b->path);
     if (order != 0)
         return order;
-    if (a->exact != b->exact)
-        return a->exact ? -1 : 1;
-    return a->order < b->order ? -1 : a->order > b->order;
+    return a->exact == b->exact ? 0 : a->exact ? -1 : 1;
 }
 
-void routes_sort(struct route *routes, size_t count)
+static int compare(const void *left, const void *right)
 {
+    const struct route *a = left, *b = right;
+    if ((a->rules != NULL) != (b->rules != NULL))
+        return a->rules != NULL ? 1 : -1;
+    int order = compare_places(a, b);
+    return order != 0 ? order : a->order < b->order ? -1 : a->order > b->order;
+}
+
+size_t routes_sort(struct route *routes, size_t count)
+{
+    size_t found_count = count, route = 0;
     if (count > 0)
         qsort(routes, count, sizeof(routes[0]), compare);
+    while (found_count > 0 && routes[found_count - 1].rules != NULL)
+        found_count--;
+    for (size_t i = found_count; i < count; i++) {
+        while (route < found_count && compare_places(&routes[route], &routes[i]) < 0)
+            route++;
+        if (route < found_count && compare_places(&routes[route], &routes[i]) == 0 &&
+            routes[route].canary == NULL && strcmp(routes[route].owner, routes[i].owner) == 0)
+            routes[route].canary = &routes[i];
+    }
+    return found_count;
 }
 
 /* "/a/" is "/a" (Ingress, pathType Prefix). */

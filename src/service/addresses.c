@@ -1,7 +1,8 @@
 /*
  * Virtual addresses and ports of the machines are chosen by whoever takes the write, so on two
  * sides of a partition two Services can get the same. The older one keeps it (decided alike on all
- * peers, by creation time and uid); the other gets one that is free (docs/adr/0035).
+ * peers, by creation time and uid); the other gets one that is free (docs/adr/0035). Ports 80 and
+ * 443 are given in the same way to the Ingresses, which are as old as the oldest of them.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -120,7 +121,10 @@ static void grant(const struct wish *wish, uint32_t what)
 static void grant_all(const struct services *services, const struct wish *wishes, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        bool taken = i > 0 && is_same(&wishes[i - 1], &wishes[i]);
+        bool taken = (i > 0 && is_same(&wishes[i - 1], &wishes[i])) ||
+                     (wishes[i].kind == WISH_PORT &&
+                      services_ingresses_keep(services, wishes[i].entry, wishes[i].protocol,
+                                              wishes[i].what));
         *wishes[i].taken |= taken;
         if (!taken)
             grant(&wishes[i], wishes[i].what);

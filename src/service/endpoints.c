@@ -1,7 +1,10 @@
-/* The pods behind one Service. */
+/* What is behind one Service: the pods that it selects, and addresses that users wrote for it. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "services_internal.h"
 #include "store/claims.h"
@@ -12,11 +15,14 @@ struct gathering {
     struct arena *arena;
     struct service_endpoint *endpoints;
     size_t count, capacity;
+    bool any_whole, any_slice; /* that users wrote */
 };
 
-static uint32_t ip_of(const struct wire_claim *claim)
+uint32_t services_ip_of(const struct wire_claim *claim)
 {
     uint32_t ip = 0;
+    if (claim->state < WIRE_CLAIM_STATE_STARTING || claim->state > WIRE_CLAIM_STATE_STOPPING)
+        return 0;
     for (size_t i = 12; i < 16 && claim->ip.size_bytes == 16; i++)
         ip = ip << 8 | claim->ip.data[i];
     return ip;
@@ -43,11 +49,16 @@ static const char *text_of(struct gathering *gathering, struct bytes text)
 }
 
 static const char *hostname_of(struct gathering *gathering, const struct face *face,
-                               const char *pod_name)
+                               const char *pod_name, uint32_t ordinal)
 {
+    char numbered[SPEC_NAME_CHARS_MAX + 12];
     if (strcmp(face->spec.subdomain, gathering->entry->name) != 0)
         return "";
     const char *hostname = face->spec.hostname;
+    if (hostname[0] == '\0' && face->spec.host_prefix[0] != '\0') {
+        (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, face->spec.host_prefix, ordinal);
+        hostname = numbered;
+    }
     return hostname[0] == '\0'
                ? pod_name
                : text_of(gathering, (struct bytes){(const uint8_t *)hostname, strlen(hostname)});
@@ -57,24 +68,94 @@ static bool visit(void *context, const struct wire_claim *claim)
 {
     struct gathering *gathering = context;
     const struct face *face = services_face(gathering->workload, claim->template_hash);
-    uint32_t ip = ip_of(claim);
-    if (ip == 0 || face == NULL || !services_face_selected(gathering->entry, face) ||
-        claim->state < WIRE_CLAIM_STATE_STARTING || claim->state > WIRE_CLAIM_STATE_STOPPING)
+    uint32_t ip = services_ip_of(claim);
+    if (ip == 0 || face == NULL || !services_pod_selected(gathering->entry, face, claim))
         return true;
     MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
     struct service_endpoint *endpoint = &gathering->endpoints[gathering->count++];
     *endpoint = (struct service_endpoint){.node = claim->node,
                                           .ip = ip,
                                           .pod_name = text_of(gathering, claim->pod_name),
+                                          .node_name = "",
                                           .serving = claim->ready || claim->ready_wall_ms != 0,
                                           .terminating = claim->state == WIRE_CLAIM_STATE_STOPPING,
                                           .ports = ports_of(gathering, face)};
     memcpy(endpoint->pod_uid, claim->pod_uid, sizeof(endpoint->pod_uid));
-    endpoint->hostname = hostname_of(gathering, face, endpoint->pod_name);
+    endpoint->hostname = hostname_of(gathering, face, endpoint->pod_name, claim->slot.ordinal);
     endpoint->ready =
         (endpoint->serving && !endpoint->terminating) || gathering->entry->spec.publish_not_ready;
     return true;
 }
+
+/* ---- written by users */
+
+static const char *keep_text(struct gathering *gathering, const char *text)
+{
+    return text[0] == '\0'
+               ? ""
+               : text_of(gathering, (struct bytes){(const uint8_t *)text, strlen(text)});
+}
+
+/* Ports go together by their names, as in Kubernetes. */
+static const uint16_t *written_ports(struct gathering *gathering,
+                                     const struct spec_endpoint_group *group)
+{
+    const struct spec_service *spec = &gathering->entry->spec;
+    uint16_t *ports = arena_alloc(gathering->arena, spec->ports_count + 1, sizeof(ports[0]));
+    for (size_t i = 0; i < spec->ports_count; i++)
+        for (size_t j = 0; j < group->ports_count && ports[i] == 0; j++)
+            if (group->ports[j].protocol == spec->ports[i].protocol &&
+                strcmp(group->ports[j].name, spec->ports[i].name) == 0)
+                ports[i] = group->ports[j].port;
+    return ports;
+}
+
+static void add_group(struct gathering *gathering, const struct spec_endpoint_group *group)
+{
+    size_t ports_count = gathering->entry->spec.ports_count;
+    const uint16_t *ports = written_ports(gathering, group);
+    for (size_t i = 0; i < group->endpoints_count; i++) {
+        const struct spec_endpoint *written = &group->endpoints[i];
+        MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
+        struct service_endpoint *endpoint = &gathering->endpoints[gathering->count++];
+        *endpoint = (struct service_endpoint){.ip = written->ip,
+                                              .pod_name = "",
+                                              .hostname = keep_text(gathering, written->hostname),
+                                              .node_name = keep_text(gathering, written->node_name),
+                                              .serving = written->serving,
+                                              .terminating = written->terminating,
+                                              .ready = written->ready ||
+                                                       gathering->entry->spec.publish_not_ready,
+                                              .ports = ports};
+        /* In the order of addresses; those with other ports are others. */
+        for (size_t j = 0; j < 4; j++)
+            endpoint->pod_uid[j] = (uint8_t)(written->ip >> (24 - 8 * j));
+        uint64_t hash = hash64(ports, ports_count * sizeof(ports[0]), 0);
+        memcpy(endpoint->pod_uid + 8, &hash, sizeof(hash));
+    }
+}
+
+static void add_written(void *context, const struct written *written)
+{
+    struct gathering *gathering = context;
+    gathering->any_whole |= written->whole;
+    gathering->any_slice |= !written->whole;
+    for (size_t i = 0; i < written->spec.groups_count; i++)
+        add_group(gathering, &written->spec.groups[i]);
+}
+
+/* One can be written twice, say in an Endpoints and in a slice. They are sorted. */
+static void drop_repeated(struct gathering *gathering)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < gathering->count; i++)
+        if (kept == 0 || memcmp(gathering->endpoints[kept - 1].pod_uid,
+                                gathering->endpoints[i].pod_uid, 16) != 0)
+            gathering->endpoints[kept++] = gathering->endpoints[i];
+    gathering->count = kept;
+}
+
+/* ---- both */
 
 /* The news of a new pod can come later than that of the one before it, which serves on for a
  * moment.
@@ -88,10 +169,14 @@ static void keep_serving(struct gathering *gathering)
         gathering->endpoints[i].ready = gathering->endpoints[i].serving;
 }
 
+/* Of an address that is written twice, the one that is ready comes first. */
 static int compare(const void *a, const void *b)
 {
-    return memcmp(((const struct service_endpoint *)a)->pod_uid,
-                  ((const struct service_endpoint *)b)->pod_uid, 16);
+    const struct service_endpoint *x = a, *y = b;
+    int order = memcmp(x->pod_uid, y->pod_uid, sizeof(x->pod_uid));
+    if (order == 0)
+        order = (int)y->ready - (int)x->ready;
+    return order != 0 ? order : strcmp(x->hostname, y->hostname);
 }
 
 static bool is_same(const struct service_endpoint *a, const struct service_endpoint *b,
@@ -100,7 +185,7 @@ static bool is_same(const struct service_endpoint *a, const struct service_endpo
     return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0 && a->node == b->node &&
            a->ip == b->ip && a->serving == b->serving && a->terminating == b->terminating &&
            a->ready == b->ready && strcmp(a->pod_name, b->pod_name) == 0 &&
-           strcmp(a->hostname, b->hostname) == 0 &&
+           strcmp(a->hostname, b->hostname) == 0 && strcmp(a->node_name, b->node_name) == 0 &&
            memcmp(a->ports, b->ports, ports_count * sizeof(a->ports[0])) == 0;
 }
 
@@ -131,10 +216,16 @@ void services_read_endpoints(struct services *services, const struct services_so
         gathering.workload = workload;
         store_each_claim_of(source->store, workload->uid, visit, &gathering);
     }
+    services_each_written(services, entry, add_written, &gathering);
     keep_serving(&gathering);
     if (gathering.count > 1)
         qsort(gathering.endpoints, gathering.count, sizeof(gathering.endpoints[0]), compare);
-    if (are_same(&entry->value, gathering.endpoints, gathering.count)) {
+    drop_repeated(&gathering);
+    bool makes_slices =
+        entry->spec.type != SPEC_SERVICE_EXTERNAL_NAME &&
+        (entry->spec.selector.count > 0 || (gathering.any_whole && !gathering.any_slice));
+    if (are_same(&entry->value, gathering.endpoints, gathering.count) &&
+        entry->value.makes_slices == makes_slices) {
         arena_fini(&arena);
     } else {
         struct service_endpoint *endpoints =
@@ -145,6 +236,7 @@ void services_read_endpoints(struct services *services, const struct services_so
         entry->endpoints = arena;
         entry->value.endpoints = endpoints;
         entry->value.endpoints_count = gathering.count;
+        entry->value.makes_slices = makes_slices;
         services_touch(services, entry);
     }
     mem_free(gathering.endpoints);

@@ -9,10 +9,22 @@
 
 /* ---- marking */
 
-static bool is_service(const char *key)
+/* Of objects that say what Services and NetworkPolicies come to, pods apart. */
+static const enum spec_kind kinds[] = {SPEC_KIND_SERVICE, SPEC_KIND_ENDPOINTS,
+                                       SPEC_KIND_ENDPOINTSLICE, SPEC_KIND_NETWORKPOLICY};
+#define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
+
+static bool concerns(const struct services *services, const struct spec_kind_info *info)
 {
-    const struct spec_kind_info *info = spec_key_kind(key);
-    return info != NULL && info->kind == SPEC_KIND_SERVICE;
+    return info == &spec_kind_service || info == &spec_kind_networkpolicy ||
+           (services->entries_count > 0 &&
+            (info == &spec_kind_endpoints || info == &spec_kind_endpointslice));
+}
+
+/* Nobody asks what pods there are. */
+static bool is_idle(const struct services *services)
+{
+    return services->entries_count == 0 && services->policies_count == 0;
 }
 
 static void forget_marks(struct services *services)
@@ -39,10 +51,15 @@ static void mark_key(struct services *services, const char *key)
 
 void services_object_changed(struct services *services, const char *key)
 {
-    if (services->all || !is_service(key))
+    const struct spec_kind_info *info = spec_key_kind(key);
+    services->ingresses_stale |= info == &spec_kind_ingress || info == &spec_kind_ingressclass;
+    services->policies_stale |= info == &spec_kind_namespace && services->policies_count > 0;
+    if (services->all || !concerns(services, info))
         return;
-    /* Without a Service nobody notes what pods do: the first one begins with everything. */
-    if (services->entries_count == 0 || services->keys_count >= SERVICES_MARKS_MAX)
+    /* Before the first Service or policy nobody notes what pods do, and before the first Service
+     * nobody reads addresses that users write: it begins with everything. */
+    if (is_idle(services) || (info == &spec_kind_service && services->entries_count == 0) ||
+        services->keys_count >= SERVICES_MARKS_MAX)
         mark_all(services);
     else
         mark_key(services, key);
@@ -70,7 +87,7 @@ static void mark_workload(struct services *services, const uint8_t uid[static 16
 
 void services_claims_changed(struct services *services, const uint8_t workload_uid[static 16])
 {
-    if (services->all || services->entries_count == 0)
+    if (services->all || is_idle(services))
         return;
     if (services->marks_count >= SERVICES_MARKS_MAX)
         mark_all(services);
@@ -94,14 +111,15 @@ static void mark_claims(void *context, const uint8_t workload_uid[static 16])
 
 void services_holder_changed(struct services *services, const struct store *store, uint64_t node)
 {
-    if (!services->all && services->entries_count > 0)
+    if (!services->all && !is_idle(services))
         store_each_workload_of_node(store, node, mark_claims, services);
 }
 
 bool services_stale(const struct services *services)
 {
     return services->all || services->keys_count > 0 || services->marks_count > 0 ||
-           services->stale_count > 0 || services->addresses_stale;
+           services->stale_count > 0 || services->addresses_stale || services->ingresses_stale ||
+           services->policies_stale;
 }
 
 /* ---- working off */
@@ -147,8 +165,13 @@ static void expand_all(struct services *services, const struct store *store)
                            services->entries[i]->name);
         add_key(services, spec_key_format(&key, text));
     }
-    store_each_object(store, spec_key_prefix(spec_kind_info(SPEC_KIND_SERVICE), NULL, text),
-                      add_object, services);
+    for (size_t i = 0; i < services->written_count; i++)
+        add_key(services, services->written[i].key);
+    for (size_t i = 0; i < services->policies_count; i++)
+        add_key(services, services->policies[i].key);
+    for (size_t i = 0; i < KINDS_COUNT; i++)
+        store_each_object(store, spec_key_prefix(spec_kind_info(kinds[i]), NULL, text), add_object,
+                          services);
     for (size_t i = 0; i < services->workloads_count; i++)
         mark_workload(services, services->workloads[i].uid);
     if (services->keys_count > 0)
@@ -163,12 +186,22 @@ static void read_object(struct services *services, const struct store *store, co
     struct spec_key parsed;
     struct error ignored = ERROR_INIT;
     bool found;
+    if (!spec_key_parse(key, &parsed))
+        return;
+    if (parsed.kind == SPEC_KIND_NETWORKPOLICY) {
+        services_read_policy(services, key,
+                             object != NULL ? object->body : (struct bytes){.data = NULL});
+        return;
+    }
+    if (parsed.kind != SPEC_KIND_SERVICE) {
+        services_read_written(services, &parsed, key,
+                              object != NULL ? object->body : (struct bytes){.data = NULL});
+        return;
+    }
     if (object != NULL && spec_service_decode(object->body, &spec, &ignored) == 0) {
         services_put(services, &spec, object->uid, object->created_wall_ms);
         return;
     }
-    if (!spec_key_parse(key, &parsed))
-        return;
     size_t place = services_place(services, parsed.namespace_name, parsed.name, &found);
     if (found)
         services_remove(services, place);
@@ -177,7 +210,9 @@ static void read_object(struct services *services, const struct store *store, co
 /* Objects first, then pods, then what both come to. False: nothing is left to do. */
 static bool step(struct services *services, const struct services_source *source)
 {
-    if (services->all) {
+    if (services->ingresses_stale) {
+        services_read_ingresses(services, source->store);
+    } else if (services->all) {
         expand_all(services, source->store);
     } else if (services->keys_count > 0) {
         char *key = services->keys[--services->keys_count];
@@ -186,6 +221,7 @@ static bool step(struct services *services, const struct services_source *source
     } else if (services->marks_count > 0) {
         struct workload_mark mark = services->marks[--services->marks_count];
         services_read_workload(services, source, mark.uid);
+        services->policies_stale |= services->policies_count > 0;
     } else {
         return false;
     }
@@ -211,11 +247,16 @@ static size_t read_stale(struct services *services, const struct services_source
 bool services_refresh(struct services *services, const struct services_source *source,
                       size_t steps_max)
 {
+    memcpy(services->ingress_ports, source->ingress_ports, sizeof(services->ingress_ports));
     while (steps_max > 0 && step(services, source))
         steps_max--;
     if (steps_max > 0)
         steps_max = read_stale(services, source, steps_max);
     if (steps_max > 0 && services->addresses_stale)
         services_settle_addresses(services);
+    if (steps_max > 0 && services->policies_stale) {
+        services->policies_revision++;
+        services->policies_stale = false;
+    }
     return !services_stale(services);
 }

@@ -5,6 +5,9 @@
 #include "base/arena.h"
 #include "base/time.h"
 #include "service/refresh.h"
+#include "spec/endpoints.h"
+#include "spec/kind.h"
+#include "spec/network_policy.h"
 
 /* Removed Services that are remembered for those who ask what changed. */
 #define SERVICES_REMOVED_MAX 1024
@@ -29,6 +32,9 @@ struct face {
     struct spec_pod_face spec;
     uint64_t *filters; /* hash of each label */
     bool used;         /* scratch */
+    /* The workload is deleted, and these pods are ending: no Service has them any more, but
+     * policies hold to the end. */
+    bool over;
 };
 
 struct workload {
@@ -39,14 +45,26 @@ struct workload {
     bool changed; /* the faces have to be read anew */
 };
 
+/* An object in which a user wrote addresses. */
+struct written {
+    char *key, *namespace_name; /* owned */
+    bool whole;                 /* Endpoints: the pods of a selector take its place */
+    struct spec_endpoints spec;
+};
+
+struct policy {
+    char *key; /* owned */
+    struct spec_network_policy spec;
+};
+
 struct workload_mark {
     uint8_t uid[16];
 };
 
 /*
- * Invariant: `entries` is sorted by namespace and name, `workloads` and the marks by their keys,
- * without duplicates. All entries, and the last removed ones, are in the list `oldest` to `newest`,
- * by revision.
+ * Invariant: `entries` is sorted by namespace and name, `written` by namespace and key,
+ * `workloads`, `policies` and the marks by their keys, without duplicates. All entries, and the
+ * last removed ones, are in the list `oldest` to `newest`, by revision.
  */
 struct services {
     struct entry **entries;
@@ -56,14 +74,23 @@ struct services {
     uint64_t revision, forgotten_revision; /* up to the second, removals are no longer known */
     struct workload *workloads;
     size_t workloads_count, workloads_capacity;
+    struct written *written;
+    size_t written_count, written_capacity;
+    struct policy *policies;
+    size_t policies_count, policies_capacity;
+    uint64_t policies_revision;
     /* Marked: */
     bool all;
+    bool policies_stale; /* what they come to may be something else */
     char **keys;
     size_t keys_count, keys_capacity;
     struct workload_mark *marks;
     size_t marks_count, marks_capacity;
     size_t stale_count;   /* entries */
     bool addresses_stale; /* which Service has which address and port */
+    bool ingresses_stale;
+    uint16_t ingress_ports[2];
+    wall_ms_t ingress_wall_ms; /* when the oldest Ingress that is served was made; 0: none is */
 };
 
 /* ---- table.c */
@@ -82,9 +109,18 @@ void services_put(struct services *services, struct spec_service *spec,
 /* Where two Services want one address or port, the older one has it. */
 void services_settle_addresses(struct services *services);
 
+/* ---- ingresses.c */
+void services_read_ingresses(struct services *services, const struct store *store);
+/* The Ingresses have that port, and had it before the Service came. */
+bool services_ingresses_keep(const struct services *services, const struct entry *entry,
+                             enum spec_protocol protocol, uint32_t port);
+
 /* ---- workloads.c */
 uint64_t services_filter(const struct spec_pair *pair);
+/* It selects pods of that version: all, or single ones by their own labels. */
 bool services_face_selected(const struct entry *entry, const struct face *face);
+bool services_pod_selected(const struct entry *entry, const struct face *face,
+                           const struct wire_claim *claim);
 /* NULL: none of its pods is known. */
 struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
                                    size_t *ret_place);
@@ -93,7 +129,24 @@ const struct face *services_face(const struct workload *workload, uint64_t templ
 void services_read_workload(struct services *services, const struct services_source *source,
                             const uint8_t uid[static 16]);
 
+/* ---- written.c */
+/* The object of this key is `body` now; empty: it is removed. Marks the Services concerned. */
+void services_read_written(struct services *services, const struct spec_key *key, const char *text,
+                           struct bytes body);
+void services_free_written(struct written *written);
+/* What users wrote for this Service. O(such objects in its namespace). */
+void services_each_written(const struct services *services, const struct entry *entry,
+                           void (*visit)(void *context, const struct written *written),
+                           void *context);
+
+/* ---- policies.c */
+/* The object of this key is `body` now; empty: it is removed. */
+void services_read_policy(struct services *services, const char *key, struct bytes body);
+void services_free_policies(struct services *services);
+
 /* ---- endpoints.c */
+/* Of a pod that can be talked to, host order; 0: it cannot, or has none. */
+uint32_t services_ip_of(const struct wire_claim *claim);
 void services_read_endpoints(struct services *services, const struct services_source *source,
                              struct entry *entry);
 

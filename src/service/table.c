@@ -8,7 +8,7 @@
 struct services *services_new(void)
 {
     struct services *services = MEM_NEW(struct services);
-    services->all = true;
+    services->all = services->ingresses_stale = true;
     return services;
 }
 
@@ -42,10 +42,14 @@ void services_free(struct services *services)
     }
     for (size_t i = 0; i < services->workloads_count; i++)
         free_workload(&services->workloads[i]);
+    for (size_t i = 0; i < services->written_count; i++)
+        services_free_written(&services->written[i]);
     for (size_t i = 0; i < services->keys_count; i++)
         mem_free(services->keys[i]);
+    services_free_policies(services);
     mem_free(services->entries);
     mem_free(services->workloads);
+    mem_free(services->written);
     mem_free(services->keys);
     mem_free(services->marks);
     mem_free(services);

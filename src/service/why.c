@@ -58,6 +58,36 @@ static void tell_selector(const struct services *services, const struct service 
                    selector->items[i].value);
 }
 
+/* ---- it has no selector */
+
+static bool leads_somewhere(const struct service *service)
+{
+    for (size_t i = 0; i < service->endpoints_count; i++)
+        for (size_t j = 0; j < service->spec->ports_count; j++)
+            if (service->endpoints[i].ports[j] != 0)
+                return true;
+    return service->spec->ports_count == 0 && service->endpoints_count > 0;
+}
+
+static bool tell_written(const struct service *service, struct buf *text)
+{
+    size_t ready_count = 0;
+    for (size_t i = 0; i < service->endpoints_count; i++)
+        ready_count += service->endpoints[i].ready;
+    if (service->endpoints_count == 0)
+        buf_printf(text,
+                   "it has no selector, and no EndpointSlice with the label %s: %s, nor Endpoints "
+                   "of its name, say where it leads",
+                   SPEC_LABEL_SERVICE_NAME, service->name);
+    else if (!leads_somewhere(service))
+        buf_append_text(text, "the ports of its endpoints have other names than its own");
+    else if (ready_count == 0)
+        buf_append_text(text, "none of its endpoints is ready");
+    else
+        return false;
+    return true;
+}
+
 /* ---- they have no port of that name */
 
 static bool tell_port(const struct services *services, const struct service *service,
@@ -89,8 +119,10 @@ static bool tell_port(const struct services *services, const struct service *ser
 bool service_why(const struct services *services, const struct service *service, struct buf *text)
 {
     size_t ready_count = 0;
-    if (service->spec->type == SPEC_SERVICE_EXTERNAL_NAME || service->spec->selector.count == 0)
+    if (service->spec->type == SPEC_SERVICE_EXTERNAL_NAME)
         return false;
+    if (service->spec->selector.count == 0)
+        return tell_written(service, text);
     for (size_t i = 0; i < service->endpoints_count; i++)
         ready_count += service->endpoints[i].ready;
     if (service->endpoints_count == 0)

@@ -1,4 +1,5 @@
 /* Which labels, ports and names the pods of each workload have: by the versions that they run. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
@@ -12,10 +13,61 @@ uint64_t services_filter(const struct spec_pair *pair)
                        hash64(pair->value, strlen(pair->value), 0));
 }
 
+static bool is_label(const char *label, const char *key)
+{
+    return label != NULL && strcmp(label, key) == 0;
+}
+
+/* Some of the labels that are asked for have other values on each pod. */
+static bool selects_single_pods(const struct entry *entry, const struct face *face)
+{
+    const struct spec_pairs *selector = &entry->spec.selector;
+    for (size_t i = 0; i < selector->count; i++)
+        if (is_label(face->spec.name_label, selector->items[i].key) ||
+            is_label(face->spec.index_label, selector->items[i].key))
+            return true;
+    return false;
+}
+
+/* The other labels are those of all pods of the version. */
+static bool others_match(const struct entry *entry, const struct face *face)
+{
+    const struct spec_pairs *selector = &entry->spec.selector;
+    for (size_t i = 0; i < selector->count; i++) {
+        const struct spec_pair *pair = &selector->items[i];
+        const char *value = spec_pairs_get(&face->spec.labels, pair->key);
+        if (!is_label(face->spec.name_label, pair->key) &&
+            !is_label(face->spec.index_label, pair->key) &&
+            (value == NULL || strcmp(value, pair->value) != 0))
+            return false;
+    }
+    return true;
+}
+
+bool services_pod_selected(const struct entry *entry, const struct face *face,
+                           const struct wire_claim *claim)
+{
+    const struct spec_pairs *selector = &entry->spec.selector;
+    char index[12];
+    (void)snprintf(index, sizeof(index), "%u", claim->slot.ordinal);
+    for (size_t i = 0; i < selector->count; i++) {
+        const struct spec_pair *pair = &selector->items[i];
+        if (is_label(face->spec.name_label, pair->key) &&
+            (strlen(pair->value) != claim->pod_name.size_bytes ||
+             memcmp(pair->value, claim->pod_name.data, claim->pod_name.size_bytes) != 0))
+            return false;
+        if (is_label(face->spec.index_label, pair->key) && strcmp(pair->value, index) != 0)
+            return false;
+    }
+    return services_face_selected(entry, face);
+}
+
 bool services_face_selected(const struct entry *entry, const struct face *face)
 {
-    if (entry->spec.selector.count == 0)
+    if (entry->spec.selector.count == 0 || face->over)
         return false;
+    if (selects_single_pods(entry, face))
+        return others_match(entry, face);
     for (size_t i = 0; i < face->spec.labels.count; i++)
         if (face->filters[i] == entry->filter)
             return spec_pairs_contain(&face->spec.labels, &entry->spec.selector);
@@ -42,12 +94,17 @@ struct workload *services_workload(const struct services *services, const uint8_
     return NULL;
 }
 
-const struct face *services_face(const struct workload *workload, uint64_t template_hash)
+static struct face *find_face(const struct workload *workload, uint64_t template_hash)
 {
     for (size_t i = 0; i < workload->faces_count; i++)
         if (workload->faces[i].template_hash == template_hash)
             return &workload->faces[i];
     return NULL;
+}
+
+const struct face *services_face(const struct workload *workload, uint64_t template_hash)
+{
+    return find_face(workload, template_hash);
 }
 
 bool services_lead_to(const struct services *services, const struct wire_claim *claim)
@@ -63,7 +120,7 @@ bool services_lead_to(const struct services *services, const struct wire_claim *
          i < services->entries_count &&
          strcmp(services->entries[i]->namespace_name, workload->namespace_name) == 0;
          i++)
-        if (services_face_selected(services->entries[i], face))
+        if (services_pod_selected(services->entries[i], face, claim))
             return true;
     return false;
 }
@@ -89,6 +146,7 @@ struct reading {
     const struct services_source *source;
     struct workload *workload; /* NULL: not known yet */
     size_t place;
+    bool anew; /* the faces may be others */
 };
 
 /* From "deployments.apps/default/web". */
@@ -114,34 +172,49 @@ static void add_workload(struct reading *reading, const struct wire_claim *claim
     reading->workload = workload;
 }
 
-static struct face *add_face(struct workload *workload, const struct services_source *source,
-                             const struct wire_claim *claim)
+/* False: its version comes later, or never: it is nobody's endpoint until then. */
+static bool read_face(const struct services_source *source, const struct wire_claim *claim,
+                      struct face *ret_face)
 {
     struct error ignored = ERROR_INIT;
     struct face face = {.template_hash = claim->template_hash};
     struct bytes body = source->claim_body(source->context, claim);
     if (body.size_bytes == 0 || spec_pod_face_decode(body, &face.spec, &ignored) < 0)
-        return NULL; /* its version comes later, or never: it is nobody's endpoint until then */
+        return false;
     face.filters = MEM_NEW_ARRAY(uint64_t, face.spec.labels.count + 1);
     for (size_t i = 0; i < face.spec.labels.count; i++)
         face.filters[i] = services_filter(&face.spec.labels.items[i]);
-    MEM_GROW(workload->faces, workload->faces_count, workload->faces_capacity);
-    workload->faces[workload->faces_count] = face;
-    return &workload->faces[workload->faces_count++];
+    *ret_face = face;
+    return true;
+}
+
+static void free_face(struct face *face)
+{
+    spec_pod_face_fini(&face->spec);
+    mem_free(face->filters);
 }
 
 static bool visit(void *context, const struct wire_claim *claim)
 {
     struct reading *reading = context;
+    struct face read;
     if (reading->workload == NULL)
         add_workload(reading, claim);
     struct workload *workload = reading->workload;
-    for (size_t i = 0; i < workload->faces_count; i++)
-        if (workload->faces[i].template_hash == claim->template_hash) {
-            workload->faces[i].used = true;
-            return true;
+    struct face *face = find_face(workload, claim->template_hash);
+    if (face == NULL || (reading->anew && !face->used)) {
+        bool known = read_face(reading->source, claim, &read);
+        if (face != NULL)
+            face->over = !known;
+        if (known && face != NULL) {
+            free_face(face);
+            *face = read;
+        } else if (known) {
+            MEM_GROW(workload->faces, workload->faces_count, workload->faces_capacity);
+            face = &workload->faces[workload->faces_count++];
+            *face = read;
         }
-    struct face *face = add_face(workload, reading->source, claim);
+    }
     if (face != NULL)
         face->used = true;
     return true;
@@ -157,8 +230,7 @@ static void drop_unused(struct workload *workload)
             workload->faces[kept++] = face;
             continue;
         }
-        spec_pod_face_fini(&face.spec);
-        mem_free(face.filters);
+        free_face(&face);
     }
     workload->faces_count = kept;
 }
@@ -170,7 +242,7 @@ void services_read_workload(struct services *services, const struct services_sou
     reading.workload = services_workload(services, uid, &reading.place);
     if (reading.workload != NULL && reading.workload->changed) {
         mark_selecting(services, reading.workload);
-        drop_unused(reading.workload);
+        reading.anew = true;
         reading.workload->changed = false;
     }
     store_each_claim_of(source->store, uid, visit, &reading);

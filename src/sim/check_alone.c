@@ -2,7 +2,7 @@
  * 14: losing all peers stops nothing. One machine is cut off from all others, or they lose power
  * all at once, for longer than suspicions and the isolation guard last: what it ran, it runs. It
  * may start more meanwhile, as an heir; when the others are back, who runs too much is another
- * matter.
+ * matter. Pods of StatefulSets are excepted, as others may start under their names (members.c).
  */
 #include <string.h>
 
@@ -21,7 +21,7 @@ static struct uids running(struct sim_machine *machine)
 {
     struct uids uids = {.items = NULL};
     for (struct sim_pod *pod = sim_pods_first(machine); pod != NULL; pod = sim_pods_next(pod)) {
-        if (pod->stopping || pod->finished)
+        if (pod->stopping || pod->finished || pod->is_member)
             continue;
         MEM_GROW(uids.items, uids.count, uids.capacity);
         memcpy(uids.items[uids.count++], pod->uid, sizeof(pod->uid));

@@ -19,8 +19,10 @@ struct placements {
 static bool note_placement(void *context, const struct wire_claim *claim)
 {
     struct placements *placements = context;
-    if (jobs_has(claim) || daemons_has(claim))
-        return true; /* finished, or bound to its node */
+    if (jobs_has(claim) || daemons_has(claim) || rules_has(claim) || claims_has(claim) ||
+        members_has(claim))
+        return true; /* finished, bound to its node or to where others or its data are, or waits for
+                        a lease */
     MEM_GROW(placements->items, placements->count, placements->capacity);
     struct placement *placement = &placements->items[placements->count++];
     memcpy(&placement->workload_hash, claim->slot.workload_uid, sizeof(placement->workload_hash));
@@ -78,6 +80,44 @@ static void expect_placements(struct sim *sim, const struct placements *before, 
         sim_break(sim, "invariant 11: %s, %s", when, reason);
 }
 
+static bool count_running(void *context, const struct wire_claim *claim)
+{
+    *(size_t *)context += claim->state == WIRE_CLAIM_STATE_RUNNING;
+    return true;
+}
+
+/* A machine that comes back gets work, by 1.3 times the moves that its share takes at most: what
+ * moves goes there, and then all stays where it is. */
+static void expect_return(struct sim *sim, const struct placements *before, uint64_t back)
+{
+    char reason[SIM_REASON_BYTES] = "";
+    struct placements after = {.items = NULL};
+    size_t moved_count = 0, pods_count = 0;
+    if (!sim_run_until(sim, sim->now_ms + 30000) || !sim_await_quiet(sim, "after a return"))
+        return;
+    brain_each_claim(sim_any_brain(sim, UINT32_MAX), note_placement, &after);
+    brain_each_claim(sim_any_brain(sim, UINT32_MAX), count_running, &pods_count);
+    for (size_t i = 0; i < before->count; i++) {
+        uint64_t node = node_now(&after, &before->items[i]);
+        if (node == before->items[i].node)
+            continue;
+        moved_count++;
+        if (node != back)
+            sim_break(sim, "invariant 11: after a return, slot %u went from %016llx to %016llx",
+                      before->items[i].ordinal, (unsigned long long)before->items[i].node,
+                      (unsigned long long)node);
+    }
+    if (10 * moved_count * sim->options.nodes > 13 * pods_count + 10 * sim->options.nodes)
+        sim_break(sim, "invariant 11: after a return, %zu of %zu pods moved to it", moved_count,
+                  pods_count);
+    if (!sim->result->broken && sim_run_until(sim, sim->now_ms + 30000)) {
+        compare_placements(sim, &after, 0, reason);
+        if (reason[0] != '\0')
+            sim_break(sim, "invariant 11: long after a return, %s", reason);
+    }
+    mem_free(after.items);
+}
+
 void check_one_death(struct sim *sim)
 {
     uint32_t victim = (uint32_t)prng_below(&sim->prng, sim->options.nodes);
@@ -85,6 +125,9 @@ void check_one_death(struct sim *sim)
     struct placements before = {.items = NULL};
     struct placements healed = {.items = NULL};
     if (sim->options.nodes < 3)
+        return;
+    /* What came back during the faults has got its work by then. */
+    if (!sim_run_until(sim, sim->now_ms + 40000) || !sim_await_quiet(sim, "before a death"))
         return;
     uint32_t spread = check_spread_begin(sim);
     brain_each_claim(sim_any_brain(sim, victim), note_placement, &before);
@@ -97,7 +140,7 @@ void check_one_death(struct sim *sim)
     boot.life = sim->machines[victim].life;
     sim_schedule(sim, &boot);
     if (!sim->result->broken)
-        expect_placements(sim, &healed, 0, "after a return");
+        expect_return(sim, &healed, dead);
     mem_free(before.items);
     mem_free(healed.items);
 }

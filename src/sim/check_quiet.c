@@ -93,6 +93,7 @@ static size_t pods_of(struct sim_machine *machine)
 }
 
 struct claim_count {
+    bool voters_lost; /* perhaps: volumes may never be bound */
     size_t count, unsettled;
     char example[128]; /* of an unsettled one */
 };
@@ -102,12 +103,62 @@ static bool count_claim(void *context, const struct wire_claim *claim)
     struct claim_count *count = context;
     if (claim->state == WIRE_CLAIM_STATE_SUCCEEDED || claim->state == WIRE_CLAIM_STATE_FAILED)
         return true;
+    if (count->voters_lost && claims_has(claim) && claim->state == WIRE_CLAIM_STATE_INTENT)
+        return true;
     count->count++;
     if (claim->state != WIRE_CLAIM_STATE_RUNNING && count->unsettled++ == 0)
         (void)snprintf(count->example, sizeof(count->example), "%.*s on %016llx, %s",
                        (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
                        (unsigned long long)claim->node, wire_claim_state_name(claim->state));
     return true;
+}
+
+/* A pod on a machine, or a claim, whose counterpart is looked for. */
+struct counterpart {
+    struct sim *sim;
+    const uint8_t *pod_uid; /* the claim of that pod is looked for */
+    bool found;
+    char *reason;
+};
+
+static bool find_claim_of_pod(void *context, const struct wire_claim *claim)
+{
+    struct counterpart *search = context;
+    search->found = memcmp(claim->pod_uid, search->pod_uid, sizeof(claim->pod_uid)) == 0;
+    return !search->found;
+}
+
+static bool find_claim_without_pod(void *context, const struct wire_claim *claim)
+{
+    struct counterpart *search = context;
+    bool has_pod =
+        claim->state == WIRE_CLAIM_STATE_SUCCEEDED || claim->state == WIRE_CLAIM_STATE_FAILED;
+    for (uint32_t i = 0; i < search->sim->options.nodes && !has_pod; i++)
+        has_pod = search->sim->machines[i].node == claim->node &&
+                  sim_pods_find(&search->sim->machines[i], claim->pod_uid) != NULL;
+    if (!has_pod)
+        (void)snprintf(search->reason, SIM_REASON_BYTES, "the claim of %.*s on %016llx has no pod",
+                       (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
+                       (unsigned long long)claim->node);
+    return has_pod;
+}
+
+/* Names a claim that has no pod, or a pod that has no claim. */
+static void explain_mismatch(struct sim *sim, struct brain *brain, char *reason)
+{
+    struct counterpart search = {.sim = sim, .reason = reason};
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct sim_pod *pod = sim_pods_first(&sim->machines[i]);
+        for (; pod != NULL; pod = sim_pods_next(pod)) {
+            search.pod_uid = pod->uid;
+            search.found = false;
+            brain_each_claim(brain, find_claim_of_pod, &search);
+            if (!search.found)
+                (void)snprintf(reason, SIM_REASON_BYTES, "pod %02x%02x on m%u has no claim",
+                               pod->uid[0], pod->uid[1], i);
+        }
+    }
+    brain_each_claim(brain, find_claim_without_pod, &search);
 }
 
 struct undecided {
@@ -180,9 +231,11 @@ bool check_quiet(struct sim *sim, char *reason)
         if (!workload_settled(sim, brain, sim->workloads[i].key, reason) ||
             !workload_settled(sim, sim_any_brain(sim, UINT32_MAX), sim->workloads[i].key, reason))
             return false;
-    if (!jobs_settled(sim, reason) || !daemons_settled(sim, reason))
+    if (!jobs_settled(sim, reason) || !daemons_settled(sim, reason) ||
+        !rules_settled(sim, reason) || !claims_settled(sim, reason) ||
+        !members_settled(sim, reason))
         return false;
-    struct claim_count claims = {.count = 0};
+    struct claim_count claims = {.voters_lost = promises_broke_disks(sim)};
     brain_each_claim(brain, count_claim, &claims);
     if (claims.unsettled > 0) {
         (void)snprintf(reason, SIM_REASON_BYTES, "%zu pods start or stop: %s", claims.unsettled,
@@ -192,6 +245,7 @@ bool check_quiet(struct sim *sim, char *reason)
     if (claims.count != pods_count) {
         (void)snprintf(reason, SIM_REASON_BYTES, "%zu claims stand for %zu pods", claims.count,
                        pods_count);
+        explain_mismatch(sim, brain, reason);
         return false;
     }
     return true;

@@ -8,23 +8,44 @@
 #include "service/service.h"
 #include "sim_internal.h"
 
-void users_write_service(struct sim *sim, struct sim_machine *machine, uint32_t number)
+static void apply(struct sim *sim, struct sim_machine *machine, const char *key, const char *body)
 {
-    char key[64], body[512];
-    (void)snprintf(key, sizeof(key), "services/default/s%u", number);
-    int size =
-        snprintf(body, sizeof(body),
-                 "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"s%u\","
-                 "\"namespace\":\"default\"},\"spec\":{\"clusterIP\":\"10.96.1.1\",\"ports\":[{"
-                 "\"nodePort\":30080,\"port\":80,\"protocol\":\"TCP\",\"targetPort\":8080}],"
-                 "\"selector\":{\"app\":\"w%u\"},\"type\":\"NodePort\"}}",
-                 number, number);
     struct event event = {.kind = EVENT_REQUEST,
                           .request = {.id = ++sim->requests,
                                       .verb = BRAIN_APPLY,
                                       .key = key,
-                                      .body = {(const uint8_t *)body, (size_t)size}}};
+                                      .body = {(const uint8_t *)body, strlen(body)}}};
     machine_step(sim, machine, &event);
+}
+
+/* An address beside the pods, as a user writes it. */
+static void write_slice(struct sim *sim, struct sim_machine *machine, uint32_t number)
+{
+    char key[64], body[512];
+    (void)snprintf(key, sizeof(key), "endpointslices.discovery.k8s.io/default/e%u", number);
+    (void)snprintf(
+        body, sizeof(body),
+        "{\"addressType\":\"IPv4\",\"apiVersion\":\"discovery.k8s.io/v1\",\"endpoints\":[{"
+        "\"addresses\":[\"192.0.2.%u\"]}],\"kind\":\"EndpointSlice\",\"metadata\":{"
+        "\"labels\":{\"kubernetes.io/service-name\":\"s%u\"},\"name\":\"e%u\","
+        "\"namespace\":\"default\"},\"ports\":[{\"port\":80,\"protocol\":\"TCP\"}]}",
+        1 + number % 250, number, number);
+    apply(sim, machine, key, body);
+}
+
+void users_write_service(struct sim *sim, struct sim_machine *machine, uint32_t number)
+{
+    char key[64], body[512];
+    (void)snprintf(key, sizeof(key), "services/default/s%u", number);
+    (void)snprintf(body, sizeof(body),
+                   "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"s%u\","
+                   "\"namespace\":\"default\"},\"spec\":{\"clusterIP\":\"10.96.1.1\",\"ports\":[{"
+                   "\"nodePort\":30080,\"port\":80,\"protocol\":\"TCP\",\"targetPort\":8080}],"
+                   "\"selector\":{\"app\":\"w%u\"},\"type\":\"NodePort\"}}",
+                   number, number);
+    apply(sim, machine, key, body);
+    if (number % 2 == 0)
+        write_slice(sim, machine, number);
 }
 
 struct summary {
@@ -43,8 +64,10 @@ static void mix(struct summary *summary, const void *data, size_t size_bytes)
 static bool visit(void *context, const struct service *service)
 {
     struct summary *summary = context;
-    if (services_at(summary->services, service->cluster_ip) != service ||
-        services_at_port(summary->services, SPEC_PROTOCOL_TCP, service->node_ports[0]) != service)
+    /* A gang's Service is only a name. */
+    if (service->cluster_ip != 0 &&
+        (services_at(summary->services, service->cluster_ip) != service ||
+         services_at_port(summary->services, SPEC_PROTOCOL_TCP, service->node_ports[0]) != service))
         sim_break(summary->sim, "invariant 20: m%u gives the address of %s to two Services",
                   summary->machine, service->name);
     mix(summary, service->name, strlen(service->name));

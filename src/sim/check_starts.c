@@ -66,6 +66,10 @@ void check_pod_started(struct sim *sim, struct sim_machine *machine, const struc
                   machine->index);
     if (jobs_has(claim))
         jobs_pod_started(sim, machine, claim);
+    if (claims_has(claim))
+        claims_pod_started(sim, machine, claim);
+    if (members_has(claim))
+        members_pod_started(sim, machine, claim);
     check_constraints(sim, machine, claim);
     check_generation(sim, machine, claim);
 }

@@ -22,9 +22,12 @@ bool daemons_has(const struct wire_claim *claim)
 static void request(struct sim *sim, struct sim_machine *machine, enum brain_verb verb,
                     struct bytes body)
 {
-    struct event event = {
-        .kind = EVENT_REQUEST,
-        .request = {.id = ++sim->requests, .verb = verb, .key = KEY, .body = body}};
+    struct event event = {.kind = EVENT_REQUEST,
+                          .request = {.id = ++sim->requests,
+                                      .verb = verb,
+                                      .key = KEY,
+                                      .body = body,
+                                      .foreground = sim->daemons_count % 3 > 0}}; /* of deletions */
     machine_step(sim, machine, &event);
 }
 
@@ -33,13 +36,16 @@ static void apply(struct sim *sim, struct sim_machine *machine, bool fast)
     char text[1024];
     struct spec_objects objects;
     struct spec_issues issues;
+    sim->daemons_count++;
     int size =
         snprintf(text, sizeof(text),
                  "{\"apiVersion\":\"apps/v1\",\"kind\":\"DaemonSet\",\"metadata\":{\"name\":\"d\"},"
-                 "\"spec\":{\"selector\":{\"matchLabels\":{\"app\":\"d\"}},\"template\":{"
+                 "\"spec\":{\"updateStrategy\":{\"rollingUpdate\":{%s}},"
+                 "\"selector\":{\"matchLabels\":{\"app\":\"d\"}},\"template\":{"
                  "\"metadata\":{\"labels\":{\"app\":\"d\"}},\"spec\":{%s\"containers\":[{"
                  "\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
-                 fast ? "\"nodeSelector\":{\"disk\":\"fast\"}," : "", ++sim->daemons_count);
+                 sim->daemons_count % 2 > 0 ? "\"maxSurge\":1,\"maxUnavailable\":0" : "",
+                 fast ? "\"nodeSelector\":{\"disk\":\"fast\"}," : "", sim->daemons_count);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
     ASSERT(spec_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 && objects.count == 1);
     sim_trace(sim, "user applies %s at m%u, version %u%s", KEY, machine->index, sim->daemons_count,

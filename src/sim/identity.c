@@ -53,6 +53,20 @@ uint64_t machine_memory_bytes(uint32_t index)
     return index % 4 == 3 ? SIM_MEMORY_SMALL_BYTES : SIM_MEMORY_BYTES;
 }
 
+#define TEXT(text)                                                                                 \
+    {                                                                                              \
+        (const uint8_t *)(text), sizeof(text) - 1                                                  \
+    }
+#define LABELS(zone)                                                                               \
+    {                                                                                              \
+        {.name = TEXT("zone"), .value = TEXT(zone)},                                               \
+        {                                                                                          \
+            .name = TEXT("disk"), .value = TEXT("fast")                                            \
+        }                                                                                          \
+    }
+/* Of each zone; the second label only where the disk is fast. */
+static struct wire_pair labels[][2] = {LABELS("a"), LABELS("b"), LABELS("c")};
+
 void machine_configure(struct sim *sim, struct sim_machine *machine, char name[static 16],
                        struct brain_config *config)
 {
@@ -75,10 +89,8 @@ void machine_configure(struct sim *sim, struct sim_machine *machine, char name[s
     if (machine->newer)
         config->self.unknown = (struct bytes){unknown_field, sizeof(unknown_field)};
     config->seed = prng_next(&sim->prng);
-    static struct wire_pair fast = {.name = {(const uint8_t *)"disk", 4},
-                                    .value = {(const uint8_t *)"fast", 4}};
-    config->self.labels = sim_is_fast(machine->index) ? &fast : NULL;
-    config->self.labels_count = sim_is_fast(machine->index);
+    config->self.labels = labels[sim_zone(machine->index)];
+    config->self.labels_count = sim_is_fast(machine->index) ? 2 : 1;
     config->joining = sim->options.nodes > 1 && machine->index != 0;
     /* Seeds: the first machine, and another by chance; machine 0 starts the cluster. */
     if (sim->no_seeds)

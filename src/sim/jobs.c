@@ -34,7 +34,7 @@ static struct sim_job *job_of(struct sim *sim, const struct wire_claim *claim)
     return &sim->jobs[number];
 }
 
-static void create(struct sim *sim, struct sim_machine *machine, const char *key, const char *text)
+void jobs_create(struct sim *sim, struct sim_machine *machine, const char *key, const char *text)
 {
     struct spec_objects objects;
     struct spec_issues issues;
@@ -56,7 +56,7 @@ static void write_cronjob(struct sim *sim, struct sim_machine *machine)
         return;
     sim->has_cronjob = true;
     sim_trace(sim, "user makes %s at m%u", CRONJOB_KEY, machine->index);
-    create(
+    jobs_create(
         sim, machine, CRONJOB_KEY,
         "{\"apiVersion\":\"batch/v1\",\"kind\":\"CronJob\",\"metadata\":{\"name\":\"c\"},\"spec\":{"
         "\"schedule\":\"* * * * *\",\"jobTemplate\":{\"spec\":{\"parallelism\":0,\"template\":{"
@@ -70,29 +70,75 @@ void jobs_write(struct sim *sim, struct sim_machine *machine)
     uint64_t completions = prng_between(&sim->job_prng, 1, SIM_COMPLETIONS_MAX);
     uint64_t parallelism = prng_between(&sim->job_prng, 1, 3);
     bool expires = prng_below(&sim->job_prng, 3) == 0;
+    bool gang = prng_below(&sim->job_prng, 3) == 0;
+    if (gang)
+        parallelism = completions;
     write_cronjob(sim, machine);
     if (sim->jobs_count == SIM_JOBS_MAX || prng_below(&sim->job_prng, 3) != 0)
         return;
+    if (completions == 1) {
+        runs_write(sim, machine, sim->jobs_count++);
+        return;
+    }
     (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", sim->jobs_count);
     int size = snprintf(
         text, sizeof(text),
-        "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"name\":\"j%u\"},\"spec\":{"
+        "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"name\":\"j%u\"%s},\"spec\":{"
         "\"completions\":%u,\"parallelism\":%u,\"completionMode\":\"Indexed\",%s\"backoffLimit\":"
         "99,"
         "\"template\":{\"spec\":{\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\","
         "\"image\":\"i:0\",\"resources\":{\"requests\":{\"cpu\":\"100m\",\"memory\":\"128Mi\"}}}]}}"
         "}}",
-        sim->jobs_count++, (unsigned)completions, (unsigned)parallelism,
+        sim->jobs_count, gang ? ",\"annotations\":{\"shoal.dev/gang\":\"true\"}" : "",
+        (unsigned)completions, (unsigned)parallelism,
         expires ? "\"ttlSecondsAfterFinished\":5," : "");
     ASSERT(size > 0 && (size_t)size < sizeof(text));
+    sim->jobs[sim->jobs_count++].gang = gang ? (uint8_t)completions : 0;
     sim_trace(sim, "user makes %s at m%u: %u completions", key, machine->index,
               (unsigned)completions);
-    create(sim, machine, key, text);
+    jobs_create(sim, machine, key, text);
+}
+
+static bool note_place(void *context, const struct wire_claim *claim)
+{
+    *(uint32_t *)context |= 1U << claim->slot.ordinal;
+    return true;
+}
+
+/* "0,2-3" */
+static uint32_t indexes_of(const char *text)
+{
+    uint32_t set = 0;
+    for (char *end = NULL; *text != '\0'; text = *end == ',' ? end + 1 : end) {
+        unsigned long first = strtoul(text, &end, 10);
+        unsigned long last = *end == '-' ? strtoul(end + 1, &end, 10) : first;
+        for (unsigned long i = first; i <= last; i++)
+            set |= 1U << i;
+    }
+    return set;
+}
+
+/* 16: as the machine knows it, each of the others has a place, or has done its part. */
+static void check_gang(struct sim *sim, const struct sim_machine *machine,
+                       const struct wire_claim *claim, uint32_t size)
+{
+    uint32_t places = 0;
+    json_t *status = brain_workload_status(machine->brain, claim->slot.workload_uid);
+    const char *done = json_string_value(json_object_get(status, "completedIndexes"));
+    brain_each_claim_of(machine->brain, claim->slot.workload_uid, note_place, &places);
+    places |= indexes_of(done != NULL ? done : "");
+    json_decref(status);
+    if (places != (1U << size) - 1)
+        sim_break(sim, "invariant 16: m%u starts pod %u of the gang %.*s, whose places are %x",
+                  machine->index, claim->slot.ordinal, (int)claim->workload_key.size_bytes,
+                  (const char *)claim->workload_key.data, places);
 }
 
 void jobs_pod_started(struct sim *sim, const struct sim_machine *machine,
                       const struct wire_claim *claim)
 {
+    if (job_of(sim, claim)->gang > 0)
+        check_gang(sim, machine, claim, job_of(sim, claim)->gang);
     if (job_of(sim, claim)->seen)
         sim_break(sim, "invariant 13: m%u runs index %u of %.*s again, which has finished",
                   machine->index, claim->slot.ordinal, (int)claim->workload_key.size_bytes,
@@ -161,6 +207,8 @@ bool jobs_settled(struct sim *sim, char *reason)
             struct brain *brain = sim->machines[k].brain;
             struct brain_object object;
             char key[64];
+            if (!runs_settled(&sim->machines[k], i, reason))
+                return false;
             (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", i);
             if (brain == NULL || !brain_object(brain, key, &object) ||
                 is_complete(brain, object.uid))

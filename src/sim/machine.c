@@ -8,6 +8,24 @@
 #include "sim_internal.h"
 #include "stats.h"
 
+static uint64_t drifted_ms(const struct sim_machine *machine, uint64_t now_ms)
+{
+    return (uint64_t)((int64_t)now_ms + (int64_t)now_ms * machine->drift_ppm / 1000000);
+}
+
+/* The first moment at which the machine's clock shows `boot_ms`. */
+static uint64_t undrifted_ms(const struct sim_machine *machine, boot_ms_t boot_ms)
+{
+    if (machine->drift_ppm == 0)
+        return boot_ms;
+    uint64_t now_ms = (uint64_t)((int64_t)boot_ms * 1000000 / (1000000 + machine->drift_ppm));
+    while (drifted_ms(machine, now_ms) >= boot_ms)
+        now_ms--;
+    while (drifted_ms(machine, now_ms) < boot_ms)
+        now_ms++;
+    return now_ms;
+}
+
 static void notice(struct sim *sim, struct sim_machine *machine, const struct effect *effect)
 {
     const char *key = (const char *)effect->key.data;
@@ -46,6 +64,9 @@ static void carry_out(struct sim *sim, struct sim_machine *machine, const struct
     case EFFECT_POD_STOP:
         sim_pods_stop(sim, machine, effect);
         return;
+    case EFFECT_POD_UNTIL:
+        sim_pods_limit(sim, machine, effect, undrifted_ms(machine, effect->until_boot_ms));
+        return;
     case EFFECT_REPLY:
         if (!leases_reply(sim, effect))
             users_reply(sim, machine, effect);
@@ -59,31 +80,14 @@ static void carry_out(struct sim *sim, struct sim_machine *machine, const struct
     case EFFECT_SERVICES:
         (void)brain_services(machine->brain);
         return;
-    case EFFECT_KEYS: /* its network seals nothing */
+    case EFFECT_TRACK: /* there is no such server */
+    case EFFECT_KEYS:  /* its network seals nothing */
         return;
     case EFFECT_TRACE:
         sim_trace(sim, "m%u %s", machine->index, (const char *)effect->text.data);
         return;
     }
     UNREACHABLE();
-}
-
-static uint64_t drifted_ms(const struct sim_machine *machine, uint64_t now_ms)
-{
-    return (uint64_t)((int64_t)now_ms + (int64_t)now_ms * machine->drift_ppm / 1000000);
-}
-
-/* The first moment at which the machine's clock shows `boot_ms`. */
-static uint64_t undrifted_ms(const struct sim_machine *machine, boot_ms_t boot_ms)
-{
-    if (machine->drift_ppm == 0)
-        return boot_ms;
-    uint64_t now_ms = (uint64_t)((int64_t)boot_ms * 1000000 / (1000000 + machine->drift_ppm));
-    while (drifted_ms(machine, now_ms) >= boot_ms)
-        now_ms--;
-    while (drifted_ms(machine, now_ms) < boot_ms)
-        now_ms++;
-    return now_ms;
 }
 
 static void plan_wake(struct sim *sim, struct sim_machine *machine)
@@ -253,7 +257,9 @@ static void deliver_now(struct sim *sim, struct sim_machine *machine, const stru
 
 void machine_deliver(struct sim *sim, struct sim_machine *machine, const struct sim_event *event)
 {
-    if (event->kind == SIM_BOOT) {
+    if (event->kind == SIM_POD_UNTIL) {
+        sim_pods_expire(sim, machine, event);
+    } else if (event->kind == SIM_BOOT) {
         if (event->life != machine->life)
             return; /* it was started otherwise meanwhile */
         machine->powered = true;

@@ -23,7 +23,7 @@ struct sim_pod *sim_pods_next(struct sim_pod *pod)
     return RB_NEXT(sim_pods, NULL, pod);
 }
 
-static struct sim_pod *find_pod(struct sim_machine *machine, const uint8_t uid[static 16])
+struct sim_pod *sim_pods_find(struct sim_machine *machine, const uint8_t uid[static 16])
 {
     struct sim_pod probe;
     memcpy(probe.uid, uid, sizeof(probe.uid));
@@ -57,7 +57,7 @@ void sim_pods_start(struct sim *sim, struct sim_machine *machine, const struct e
     struct wire_claim claim;
     wire_arena_init(&arena, (size_t)1 << 20);
     ASSERT(wire_claim_decode(effect->payload, &arena, &claim) == WIRE_OK);
-    if (find_pod(machine, effect->pod_uid) != NULL) {
+    if (sim_pods_find(machine, effect->pod_uid) != NULL) {
         sim_break(sim, "machine %u is asked to start a pod that it runs", machine->index);
     } else {
         struct sim_pod *pod = MEM_NEW(struct sim_pod);
@@ -67,6 +67,7 @@ void sim_pods_start(struct sim *sim, struct sim_machine *machine, const struct e
         pod->slot.unknown = (struct bytes){.data = NULL};
         pod->generation = claim.object_generation;
         pod->template_hash = claim.template_hash;
+        pod->is_member = members_has(&claim);
         pod->cpu_milli = claim.requests.cpu_milli;
         pod->memory_bytes = claim.requests.memory_bytes;
         RB_INSERT(sim_pods, &machine->pods, pod);
@@ -90,7 +91,7 @@ void sim_pods_start(struct sim *sim, struct sim_machine *machine, const struct e
 
 void sim_pods_stop(struct sim *sim, struct sim_machine *machine, const struct effect *effect)
 {
-    struct sim_pod *pod = find_pod(machine, effect->pod_uid);
+    struct sim_pod *pod = sim_pods_find(machine, effect->pod_uid);
     if (pod != NULL && pod->stopping)
         return;
     if (pod != NULL)
@@ -144,7 +145,7 @@ static void end_pod(struct sim *sim, struct sim_machine *machine, struct sim_pod
 
 void sim_pods_deliver(struct sim *sim, struct sim_machine *machine, const struct sim_event *event)
 {
-    struct sim_pod *pod = find_pod(machine, event->pod_uid);
+    struct sim_pod *pod = sim_pods_find(machine, event->pod_uid);
     if (event->kind == SIM_POD_ENDED) {
         if (pod != NULL && !pod->stopping)
             end_pod(sim, machine, pod);
@@ -153,10 +154,10 @@ void sim_pods_deliver(struct sim *sim, struct sim_machine *machine, const struct
     if (event->kind == SIM_POD_READY) {
         if (pod == NULL || pod->stopping || pod->template_hash == sim->broken_template)
             return;
-        pod->ready = true;
+        pod->ready = !pod->late;
         check_rollout(sim);
         if (machine->brain != NULL)
-            tell_pod(sim, machine, EVENT_POD_STATUS, event->pod_uid, WIRE_CLAIM_STATE_RUNNING, true,
+            tell_pod(sim, machine, EVENT_POD_STATUS, event->pod_uid, state_of(pod), pod->ready,
                      (struct bytes){.data = NULL});
         return;
     }
@@ -168,9 +169,56 @@ void sim_pods_deliver(struct sim *sim, struct sim_machine *machine, const struct
                  (struct bytes){.data = NULL});
 }
 
+static void start_again(struct sim *sim, struct sim_machine *machine, struct sim_pod *pod)
+{
+    struct wire_arena arena;
+    struct wire_claim claim;
+    wire_arena_init(&arena, (size_t)1 << 20);
+    ASSERT(wire_claim_decode(pod->tag, &arena, &claim) == WIRE_OK);
+    pod->late = false;
+    sim_trace(sim, "m%u starts %.*s again", machine->index, (int)claim.pod_name.size_bytes,
+              (const char *)claim.pod_name.data);
+    members_pod_started(sim, machine, &claim);
+    schedule_pod(sim, machine, pod->uid, SIM_POD_READY, prng_between(&sim->prng, 20, 300));
+    wire_arena_fini(&arena);
+}
+
+void sim_pods_limit(struct sim *sim, struct sim_machine *machine, const struct effect *effect,
+                    uint64_t at_ms)
+{
+    struct sim_pod *pod = sim_pods_find(machine, effect->pod_uid);
+    if (pod == NULL)
+        return;
+    pod->until_boot_ms = effect->until_boot_ms;
+    if (pod->late && !pod->stopping && pod->until_boot_ms > machine_now(sim, machine).boot_ms)
+        start_again(sim, machine, pod);
+    schedule_pod(sim, machine, pod->uid, SIM_POD_UNTIL,
+                 at_ms > sim->now_ms ? at_ms - sim->now_ms : 0);
+}
+
+void sim_pods_expire(struct sim *sim, struct sim_machine *machine, const struct sim_event *event)
+{
+    struct sim_pod *pod = sim_pods_find(machine, event->pod_uid);
+    if (pod == NULL || pod->until_boot_ms > machine_now(sim, machine).boot_ms)
+        return;
+    sim_trace(sim, "m%u the keeper ends pod %02x%02x, whose time is over", machine->index,
+              pod->uid[0], pod->uid[1]);
+    if (machine->brain == NULL || pod->stopping) {
+        drop_pod(machine, pod);
+        return;
+    }
+    pod->late = true;
+    pod->ready = false;
+    schedule_pod(sim, machine, pod->uid, SIM_POD_READY, 1); /* the agent hears that it is not */
+}
+
 void sim_pods_adopt(struct sim *sim, struct sim_machine *machine)
 {
     struct sim_pod *pod = NULL;
+    struct sim_pod *next = NULL;
+    RB_FOREACH_SAFE (pod, sim_pods, &machine->pods, next)
+        if (pod->late)
+            drop_pod(machine, pod);
     RB_FOREACH (pod, sim_pods, &machine->pods)
         tell_pod(sim, machine, EVENT_POD_ADOPTED, pod->uid, state_of(pod),
                  pod->ready && !pod->stopping, pod->tag);

@@ -86,9 +86,11 @@ bool sim_await_quiet(struct sim *sim, const char *when)
 static void settle(struct sim *sim)
 {
     static void (*const checks[])(struct sim * sim) = {
-        check_settled, leases_check, check_one_death, check_rollouts, check_alone, check_services};
+        check_settled,  leases_check, check_one_death, check_rollouts,
+        check_priority, check_undo,   check_alone,     check_services};
     uint64_t begin_ms = sim->now_ms;
     faults_end(sim);
+    members_faults_end(sim);
     (void)sim_await_quiet(sim, "after the last fault");
     sim->result->settled_ms = sim->now_ms - begin_ms;
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && !sim->result->broken; i++)
@@ -107,6 +109,9 @@ static void init(struct sim *sim, const struct sim_options *options, struct sim_
     prng_seed(&sim->write_prng, hash64_pair(options->seed, 14));
     prng_seed(&sim->job_prng, hash64_pair(options->seed, 18));
     prng_seed(&sim->daemon_prng, hash64_pair(options->seed, 19));
+    prng_seed(&sim->rule_prng, hash64_pair(options->seed, 20));
+    prng_seed(&sim->claim_prng, hash64_pair(options->seed, 21));
+    prng_seed(&sim->member_prng, hash64_pair(options->seed, 22));
     effects_init(&sim->effects);
     sim->shared = intern_new();
     sim->machines = MEM_NEW_ARRAY(struct sim_machine, sim->options.nodes);
@@ -178,6 +183,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     mem_free(sim->machines);
     mem_free(sim->side);
     mem_free(sim->pending);
+    mem_free(sim->volumes);
     promises_free(sim);
     intern_free(sim->shared);
     stats_free(sim);

@@ -22,9 +22,10 @@ enum sim_event_kind {
     SIM_POD_READY,
     SIM_POD_ENDED, /* its program, by itself: a pod of a Job */
     SIM_POD_GONE,
-    SIM_WAKE,   /* the brain's deadline */
-    SIM_BOOT,   /* the agent starts */
-    SIM_RESUME, /* a stall ends */
+    SIM_POD_UNTIL, /* the keeper ends it, if it was told of no later time */
+    SIM_WAKE,      /* the brain's deadline */
+    SIM_BOOT,      /* the agent starts */
+    SIM_RESUME,    /* a stall ends */
     SIM_FAULT,
     SIM_FLAP, /* a partition comes or goes */
     SIM_WRITE,
@@ -61,7 +62,10 @@ struct sim_pod {
     uint8_t uid[16];
     struct bytes tag; /* owned */
     bool ready, stopping;
-    bool finished, failed; /* of a Job */
+    bool finished, failed;   /* of a Job */
+    bool is_member;          /* of the StatefulSet */
+    boot_ms_t until_boot_ms; /* nothing of it may run then; 0: it is not limited */
+    bool late;               /* it does not run for that reason, until it is told a later time */
     struct wire_slot slot;
     uint64_t generation, template_hash;
     uint64_t cpu_milli, memory_bytes;
@@ -145,11 +149,19 @@ struct sim_workload {
     uint8_t deleted_uid[16]; /* of the last acknowledged deletion */
 };
 
+/* Which machine had the data of a claim first (claims.c). */
+struct sim_volume {
+    char claim_key[64];
+    uint8_t claim_uid[16];
+    uint64_t node;
+};
+
 #define SIM_JOBS_MAX        4
 #define SIM_COMPLETIONS_MAX 5
 
 struct sim_job {
-    bool seen; /* finished, by all machines */
+    bool seen;    /* finished, by all machines */
+    uint8_t gang; /* so many pods start together; 0: each by itself */
     uint8_t failures[SIM_COMPLETIONS_MAX];
 };
 
@@ -176,7 +188,7 @@ struct sim {
     struct sim_result *result;
     /* One stream of chance each, so that fewer faults or writes leave the rest as it was. */
     struct prng prng, fault_prng, write_prng;
-    struct prng liar_prng, job_prng, daemon_prng;
+    struct prng liar_prng, job_prng, daemon_prng, rule_prng, claim_prng, member_prng;
     struct sim_mix mix;
     uint64_t now_ms;
     struct sim_event **heap;
@@ -202,8 +214,13 @@ struct sim {
     uint32_t workloads_count;
     struct sim_job jobs[SIM_JOBS_MAX];
     uint32_t jobs_count;
-    bool has_cronjob;       /* or a user tried to make it */
-    uint32_t daemons_count; /* versions of the DaemonSet */
+    bool has_cronjob;           /* or a user tried to make it */
+    uint32_t daemons_count;     /* versions of the DaemonSet */
+    uint32_t rules_count;       /* writes of Deployments with rules about pods */
+    uint32_t sets_count;        /* versions of the StatefulSet */
+    uint32_t claim_users_count; /* versions of the Deployment with a claim */
+    struct sim_volume *volumes;
+    size_t volumes_count, volumes_capacity;
     struct sim_pending *pending;
     size_t pending_count, pending_capacity;
     uint64_t requests;
@@ -258,8 +275,16 @@ void sim_sign(const void *node, struct bytes statement,
 /* ---- pods.c */
 struct sim_pod *sim_pods_first(struct sim_machine *machine);
 struct sim_pod *sim_pods_next(struct sim_pod *pod);
+/* NULL: the machine does not run it. */
+struct sim_pod *sim_pods_find(struct sim_machine *machine, const uint8_t uid[static 16]);
 void sim_pods_start(struct sim *sim, struct sim_machine *machine, const struct effect *effect);
 void sim_pods_stop(struct sim *sim, struct sim_machine *machine, const struct effect *effect);
+/* Nothing of the pod may run after that time, which is `at_ms` of all. */
+void sim_pods_limit(struct sim *sim, struct sim_machine *machine, const struct effect *effect,
+                    uint64_t at_ms);
+/* The keeper's part of it, which needs no agent. An agent that runs starts the pod again once it
+ * may run longer. */
+void sim_pods_expire(struct sim *sim, struct sim_machine *machine, const struct sim_event *event);
 /* One is Ready, or gone. */
 void sim_pods_deliver(struct sim *sim, struct sim_machine *machine, const struct sim_event *event);
 /* Tells an agent that has started of those that run. */
@@ -281,6 +306,8 @@ void machine_lose_disk(struct sim *sim, struct sim_machine *machine); /* without
 
 /* ---- users.c */
 void users_init(struct sim *sim);
+/* A machine by chance that takes writes; NULL: none was found. */
+struct sim_machine *users_pick(struct sim *sim);
 void users_write(struct sim *sim);
 /* A deployment of so many replicas. */
 void users_apply(struct sim *sim, uint32_t replicas);
@@ -293,9 +320,17 @@ char *users_body(struct sim *sim, uint32_t workload, uint32_t replicas, const ch
 void users_put(struct sim *sim, uint32_t workload, const char *body, uint32_t replicas);
 void users_reply(struct sim *sim, struct sim_machine *machine, const struct effect *effect);
 
+/* ---- runs.c */
+/* A user makes the run of a pipeline in the place of the Job with this number. */
+void runs_write(struct sim *sim, struct sim_machine *machine, uint32_t number);
+/* It has ended as the machine knows it, or there is none. */
+bool runs_settled(const struct sim_machine *machine, uint32_t number, char *reason);
+
 /* ---- jobs.c */
 /* A user makes one, now and then. */
 void jobs_write(struct sim *sim, struct sim_machine *machine);
+/* A user makes an object; `text` is its manifest. */
+void jobs_create(struct sim *sim, struct sim_machine *machine, const char *key, const char *text);
 bool jobs_has(const struct wire_claim *claim); /* its pod is one of a Job */
 void jobs_pod_started(struct sim *sim, const struct sim_machine *machine,
                       const struct wire_claim *claim);
@@ -310,6 +345,36 @@ bool daemons_has(const struct wire_claim *claim); /* its pod is one of the Daemo
 /* As all machines see it, each one that should run a pod of it does; false: `reason` says where
  * not. */
 bool daemons_settled(struct sim *sim, char *reason);
+
+/* ---- rules.c */
+uint32_t sim_zone(uint32_t machine); /* 0 to 2 */
+/* A user changes a Deployment with rules about other pods, now and then. */
+void rules_write(struct sim *sim, struct sim_machine *machine);
+bool rules_has(const struct wire_claim *claim); /* its pod is one of these */
+/* As all machines see it, they run and their rules hold; false: `reason` says which does not. */
+bool rules_settled(struct sim *sim, char *reason);
+/* ---- members.c */
+/* A user changes the StatefulSet, now and then. */
+void members_write(struct sim *sim, struct sim_machine *machine);
+bool members_has(const struct wire_claim *claim); /* its pod is one of the StatefulSet */
+void members_pod_started(struct sim *sim, const struct sim_machine *machine,
+                         const struct wire_claim *claim);
+/* With lost disks a majority of the voters may be lost for good, and its pods with them. Then the
+ * user gives it up. */
+void members_faults_end(struct sim *sim);
+/* As all machines see it, each member has its pod; false: `reason` says which has not. */
+bool members_settled(struct sim *sim, char *reason);
+
+/* ---- claims.c */
+/* A user changes the claim, or the Deployment that uses it, now and then. */
+void claims_write(struct sim *sim, struct sim_machine *machine);
+/* The same with the StatefulSet, each member of which has a claim. */
+void claims_write_set(struct sim *sim, struct sim_machine *machine);
+bool claims_has(const struct wire_claim *claim); /* its pod uses the claim */
+void claims_pod_started(struct sim *sim, const struct sim_machine *machine,
+                        const struct wire_claim *claim);
+/* As all machines see it, the pods run where the data is; false: `reason` says what is wrong. */
+bool claims_settled(struct sim *sim, char *reason);
 
 /* ---- promises.c */
 void promises_init(struct sim *sim);
@@ -402,6 +467,9 @@ void check_one_death(struct sim *sim);
 uint32_t check_spread_begin(struct sim *sim);
 void check_spread(struct sim *sim, uint32_t workload, const char *when);
 
+/* ---- check_priority.c */
+void check_priority(struct sim *sim);
+
 /* ---- check_rollout.c */
 /* Some, one after the other, when all is quiet. */
 void check_rollouts(struct sim *sim);
@@ -409,6 +477,9 @@ void check_rollouts(struct sim *sim);
 void check_rollout(struct sim *sim);
 /* The machine thinks otherwise of that member now. */
 void check_rollout_member(struct sim *sim, const struct sim_machine *machine, uint64_t node);
+
+/* ---- check_undo.c */
+void check_undo(struct sim *sim);
 
 /* ---- check_alone.c */
 void check_alone(struct sim *sim);

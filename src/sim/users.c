@@ -92,6 +92,10 @@ void users_write(struct sim *sim)
     sim->writes_left--;
     jobs_write(sim, machine);
     daemons_write(sim, machine);
+    rules_write(sim, machine);
+    claims_write(sim, machine);
+    claims_write_set(sim, machine);
+    members_write(sim, machine);
     struct brain_request request = {
         .verb = BRAIN_APPLY, .key = workload->key, .ack = promises_level(sim)};
     struct sim_pending pending = {.workload = number};
@@ -151,7 +155,7 @@ char *users_body(struct sim *sim, uint32_t number, uint32_t replicas, const char
 }
 
 /* A peer whose clock is ahead refuses writes, and users go to another one. */
-static struct sim_machine *pick_writable(struct sim *sim)
+struct sim_machine *users_pick(struct sim *sim)
 {
     struct sim_machine *machine = pick_live(sim);
     for (int tries = 0; tries < 100 && machine != NULL; tries++) {
@@ -166,7 +170,7 @@ static struct sim_machine *pick_writable(struct sim *sim)
 
 void users_put(struct sim *sim, uint32_t number, const char *body, uint32_t replicas)
 {
-    struct sim_machine *machine = pick_writable(sim);
+    struct sim_machine *machine = users_pick(sim);
     struct sim_workload *workload = &sim->workloads[number];
     const struct brain_request request = {
         .verb = BRAIN_APPLY, .key = workload->key, .body = {(const uint8_t *)body, strlen(body)}};

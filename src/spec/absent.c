@@ -50,6 +50,53 @@ static const struct spec_absent kinds[] = {
 };
 #define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
+#define COPIES_ARE_CLAIMS                                                                          \
+    "a copy of a claim's data is a claim itself: `shoal volume snapshot CLAIM` makes one"
+
+/* What to do instead, by the kind's name. Also of kinds that no version of Kubernetes has any more,
+ * or that only its administrators write: discovery does not list those. */
+static const struct {
+    const char *kind, *instead;
+} advice[] = {
+    {"APIService", "requests are not passed on to other API servers; pods' use of processor and "
+                   "memory is served at metrics.k8s.io without one"},
+    {"CSIDriver", "there are no storage drivers"},
+    {"CertificateSigningRequest", "`shoal access create NAME` lets somebody use the cluster"},
+    {"CustomResourceDefinition",
+     "operators do not work here; write the Deployments and Services that they would make"},
+    {"DeviceClass", "name a device under a container's limits"},
+    {"FlowSchema", "clients share each agent fairly without one"},
+    {"Lease", "programs make them, not manifests"},
+    {"MutatingAdmissionPolicy", "policies in CEL are not evaluated"},
+    {"MutatingWebhookConfiguration",
+     "objects are stored as they were sent; write what the webhook would add"},
+    {"PodPreset", "Kubernetes has withdrawn it; name the variables in the pod template"},
+    {"PodSecurityPolicy", "Kubernetes has withdrawn it; label the namespace "
+                          "pod-security.kubernetes.io/enforce: baseline or restricted"},
+    {"PriorityLevelConfiguration", "clients share each agent fairly without one"},
+    {"ResourceClaim", "name a device under a container's limits"},
+    {"ResourceClaimTemplate", "name a device under a container's limits"},
+    {"RuntimeClass", "all containers have the same runtime; leave runtimeClassName out"},
+    {"ValidatingAdmissionPolicy", "policies in CEL are not evaluated; the label "
+                                  "pod-security.kubernetes.io/enforce of a namespace "
+                                  "keeps privileged pods out"},
+    {"ValidatingAdmissionPolicyBinding", "policies in CEL are not evaluated"},
+    {"ValidatingWebhookConfiguration", "webhooks are not asked; roles and the label "
+                                       "pod-security.kubernetes.io/enforce of a namespace "
+                                       "say what may be written"},
+    {"VolumeSnapshot", COPIES_ARE_CLAIMS},
+    {"VolumeSnapshotClass", COPIES_ARE_CLAIMS},
+    {"VolumeSnapshotContent", COPIES_ARE_CLAIMS},
+};
+
+const char *spec_absent_instead(const char *kind)
+{
+    for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++)
+        if (strcmp(advice[i].kind, kind) == 0)
+            return advice[i].instead;
+    return NULL;
+}
+
 const struct spec_absent *spec_absent_next(size_t *index)
 {
     while (*index < KINDS_COUNT) {

@@ -10,6 +10,7 @@
 struct spec_check_frame {
     const struct spec_check_frame *parent;
     const struct spec_schema_object *schema;
+    const json_t *given;
     const struct spec_path *path;
     size_t errors_before;
 };
@@ -17,6 +18,16 @@ struct spec_check_frame {
 bool spec_check_clean(const struct spec_checker *checker)
 {
     return checker->errors_count == checker->frame->errors_before;
+}
+
+const json_t *spec_check_given(const struct spec_checker *checker, const char *name)
+{
+    for (const struct spec_check_frame *at = checker->frame; at != NULL; at = at->parent) {
+        const struct spec_schema_field *field = spec_schema_find(at->schema, name);
+        if (field != NULL && field->support == SPEC_SUPPORTED)
+            return json_object_get(at->given, name);
+    }
+    return NULL;
 }
 
 const struct spec_path *spec_check_pod_path(const struct spec_kind_info *info,
@@ -39,14 +50,27 @@ const struct spec_path *spec_check_pod_path(const struct spec_kind_info *info,
  */
 #define HOME_DEPTH_MAX 4
 
+/* A field that is nowhere to be found where it was written. */
+struct stray {
+    const char *name;
+    const json_t *value;
+};
+
+/* A volume's `image` is an object, a container's is a text. */
+static bool is_like(const struct stray *stray, const struct spec_schema_field *field)
+{
+    bool is_nested = field->type == SPEC_TYPE_OBJECT || field->shape != SPEC_SHAPE_SINGLE;
+    return is_nested == (json_is_object(stray->value) || json_is_array(stray->value));
+}
+
 /* Looks exactly `depth` objects below `schema` for one that has the field, so that the nearest is
  * found first. */
 static bool find_below(const struct spec_schema_object *schema, const struct spec_path *path,
-                       const char *name, int depth, struct buf *home)
+                       const struct stray *stray, int depth, struct buf *home)
 {
     if (depth == 0) {
-        const struct spec_schema_field *field = spec_schema_find(schema, name);
-        if (field == NULL || field->support != SPEC_SUPPORTED)
+        const struct spec_schema_field *field = spec_schema_find(schema, stray->name);
+        if (field == NULL || field->support != SPEC_SUPPORTED || !is_like(stray, field))
             return false;
         spec_path_format(path, home);
         return true;
@@ -54,7 +78,7 @@ static bool find_below(const struct spec_schema_object *schema, const struct spe
     for (size_t i = 0; i < schema->fields_count; i++) {
         const struct spec_schema_field *field = &schema->fields[i];
         if (field->object != NULL &&
-            find_below(field->object, SPEC_PATH_KEY(path, field->name), name, depth - 1, home)) {
+            find_below(field->object, SPEC_PATH_KEY(path, field->name), stray, depth - 1, home)) {
             buf_append_text(home, depth == 1 && field->shape == SPEC_SHAPE_LIST ? "[]" : "");
             return true;
         }
@@ -63,11 +87,12 @@ static bool find_below(const struct spec_schema_object *schema, const struct spe
 }
 
 /* Where else the name would be right: below this object, or in or below one that encloses it. */
-static bool find_home(const struct spec_check_frame *frame, const char *name, struct buf *home)
+static bool find_home(const struct spec_check_frame *frame, const struct stray *stray,
+                      struct buf *home)
 {
     for (const struct spec_check_frame *at = frame; at != NULL; at = at->parent) {
         for (int depth = at == frame ? 1 : 0; depth <= HOME_DEPTH_MAX; depth++) {
-            if (!find_below(at->schema, at->path, name, depth, home))
+            if (!find_below(at->schema, at->path, stray, depth, home))
                 continue;
             if (home->size_bytes == 0)
                 buf_append_text(home, "the top of the document");
@@ -77,11 +102,11 @@ static bool find_home(const struct spec_check_frame *frame, const char *name, st
     return false;
 }
 
-static void report_unknown(struct spec_checker *checker, const char *name,
+static void report_unknown(struct spec_checker *checker, const struct stray *stray,
                            const struct spec_path *path)
 {
     struct spec_nearest nearest;
-    spec_nearest_init(&nearest, name);
+    spec_nearest_init(&nearest, stray->name);
     const struct spec_schema_object *schema = checker->frame->schema;
     for (size_t i = 0; i < schema->fields_count; i++)
         spec_nearest_offer(&nearest, schema->fields[i].name);
@@ -90,7 +115,7 @@ static void report_unknown(struct spec_checker *checker, const char *name,
     if (nearest.best != NULL)
         spec_check_report(checker, path, SPEC_REASON_UNKNOWN_FIELD,
                           "unknown field; did you mean %s?", nearest.best);
-    else if (find_home(checker->frame, name, &home))
+    else if (find_home(checker->frame, stray, &home))
         spec_check_report(checker, path, SPEC_REASON_UNKNOWN_FIELD,
                           "unknown field here; it belongs in %s (see the indentation)",
                           buf_text(&home));
@@ -276,7 +301,7 @@ static void check_known(struct spec_checker *checker, json_t *json, json_t *obje
         const struct spec_path *at = SPEC_PATH_KEY(path, key);
         const struct spec_schema_field *field = spec_schema_find(checker->frame->schema, key);
         if (field == NULL) {
-            report_unknown(checker, key, at);
+            report_unknown(checker, &(struct stray){key, value}, at);
             continue;
         }
         size_t errors_before = checker->errors_count;
@@ -326,6 +351,7 @@ json_t *spec_check_object(struct spec_checker *checker, const struct spec_schema
     ASSERT(json_is_object(json));
     struct spec_check_frame frame = {.parent = checker->frame,
                                      .schema = schema,
+                                     .given = json,
                                      .path = path,
                                      .errors_before = checker->errors_count};
     checker->frame = &frame;

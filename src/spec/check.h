@@ -47,6 +47,10 @@ void spec_check_warn(struct spec_checker *checker, const struct spec_path *path,
  * missing must not complain about what was there but wrong. */
 bool spec_check_clean(const struct spec_checker *checker);
 
+/* The field of the nearest object around the checked one that may have it, as the user wrote it: it
+ * need not be valid. NULL: there is none. */
+const json_t *spec_check_given(const struct spec_checker *checker, const char *name);
+
 /* The normalised object, owned by the caller; never NULL. `json` must be an object. */
 json_t *spec_check_object(struct spec_checker *checker, const struct spec_schema_object *schema,
                           json_t *json, const struct spec_path *path);
@@ -72,16 +76,6 @@ void spec_issues_add(struct spec_issues *issues, const struct spec_issue *issue,
 
 /* A number as text that reads back to the same number: "0.1", "12". Returns `text`. */
 const char *spec_number_text(const json_t *json, char text[static 40]);
-
-#define SPEC_PATH_ROOT                                                                             \
-    (&(const struct spec_path){                                                                    \
-        .parent = NULL,                                                                            \
-    })
-#define SPEC_PATH_KEY(parent_, key_) (&(const struct spec_path){.parent = (parent_), .key = (key_)})
-#define SPEC_PATH_MAP_KEY(parent_, key_)                                                           \
-    (&(const struct spec_path){.parent = (parent_), .key = (key_), .map_key = true})
-#define SPEC_PATH_INDEX(parent_, index_)                                                           \
-    (&(const struct spec_path){.parent = (parent_), .index = (index_)})
 
 /* Texts longer than this are cut in messages. */
 #define SPEC_SHOWN_CHARS_MAX 80

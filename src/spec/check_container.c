@@ -86,14 +86,6 @@ void spec_check_exec(struct spec_checker *checker, json_t *object, const struct 
                           SPEC_REASON_REQUIRED, "names the program to run; it must not be empty");
 }
 
-void spec_check_http_get(struct spec_checker *checker, json_t *object, const struct spec_path *path)
-{
-    const char *scheme = spec_json_text(object, "scheme");
-    if (scheme != NULL && strcmp(scheme, "HTTPS") == 0)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "scheme"), SPEC_REASON_NOT_SUPPORTED,
-                          "probes do not speak TLS yet; tcpSocket tells whether the port answers");
-}
-
 void spec_check_grpc(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     const char *service = spec_json_text(object, "service");
@@ -159,6 +151,20 @@ static bool has_text(const json_t *list, const char *text)
     return false;
 }
 
+void spec_check_seccomp(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const char *type = spec_json_text(object, "type");
+    bool is_local = type != NULL && strcmp(type, "Localhost") == 0;
+    bool has_name = json_object_get(object, "localhostProfile") != NULL;
+    if (is_local && !has_name && spec_check_clean(checker))
+        spec_check_report(
+            checker, SPEC_PATH_KEY(path, "localhostProfile"), SPEC_REASON_REQUIRED,
+            "names a file below the nodes' folder of profiles when type is Localhost");
+    else if (!is_local && type != NULL && has_name)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "localhostProfile"), SPEC_REASON_INVALID,
+                          "only when type is Localhost");
+}
+
 void spec_check_security(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     if (!json_is_false(json_object_get(object, "allowPrivilegeEscalation")))
@@ -217,12 +223,17 @@ static void check_ports(struct spec_checker *checker, const json_t *container,
     json_decref(numbers);
 }
 
+static bool is_privileged(const json_t *container)
+{
+    return json_is_true(
+        json_object_get(json_object_get(container, "securityContext"), "privileged"));
+}
+
 /* Devices on a volume are dead for all but privileged containers, and each needs /dev/null. */
 static bool hides_devices(const json_t *container, const char *path)
 {
-    bool privileged =
-        json_is_true(json_object_get(json_object_get(container, "securityContext"), "privileged"));
-    return !privileged && (strcmp(path, "/dev") == 0 || strcmp(path, "/dev/null") == 0);
+    return !is_privileged(container) &&
+           (strcmp(path, "/dev") == 0 || strcmp(path, "/dev/null") == 0);
 }
 
 /* subPathExpr is a path after its variables are known; what can be said before is said. */
@@ -238,6 +249,23 @@ void spec_check_volume_mount(struct spec_checker *checker, json_t *object,
     else if (!spec_format_fits(SPEC_FORMAT_FILE_PATH, expression))
         spec_check_report(checker, SPEC_PATH_KEY(path, "subPathExpr"), SPEC_REASON_INVALID,
                           "must be %s", spec_format_expected(SPEC_FORMAT_FILE_PATH));
+}
+
+/* Who can mount something where others see it has the node. */
+static void check_propagation(struct spec_checker *checker, const json_t *container,
+                              const struct spec_path *path)
+{
+    const json_t *mounts = json_object_get(container, "volumeMounts");
+    for (size_t i = 0; i < json_array_size(mounts) && !is_privileged(container); i++) {
+        const char *propagation = spec_json_text(json_array_get(mounts, i), "mountPropagation");
+        if (propagation != NULL && strcmp(propagation, "Bidirectional") == 0)
+            spec_check_report(
+                checker,
+                SPEC_PATH_KEY(SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "volumeMounts"), i),
+                              "mountPropagation"),
+                SPEC_REASON_FORBIDDEN,
+                "Bidirectional is for containers with securityContext.privileged: true");
+    }
 }
 
 static void check_mounts(struct spec_checker *checker, json_t *container,
@@ -340,6 +368,7 @@ void spec_check_container(struct spec_checker *checker, json_t *object,
                       json_string(spec_image_moves(image) ? "Always" : "IfNotPresent"));
     check_ports(checker, object, path);
     check_mounts(checker, object, path);
+    check_propagation(checker, object, path);
     check_env_names(checker, object, path);
     check_named_ports(checker, object, path);
 }

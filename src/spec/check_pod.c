@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "check.h"
+#include "claim_template.h"
 #include "json.h"
 #include "names.h"
 #include "spec/pod.h"
@@ -43,8 +44,10 @@ void spec_check_empty_dir(struct spec_checker *checker, json_t *object,
 
 void spec_check_volume(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
-    static const char *const sources[] = {"hostPath", "emptyDir",    "configMap",
-                                          "secret",   "downwardAPI", "projected"};
+    static const char *const sources[] = {
+        "hostPath", "ephemeral",   "emptyDir",  "configMap",
+        "secret",   "downwardAPI", "projected", "persistentVolumeClaim",
+        "nfs",      "image"};
     const char *first = NULL;
     for (size_t i = 0; i < SPEC_COUNT(sources); i++) {
         if (json_object_get(object, sources[i]) == NULL)
@@ -111,9 +114,11 @@ static void check_mount_names(struct spec_checker *checker, const json_t *contai
 {
     const struct spec_path *at = SPEC_PATH_KEY(path, "volumeMounts");
     const json_t *mounts = json_object_get(container, "volumeMounts");
+    const json_t *templates = spec_check_given(checker, "volumeClaimTemplates");
     for (size_t i = 0; i < json_array_size(mounts); i++) {
         const char *name = spec_json_text(json_array_get(mounts, i), "name");
-        if (name != NULL && json_object_get(volumes, name) == NULL)
+        if (name != NULL && json_object_get(volumes, name) == NULL &&
+            !spec_claim_templates_have(templates, name))
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "name"),
                               SPEC_REASON_INVALID, "this pod has no volume named '%s'", name);
     }
@@ -298,6 +303,7 @@ void spec_check_pod_spec(struct spec_checker *checker, json_t *object, const str
                           POD_CONTAINERS_MAX);
     check_host_ports(checker, object, path);
     check_namespaces(checker, object, path);
+    spec_check_users(checker, object, path);
     spec_check_amount_owners(checker, object, containers, path);
     check_dns(checker, object, path);
     settle_account(object);

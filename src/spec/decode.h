@@ -44,8 +44,15 @@ struct spec_pairs spec_decode_pairs(struct spec_decoder *decoder, const json_t *
 struct spec_selector spec_decode_selector(struct spec_decoder *decoder, const json_t *object,
                                           const char *key);
 
+/* A count, or a percentage: 1, "25%". */
+struct spec_share spec_decode_share(struct spec_decoder *decoder, const json_t *object,
+                                    const char *key);
 /* type, and rollingUpdate with maxSurge and maxUnavailable. */
 struct spec_strategy spec_decode_strategy(struct spec_decoder *decoder, const json_t *strategy);
+
+/* affinity and topologySpreadConstraints of a pod's spec; after template_labels. */
+void spec_decode_affinity(struct spec_decoder *decoder, const json_t *pod_spec,
+                          struct spec_workload *workload);
 
 /* One resource of a limits or requests map, in thousandths (cpu) or whole units; 0 when missing. */
 uint64_t spec_decode_cpu(struct spec_decoder *decoder, const json_t *map, const char *key);

@@ -110,11 +110,13 @@ static void decode_mounts(struct spec_decoder *decoder,
             volume++;
         if (volume == context->volumes_count)
             spec_decode_fail(decoder, "volumeMounts");
-        mounts[i] =
-            (struct spec_mount){.volume = volume,
-                                .path = spec_decode_text(decoder, item, "mountPath"),
-                                .sub_path = spec_decode_text(decoder, item, "subPath"),
-                                .read_only = spec_decode_boolean(decoder, item, "readOnly", false)};
+        mounts[i] = (struct spec_mount){
+            .volume = volume,
+            .path = spec_decode_text(decoder, item, "mountPath"),
+            .sub_path = spec_decode_text(decoder, item, "subPath"),
+            .read_only = spec_decode_boolean(decoder, item, "readOnly", false),
+            .is_shared =
+                strcmp(spec_decode_text(decoder, item, "mountPropagation"), "Bidirectional") == 0};
         if (json_object_get(item, "subPathExpr") != NULL) {
             mounts[i].sub_path = spec_decode_text(decoder, item, "subPathExpr");
             mounts[i].sub_path_expands = true;
@@ -180,6 +182,7 @@ static void decode_security(struct spec_decoder *decoder, const json_t *pod, con
             !spec_decode_boolean(decoder, own, "allowPrivilegeEscalation", privileged),
         .privileged = privileged,
         .seccomp_unconfined = strcmp(spec_decode_text(decoder, seccomp, "type"), "Unconfined") == 0,
+        .seccomp_profile = spec_decode_text(decoder, seccomp, "localhostProfile"),
         .capabilities_add = decode_texts(decoder, capabilities, "add"),
         .capabilities_drop = decode_texts(decoder, capabilities, "drop")};
 }
@@ -256,6 +259,7 @@ static void decode_http(struct spec_decoder *decoder, const json_t *http,
 {
     action->kind = SPEC_ACTION_HTTP;
     action->target = decode_target(decoder, spec_decode_text(decoder, http, "path"));
+    action->tls = strcmp(spec_decode_text(decoder, http, "scheme"), "HTTPS") == 0;
     decode_headers(decoder, http, action);
 }
 
@@ -330,17 +334,27 @@ static void decode_probe(struct spec_decoder *decoder, const json_t *container_j
         spec_decode_integer(decoder, json, "terminationGracePeriodSeconds", -1, 1, INT32_MAX);
 }
 
+enum spec_pull_policy spec_decode_pull_policy(struct spec_decoder *decoder, const json_t *json,
+                                              const char *key)
+{
+    static const char *const policies[] = {"IfNotPresent", "Always", "Never", NULL};
+    return (enum spec_pull_policy)spec_decode_choice(decoder, json, key, policies, 0);
+}
+
 void spec_decode_container(struct spec_decoder *decoder,
                            const struct spec_container_context *context, json_t *json,
                            struct spec_container *ret_container)
 {
-    static const char *const policies[] = {"IfNotPresent", "Always", "Never", NULL};
     struct spec_container container = {
         .name = spec_decode_text(decoder, json, "name"),
         .image = spec_decode_text(decoder, json, "image"),
-        .pull_policy = (enum spec_pull_policy)spec_decode_choice(decoder, json, "imagePullPolicy",
-                                                                 policies, 0),
+        .pull_policy = spec_decode_pull_policy(decoder, json, "imagePullPolicy"),
+        .stop_signal =
+            spec_decode_text(decoder, spec_decode_object(decoder, json, "lifecycle"), "stopSignal"),
         .sidecar = strcmp(spec_decode_text(decoder, json, "restartPolicy"), "Always") == 0,
+        .input = spec_decode_boolean(decoder, json, "stdin", false),
+        .input_once = spec_decode_boolean(decoder, json, "stdinOnce", false),
+        .terminal = spec_decode_boolean(decoder, json, "tty", false),
         .message_path = spec_decode_text(decoder, json, "terminationMessagePath"),
         .command = decode_texts(decoder, json, "command"),
         .args = decode_texts(decoder, json, "args"),

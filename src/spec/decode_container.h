@@ -16,5 +16,7 @@ struct spec_container_context {
 void spec_decode_container(struct spec_decoder *decoder,
                            const struct spec_container_context *context, json_t *json,
                            struct spec_container *ret_container);
+enum spec_pull_policy spec_decode_pull_policy(struct spec_decoder *decoder, const json_t *json,
+                                              const char *key);
 
 #endif

@@ -19,6 +19,7 @@ static const char *const format_texts[SPEC_FORMATS_COUNT] = {
     [SPEC_FORMAT_HEADER_VALUE] = "an HTTP header's value",
     [SPEC_FORMAT_CAPABILITY] = "a Linux capability without CAP_",
     [SPEC_FORMAT_RESOURCE] = "a resource such as cpu or memory",
+    [SPEC_FORMAT_AMOUNT] = "a resource such as cpu, memory or storage",
     [SPEC_FORMAT_PERCENT] = "a number or a percentage",
     [SPEC_FORMAT_PORT] = "a port's number or name",
     [SPEC_FORMAT_CONFIG_KEY] = "a file's name",

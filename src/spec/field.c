@@ -50,3 +50,13 @@ const char *field_condition(const json_t *object, const char *type)
 {
     return field_text(field_find(field_at(object, "status.conditions"), "type", type), "status");
 }
+
+json_t *field_selector(const json_t *workload)
+{
+    json_t *selector = field_at(workload, "spec.selector");
+    json_t *labels = json_object_get(selector, "matchLabels");
+    /* A ReplicationController has them without more around them. */
+    return json_is_object(labels) || strcmp(field_text(workload, "apiVersion"), "v1") != 0
+               ? labels
+               : selector;
+}

@@ -6,6 +6,7 @@
 
 #include "decode.h"
 #include "json.h"
+#include "spec/field.h"
 
 /* Answers of models take minutes; ingress-nginx's 60 s is what its users raise first. */
 #define SILENCE_S_DEFAULT 300
@@ -57,6 +58,14 @@ bool spec_ingress_size(const char *text, uint64_t *ret_bytes)
     return (end[0] == '\0' || (unit != NULL && end[1] == '\0')) && number <= UINT64_MAX >> 30;
 }
 
+bool spec_ingress_percent(const char *text, uint32_t *ret_percent)
+{
+    size_t digits_count = strspn(text, "0123456789");
+    *ret_percent = (uint32_t)strtoul(text, NULL, 10);
+    return digits_count > 0 && digits_count <= 3 && strcmp(text + digits_count, "%") == 0 &&
+           *ret_percent <= 100;
+}
+
 /* ---- decoding */
 
 static const char *annotation(const struct spec_pairs *annotations, const char *name)
@@ -86,11 +95,43 @@ static void decode_options(const struct spec_pairs *annotations, struct spec_ing
     ingress->body_bytes_max = UINT64_MAX;
     if (size != NULL)
         (void)spec_ingress_size(size, &ingress->body_bytes_max);
+    const char *protocol = annotation(annotations, "backend-protocol");
+    ingress->pods_speak_h2 = protocol != NULL && strcmp(protocol, "GRPC") == 0;
     ingress->redirects =
         is_true(annotation(annotations, "force-ssl-redirect")) ||
         (ingress->certificates_count > 0 && is_true(annotation(annotations, "ssl-redirect")));
     if (ingress->class_name[0] == '\0' && class != NULL)
         ingress->class_name = class;
+}
+
+static const char *text_or_empty(const char *text)
+{
+    return text != NULL ? text : "";
+}
+
+static struct spec_ingress_canary decode_canary(const struct spec_pairs *annotations)
+{
+    const char *weight = annotation(annotations, "canary-weight");
+    const char *total = annotation(annotations, "canary-weight-total");
+    const char *errors = spec_pairs_get(annotations, SPEC_ANNOTATION_CANARY_ERRORS);
+    const char *stopped = spec_pairs_get(annotations, SPEC_ANNOTATION_CANARY_STOPPED);
+    uint32_t errors_max_percent = 100;
+    if (errors != NULL)
+        (void)spec_ingress_percent(errors, &errors_max_percent);
+    if (!is_true(annotation(annotations, "canary")))
+        return (struct spec_ingress_canary){
+            .header = "", .header_value = "", .cookie = "", .stopped = ""};
+    return (struct spec_ingress_canary){
+        .header = text_or_empty(annotation(annotations, "canary-by-header")),
+        .header_value = text_or_empty(annotation(annotations, "canary-by-header-value")),
+        .cookie = text_or_empty(annotation(annotations, "canary-by-cookie")),
+        .weight = weight != NULL && stopped == NULL ? (uint32_t)strtoul(weight, NULL, 10) : 0,
+        .weight_total =
+            total != NULL ? (uint32_t)strtoul(total, NULL, 10) : SPEC_INGRESS_WEIGHT_TOTAL,
+        .mirrors = is_true(spec_pairs_get(annotations, SPEC_ANNOTATION_CANARY_MIRROR)),
+        .errors_max_percent = errors_max_percent,
+        .stopped = text_or_empty(stopped),
+    };
 }
 
 static void decode_service(struct spec_decoder *decoder, const json_t *backend,
@@ -190,6 +231,14 @@ static void decode_certificates(struct spec_decoder *decoder, const json_t *spec
     ingress->certificates_count = count;
 }
 
+bool spec_ingress_class_served(struct bytes body)
+{
+    json_t *class = json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    bool served = strcmp(field_text(class, "spec.controller"), SPEC_INGRESS_CONTROLLER) == 0;
+    json_decref(class);
+    return served;
+}
+
 int spec_ingress_decode(struct bytes canonical, struct spec_ingress *ret_ingress,
                         struct error *error)
 {
@@ -210,6 +259,7 @@ int spec_ingress_decode(struct bytes canonical, struct spec_ingress *ret_ingress
     decode_certificates(&decoder, spec, &ingress);
     decode_rules(&decoder, spec, annotation(&annotations, "rewrite-target"), &ingress);
     decode_options(&annotations, &ingress);
+    ingress.canary = decode_canary(&annotations);
     json_decref(root);
     if (spec_decode_end(&decoder, error) != 0)
         return -1;

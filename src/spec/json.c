@@ -1,5 +1,7 @@
 #include "json.h"
 
+#include <string.h>
+
 #include "base/assert.h"
 #include "base/buf.h"
 
@@ -70,4 +72,18 @@ char *spec_json_dump(const json_t *json, size_t *ret_size_bytes)
         json_dump_callback(json, append, &text, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY);
     ASSERT(dumped == 0 && !text.overflowed);
     return (char *)buf_take(&text, ret_size_bytes);
+}
+
+bool spec_json_mentions(struct bytes canonical, const char *text, size_t rare_at)
+{
+    const uint8_t *at = canonical.data, *end = canonical.data + canonical.size_bytes;
+    const size_t text_bytes = strlen(text);
+    while (at < end && (at = memchr(at, text[rare_at], (size_t)(end - at))) != NULL) {
+        if ((size_t)(at - canonical.data) >= rare_at &&
+            (size_t)(end - at) >= text_bytes - rare_at &&
+            memcmp(at - rare_at, text, text_bytes) == 0)
+            return true;
+        at++;
+    }
+    return false;
 }

@@ -4,6 +4,8 @@
 
 #include <jansson.h>
 
+#include "base/buf.h"
+
 /* Before the first object of any entry point. jansson would otherwise read a seed from the system,
  * and the core must not. Many keys that collide under a known seed are bounded by
  * spec_limits.keys_max. */
@@ -20,6 +22,10 @@ const char *spec_json_text(const json_t *object, const char *key);
 
 /* "text", "a number", "a map", ... */
 const char *spec_json_type_name(const json_t *json);
+
+/* The text stands somewhere in the canonical JSON, as it is. `rare_at`: of a rare letter in it, by
+ * which it is searched. Without parsing, for what nearly all objects do not have. */
+bool spec_json_mentions(struct bytes canonical, const char *text, size_t rare_at);
 
 /* Sorted keys, no blanks; freed with mem_free. */
 char *spec_json_dump(const json_t *json, size_t *ret_size_bytes);

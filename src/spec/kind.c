@@ -64,7 +64,8 @@ const struct spec_kind_info *spec_kind_find(const char *typed)
             !equal_ignoring_case(typed, word_count, info->singular) &&
             (info->short_name == NULL || !equal_ignoring_case(typed, word_count, info->short_name)))
             continue;
-        if (typed[word_count] == '\0' || qualifier_fits(info, typed + word_count + 1))
+        if (typed[word_count] == '\0' ? !info->by_group_only
+                                      : qualifier_fits(info, typed + word_count + 1))
             return info;
     }
     return NULL;
@@ -99,6 +100,8 @@ const char *spec_kind_suggest(const char *typed)
     struct spec_nearest nearest;
     spec_nearest_init(&nearest, typed);
     for (size_t i = 0; i < SPEC_KINDS_COUNT; i++) {
+        if (kinds[i]->by_group_only)
+            continue;
         spec_nearest_offer(&nearest, kinds[i]->plural);
         spec_nearest_offer(&nearest, kinds[i]->singular);
         if (kinds[i]->short_name != NULL)

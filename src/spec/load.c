@@ -9,6 +9,7 @@
 #include "document.h"
 #include "json.h"
 #include "names.h"
+#include "outdated.h"
 #include "spec/absent.h"
 #include "spec/canonical.h"
 #include "spec/nearest.h"
@@ -24,21 +25,39 @@ static void append_served(struct buf *text)
                        spec_kind_info((enum spec_kind)i)->name);
 }
 
-static void report_kind(struct spec_checker *checker, const char *kind,
+/* Kubernetes' own groups have no dot, or end with its name; all others are of custom resources. */
+static bool is_custom(const char *api_version)
+{
+    static const char own[] = ".k8s.io";
+    size_t group_chars = api_version != NULL ? strcspn(api_version, "/") : 0;
+    return group_chars > 0 && api_version[group_chars] == '/' &&
+           memchr(api_version, '.', group_chars) != NULL &&
+           (group_chars < strlen(own) ||
+            memcmp(api_version + group_chars - strlen(own), own, strlen(own)) != 0);
+}
+
+static void report_kind(struct spec_checker *checker, const char *kind, const char *api_version,
                         const struct spec_path *path)
 {
     struct buf served = BUF_INIT;
     struct spec_nearest nearest;
-    /* Leases are there, but programs make them, not manifests. */
-    bool foreign = spec_absent_find(kind) != NULL || strcmp(kind, "Lease") == 0;
+    const char *instead = spec_absent_instead(kind);
     append_served(&served);
     spec_nearest_init(&nearest, kind);
     for (int i = 0; i < SPEC_KINDS_COUNT; i++)
         if (spec_kind_info((enum spec_kind)i)->writable)
             spec_nearest_offer(&nearest, spec_kind_info((enum spec_kind)i)->name);
-    if (foreign)
+    if (instead != NULL)
+        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "%s is not offered: %s", kind,
+                          instead);
+    else if (spec_absent_find(kind) != NULL)
         spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
                           "%s is not offered yet; there are %s", kind, buf_text(&served));
+    else if (is_custom(api_version))
+        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
+                          "'%.*s' of %.*s is a custom resource, and those are not offered: %s",
+                          SPEC_SHOWN_CHARS_MAX, kind, SPEC_SHOWN_CHARS_MAX, api_version,
+                          spec_absent_instead("CustomResourceDefinition"));
     else if (nearest.best != NULL)
         spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED,
                           "unknown kind '%.*s'; did you mean %s?", SPEC_SHOWN_CHARS_MAX, kind,
@@ -87,7 +106,7 @@ static const struct spec_kind_info *kind_of(struct spec_checker *checker, json_t
     if (kind == NULL)
         return NULL;
     if (info == NULL) {
-        report_kind(checker, kind, kind_path);
+        report_kind(checker, kind, api_version, kind_path);
         return NULL;
     }
     if (!info->writable) {
@@ -98,6 +117,12 @@ static const struct spec_kind_info *kind_of(struct spec_checker *checker, json_t
     if (api_version != NULL && info->former != NULL &&
         strcmp(api_version, info->former->api_version) == 0) {
         info->former->to_current(json);
+        return info;
+    }
+    if (api_version != NULL && spec_outdated_update(json, info)) {
+        spec_check_warn(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "apiVersion"),
+                        "withdrawn by Kubernetes; read as %s, with its defaults",
+                        info->api_version);
         return info;
     }
     if (api_version != NULL && strcmp(api_version, info->api_version) != 0) {
@@ -161,6 +186,18 @@ static void finish(struct spec_checker *checker, const struct spec_kind_info *in
     *ret_object = made;
 }
 
+/* Only the API makes names, for objects that are created. Whatever is applied needs one of its own.
+ */
+static void check_generated_name(struct spec_checker *checker, json_t *json)
+{
+    const json_t *meta = json_object_get(json, "metadata");
+    if (json_object_get(meta, "name") == NULL && json_object_get(meta, "generateName") != NULL)
+        spec_check_report(
+            checker, SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, "metadata"), "generateName"),
+            SPEC_REASON_INVALID,
+            "would make another object each time; write a name, or use `kubectl create -f`");
+}
+
 /* True and an object, or false and issues. */
 static bool check_document(struct spec_checker *checker, json_t *json,
                            const char *namespace_default, struct spec_object *ret_object)
@@ -175,6 +212,7 @@ static bool check_document(struct spec_checker *checker, json_t *json,
     if (info == NULL)
         return false;
     checker->kind = info->kind;
+    check_generated_name(checker, json);
     json_t *object = spec_check_object(checker, info->schema, json, SPEC_PATH_ROOT);
     settle_namespace(checker, info, object, namespace_default);
     if (checker->errors_count == 0)

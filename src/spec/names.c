@@ -216,9 +216,16 @@ const char *spec_capability_suggest(const char *typed)
 
 enum spec_resource_kind spec_resource_kind(const char *name)
 {
-    if (strcmp(name, "cpu") == 0)
+    static const char *const prefixes[] = {"requests.", "limits."}; /* in quotas */
+    const char *slash = strrchr(name, '/');
+    name = slash != NULL ? slash + 1 : name;
+    for (size_t i = 0; i < 2; i++)
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+            name += strlen(prefixes[i]);
+    if (strcmp(name, "cpu") == 0 && slash == NULL)
         return SPEC_RESOURCE_CPU;
-    if (strcmp(name, "memory") == 0 || strcmp(name, "ephemeral-storage") == 0)
+    if (strcmp(name, "storage") == 0 ||
+        (slash == NULL && (strcmp(name, "memory") == 0 || strcmp(name, "ephemeral-storage") == 0)))
         return SPEC_RESOURCE_BYTES;
     return SPEC_RESOURCE_COUNT;
 }
@@ -226,8 +233,10 @@ enum spec_resource_kind spec_resource_kind(const char *name)
 /* cpu, memory, ephemeral-storage, or a device under its maker's domain (not Kubernetes' own). */
 static bool is_resource(const char *text)
 {
-    if (spec_resource_kind(text) != SPEC_RESOURCE_COUNT)
-        return true;
+    static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
+    for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
+        if (strcmp(text, plain[i]) == 0)
+            return true;
     const char *slash = strchr(text, '/');
     if (slash == NULL || !is_qualified(text, false) || strncmp(text, "requests.", 9) == 0)
         return false;
@@ -298,6 +307,8 @@ bool spec_format_fits(enum spec_format format, const char *text)
         return is_capability(text);
     case SPEC_FORMAT_RESOURCE:
         return is_resource(text);
+    case SPEC_FORMAT_AMOUNT:
+        return is_resource(text) || strcmp(text, "storage") == 0;
     case SPEC_FORMAT_PERCENT:
         return is_percent(text);
     case SPEC_FORMAT_CONFIG_KEY:
@@ -341,6 +352,9 @@ const char *spec_format_expected(enum spec_format format)
         [SPEC_FORMAT_CAPABILITY] = "a Linux capability, for example NET_ADMIN",
         [SPEC_FORMAT_RESOURCE] = "cpu, memory, ephemeral-storage, or a device with its domain such "
                                  "as nvidia.com/gpu",
+        [SPEC_FORMAT_AMOUNT] =
+            "cpu, memory, ephemeral-storage, storage, or a device with its domain "
+            "such as nvidia.com/gpu",
         [SPEC_FORMAT_PERCENT] = "a count or a percentage, for example 1 or 25%",
         [SPEC_FORMAT_CONFIG_KEY] = "letters, digits, '-', '_' and '.', at most 253, not beginning "
                                    "with '..', for example app.conf",

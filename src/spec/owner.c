@@ -45,17 +45,7 @@ bool spec_uid_parse(const char *text, uint8_t ret_uid[static 16])
 /* Without parsing, which most objects need not. */
 static bool mentions_owners(struct bytes canonical)
 {
-    static const char member[] = "\"ownerReferences\":[{";
-    const uint8_t *at = canonical.data, *end = canonical.data + canonical.size_bytes;
-    const size_t member_bytes = sizeof(member) - 1;
-    static const size_t r_at = 6; /* of its R, a rare letter */
-    while (at < end && (at = memchr(at, 'R', (size_t)(end - at))) != NULL) {
-        if ((size_t)(at - canonical.data) >= r_at && (size_t)(end - at) >= member_bytes - r_at &&
-            memcmp(at - r_at, member, member_bytes) == 0)
-            return true;
-        at++;
-    }
-    return false;
+    return spec_json_mentions(canonical, "\"ownerReferences\":[{", 6);
 }
 
 static json_t *parse(struct bytes canonical)
@@ -120,6 +110,30 @@ json_t *spec_owner_reference(const struct spec_key *owner, const uint8_t uid[sta
                                     spec_uid_format(uid, text)));
 }
 
+/* Takes `object`. */
+static void dump(json_t *object, struct buf *ret_body)
+{
+    size_t size_bytes = 0;
+    char *text = spec_json_dump(object, &size_bytes);
+    buf_append(ret_body, text, size_bytes);
+    mem_free(text);
+    json_decref(object);
+}
+
+void spec_own(struct bytes canonical, const struct spec_key *owner, const uint8_t uid[static 16],
+              struct buf *ret_body)
+{
+    json_t *object = parse(canonical);
+    json_t *references = references_of(object);
+    if (references == NULL) {
+        references = spec_json_made(json_array());
+        spec_json_put(json_object_get(object, "metadata"), "ownerReferences", references);
+    }
+    if (json_array_size(references) < SPEC_OWNERS_MAX)
+        spec_json_push(references, spec_owner_reference(owner, uid));
+    dump(object, ret_body);
+}
+
 void spec_disown(struct bytes canonical, const uint8_t uid[static 16], struct buf *ret_body)
 {
     json_t *object = parse(canonical);
@@ -132,9 +146,5 @@ void spec_disown(struct bytes canonical, const uint8_t uid[static 16], struct bu
     }
     if (references != NULL && json_array_size(references) == 0)
         (void)json_object_del(json_object_get(object, "metadata"), "ownerReferences");
-    size_t size_bytes = 0;
-    char *text = spec_json_dump(object, &size_bytes);
-    buf_append(ret_body, text, size_bytes);
-    mem_free(text);
-    json_decref(object);
+    dump(object, ret_body);
 }

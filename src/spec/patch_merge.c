@@ -27,12 +27,15 @@ static bool has_prefix(const char *text, const char *prefix)
 
 /* ---- lists */
 
-/* The index of the item with the same merge key; SIZE_MAX: none. */
+/* The index of the item with the same merge key, or of the same text in a set (no key, or "");
+ * SIZE_MAX: none. */
 static size_t find_item(const json_t *list, const char *merge_key, const json_t *item)
 {
-    const json_t *wanted = json_object_get(item, merge_key);
+    const bool whole = merge_key == NULL || merge_key[0] == '\0';
+    const json_t *wanted = whole ? item : json_object_get(item, merge_key);
     for (size_t i = 0; i < json_array_size(list) && wanted != NULL; i++) {
-        const json_t *value = json_object_get(json_array_get(list, i), merge_key);
+        const json_t *member = json_array_get(list, i);
+        const json_t *value = whole ? member : json_object_get(member, merge_key);
         if (value != NULL && json_equal(value, wanted))
             return i;
     }
@@ -86,12 +89,7 @@ static void sort_list(json_t *list, const json_t *order, const char *merge_key)
     size_t next = 0;
     for (size_t i = 0; i < json_array_size(order); i++) {
         const json_t *wanted = json_array_get(order, i);
-        size_t at = SIZE_MAX;
-        if (merge_key != NULL)
-            at = find_item(list, merge_key, wanted);
-        for (size_t k = 0; merge_key == NULL && k < json_array_size(list) && at == SIZE_MAX; k++)
-            if (json_equal(json_array_get(list, k), wanted))
-                at = k;
+        size_t at = find_item(list, merge_key, wanted);
         if (at == SIZE_MAX)
             continue;
         if (at < next) { /* it stands before one that it has to follow */
@@ -172,12 +170,17 @@ static int merge_value(const struct merging *merging, json_t *object, const char
         }
         return merge_object(merging, current, value, field != NULL ? field->object : NULL);
     }
-    if (json_is_array(value) && merges && field->object != NULL) {
+    if (json_is_array(value) && merges) {
         if (!json_is_array(current)) {
             current = spec_json_made(json_array());
             spec_json_put(object, key, current);
         }
-        return merge_list(merging, current, value, field);
+        if (field->object != NULL)
+            return merge_list(merging, current, value, field);
+        for (size_t i = 0; i < json_array_size(value); i++)
+            if (find_item(current, NULL, json_array_get(value, i)) == SIZE_MAX)
+                spec_json_push(current, json_incref(json_array_get(value, i)));
+        return 0;
     }
     spec_json_put(object, key, spec_json_made(json_deep_copy(value)));
     return 0;

@@ -1,8 +1,10 @@
 #include "spec/pod.h"
 
+#include "claim_template.h"
 #include "decode.h"
 #include "decode_container.h"
 #include "decode_value.h"
+#include "spec/field.h"
 
 #define ID_MAX 2147483647
 
@@ -21,17 +23,36 @@ static void decode_volumes(struct spec_decoder *decoder, const json_t *spec, str
         const json_t *item = spec_decode_item(decoder, list, i);
         const json_t *host = spec_decode_object(decoder, item, "hostPath");
         const json_t *empty = spec_decode_object(decoder, item, "emptyDir");
+        const json_t *claim = spec_decode_object(decoder, item, "persistentVolumeClaim");
+        const json_t *nfs = spec_decode_object(decoder, item, "nfs");
+        const json_t *image = spec_decode_object(decoder, item, "image");
+        const json_t *ephemeral = spec_decode_object(decoder, item, "ephemeral");
         volumes[i] = (struct spec_volume){
             .name = spec_decode_text(decoder, item, "name"),
-            .kind = host != NULL ? SPEC_VOLUME_HOST_PATH : SPEC_VOLUME_EMPTY_DIR,
+            .kind = host != NULL    ? SPEC_VOLUME_HOST_PATH
+                    : claim != NULL ? SPEC_VOLUME_CLAIM
+                    : nfs != NULL   ? SPEC_VOLUME_NFS
+                    : image != NULL ? SPEC_VOLUME_IMAGE
+                                    : SPEC_VOLUME_EMPTY_DIR,
+            .claim = spec_decode_text(decoder, claim, "claimName"),
+            .server = spec_decode_text(decoder, nfs, "server"),
+            .path = spec_decode_text(decoder, nfs, "path"),
+            .image = spec_decode_text(decoder, image, "reference"),
+            .pull_policy = spec_decode_pull_policy(decoder, image, "pullPolicy"),
+            .read_only = spec_decode_boolean(decoder, nfs != NULL ? nfs : claim, "readOnly", false),
             .memory = spec_decode_choice(decoder, empty, "medium", media, 0) == 1,
             .size_limit_bytes = spec_decode_whole(decoder, empty, "sizeLimit"),
             .host_path = spec_decode_text(decoder, host, "path"),
             .host_path_type =
                 (enum spec_host_path_type)spec_decode_choice(decoder, host, "type", types, 0)};
+        if (ephemeral != NULL)
+            volumes[i].size_limit_bytes = spec_decode_whole(
+                decoder, field_at(ephemeral, "volumeClaimTemplate.spec.resources.requests"),
+                "storage");
         if (spec_decode_files(decoder, item, &volumes[i]))
             volumes[i].kind = SPEC_VOLUME_FILES;
-        else if (host == NULL && empty == NULL)
+        else if (host == NULL && empty == NULL && claim == NULL && nfs == NULL && image == NULL &&
+                 ephemeral == NULL)
             spec_decode_fail(decoder, "volumes");
     }
     pod->volumes = volumes;
@@ -158,6 +179,7 @@ static void decode_spec(struct spec_decoder *decoder, const json_t *spec, struct
     decode_sysctls(decoder, security, pod);
     pod->host_pid = spec_decode_boolean(decoder, spec, "hostPID", false);
     pod->host_ipc = spec_decode_boolean(decoder, spec, "hostIPC", false);
+    pod->own_users = !spec_decode_boolean(decoder, spec, "hostUsers", true);
     pod->share_pids = spec_decode_boolean(decoder, spec, "shareProcessNamespace", false);
     pod->hosts = decode_host_aliases(decoder, spec);
     pod->host_network = spec_decode_boolean(decoder, spec, "hostNetwork", false);
@@ -183,6 +205,7 @@ static void decode_spec(struct spec_decoder *decoder, const json_t *spec, struct
     pod->service_account = spec_decode_text(decoder, spec, "serviceAccountName");
     if (pod->service_account[0] == '\0')
         pod->service_account = "default";
+    pod->no_service_links = !spec_decode_boolean(decoder, spec, "enableServiceLinks", true);
     if (json_object_get(spec, "automountServiceAccountToken") != NULL)
         pod->token_mount = spec_decode_boolean(decoder, spec, "automountServiceAccountToken", true)
                                ? SPEC_MOUNT_ALWAYS
@@ -202,6 +225,7 @@ int spec_pod_decode(struct bytes canonical, struct spec_pod *ret_pod, struct err
             spec_decode_text(&decoder, spec_decode_object(&decoder, root, "metadata"), "namespace"),
         .labels = spec_decode_pairs(&decoder, meta, "labels"),
         .annotations = spec_decode_pairs(&decoder, meta, "annotations")};
+    spec_claim_templates_complete(spec_claim_templates(root), json_object_get(template, "spec"));
     decode_spec(&decoder, json_object_get(template, "spec"), &pod);
     /* The pods of a StatefulSet have names under its Service. */
     if (pod.subdomain[0] == '\0')

@@ -267,9 +267,10 @@ static void check_container(struct walk *walk, const json_t *pod_security, const
 
 static void check_volumes(struct walk *walk, const json_t *spec, const struct spec_path *path)
 {
-    static const char *const kinds[] = {
-        "name",      "configMap", "csi",    "downwardAPI",           "emptyDir",
-        "ephemeral", "projected", "secret", "persistentVolumeClaim", NULL};
+    static const char *const kinds[] = {"name",        "configMap", "csi",
+                                        "downwardAPI", "emptyDir",  "ephemeral",
+                                        "projected",   "secret",    "persistentVolumeClaim",
+                                        "image",       NULL};
     json_t *volumes = json_object_get(spec, "volumes");
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         const struct spec_path *at = SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "volumes"), i);

@@ -3,14 +3,105 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "json.h"
+#include "spec/field.h"
+#include "spec/owner.h"
+
+/* A pod's name is also its host name, which has at most 63 characters (RFC 1123). */
+#define HOST_NAME_CHARS_MAX 63
+
+#define LABEL_REPLICASET "pod-template-hash"
+#define LABEL_REVISION   "controller-revision-hash"
+
+/* ---- names */
+
+const char *spec_revision_label(const struct spec_kind_info *workload)
+{
+    return workload->revisions == &spec_kind_controllerrevision ? LABEL_REVISION : LABEL_REPLICASET;
+}
+
+const char *spec_revision_hash(const struct spec_kind_info *workload, uint64_t template_hash,
+                               char text[static SPEC_REVISION_HASH_BYTES])
+{
+    /* Letters that spell no words, as Kubernetes has them. */
+    static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
+    /* A DaemonSet and a StatefulSet of one name may have one template, too. */
+    if (workload->revisions == &spec_kind_controllerrevision)
+        template_hash = hash64(workload->name, strlen(workload->name), template_hash);
+    for (int i = 0; i < SPEC_REVISION_HASH_BYTES - 1; i++, template_hash /= sizeof(alphabet) - 1)
+        text[i] = alphabet[template_hash % (sizeof(alphabet) - 1)];
+    text[SPEC_REVISION_HASH_BYTES - 1] = '\0';
+    return text;
+}
+
+size_t spec_revision_prefix(const char *workload_name, size_t more_chars)
+{
+    size_t chars = strlen(workload_name);
+    if (chars > HOST_NAME_CHARS_MAX - more_chars)
+        for (chars = HOST_NAME_CHARS_MAX - more_chars;
+             strchr("-.", workload_name[chars - 1]) != NULL;)
+            chars--;
+    return chars;
+}
+
+void spec_revision_name(const struct spec_kind_info *workload, const char *workload_name,
+                        uint64_t template_hash, struct buf *name)
+{
+    char text[SPEC_REVISION_HASH_BYTES];
+    buf_append(
+        name, workload_name,
+        spec_revision_prefix(workload_name, SPEC_REVISION_HASH_BYTES + SPEC_REVISION_POD_CHARS));
+    buf_append_byte(name, '-');
+    buf_append_text(name, spec_revision_hash(workload, template_hash, text));
+}
+
+bool spec_revision_key(const struct spec_key *workload, uint64_t template_hash,
+                       struct spec_key *ret_key)
+{
+    const struct spec_kind_info *kind = spec_kind_info(workload->kind);
+    struct buf name = BUF_INIT;
+    if (kind->revisions == NULL)
+        return false;
+    spec_revision_name(kind, workload->name, template_hash, &name);
+    bool valid =
+        spec_key_set(ret_key, kind->revisions->kind, workload->namespace_name, buf_text(&name));
+    buf_fini(&name);
+    return valid;
+}
+
+/* ---- what one keeps */
+
+bool spec_is_revision(const char *key, struct bytes canonical)
+{
+    struct spec_owner owners[SPEC_OWNERS_MAX];
+    if (spec_owners_of(canonical, owners) == 0)
+        return false;
+    const struct spec_kind_info *workload = spec_key_kind(owners[0].key);
+    return workload != NULL && workload->revisions != NULL &&
+           workload->revisions == spec_key_kind(key);
+}
 
 long spec_revision_of(const json_t *object)
 {
     const json_t *metadata = json_object_get(object, "metadata");
     const char *text =
         spec_json_text(json_object_get(metadata, "annotations"), SPEC_ANNOTATION_REVISION);
+    if (json_is_integer(json_object_get(object, "revision")))
+        return (long)json_integer_value(json_object_get(object, "revision"));
     return text != NULL ? strtol(text, NULL, 10) : 0;
+}
+
+json_t *spec_revision_template(const json_t *object)
+{
+    bool is_patch = json_object_get(object, "data") != NULL;
+    json_t *template =
+        json_deep_copy(field_at(object, is_patch ? "data.spec.template" : "spec.template"));
+    json_t *labels = field_at(template, "metadata.labels");
+    (void)json_object_del(template, "$patch");
+    if (!is_patch && labels != NULL)
+        (void)json_object_del(labels, LABEL_REPLICASET);
+    return template;
 }
 
 struct bytes spec_revision_image(const json_t *object, const char *container)

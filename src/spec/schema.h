@@ -6,6 +6,7 @@
 
 extern const struct spec_schema_object spec_schema_object_meta;
 extern const struct spec_schema_object spec_schema_template_meta;
+extern const struct spec_schema_object spec_schema_claim_template_meta;
 extern const struct spec_schema_object spec_schema_label_selector;
 extern const struct spec_schema_object spec_schema_pod_spec;
 extern const struct spec_schema_object spec_schema_local_reference; /* {name: ...} */
@@ -15,9 +16,13 @@ extern const struct spec_schema_object spec_schema_probe;
 extern const struct spec_schema_object spec_schema_liveness_probe;
 extern const struct spec_schema_object spec_schema_lifecycle;
 extern const struct spec_schema_object spec_schema_affinity;
+extern const struct spec_schema_object spec_schema_spread; /* TopologySpreadConstraint */
 extern const struct spec_schema_object spec_schema_security_context;
 extern const struct spec_schema_object spec_schema_seccomp_profile;
 extern const struct spec_schema_object spec_schema_app_armor_profile;
+extern const struct spec_schema_object spec_schema_node_selector;
+extern const struct spec_schema_object spec_schema_host_path;
+extern const char *const spec_pull_policies[]; /* ended by NULL */
 
 /* schema_files.c */
 extern const struct spec_schema_object spec_schema_field_ref;
@@ -30,6 +35,23 @@ extern const struct spec_schema_object spec_schema_config_volume;
 extern const struct spec_schema_object spec_schema_secret_volume;
 extern const struct spec_schema_object spec_schema_downward_volume;
 extern const struct spec_schema_object spec_schema_projected_volume;
+
+/* schema_nfs.c */
+extern const struct spec_schema_object spec_schema_nfs;
+/* `list`: mountOptions, texts. */
+void spec_check_nfs_options(struct spec_checker *checker, const json_t *list,
+                            const struct spec_path *path);
+
+/* schema_claim.c */
+extern const struct spec_schema_object spec_schema_claim_spec;
+extern const char *const spec_access_modes[], *const spec_volume_modes[]; /* ended by NULL */
+/* Of an object with metadata and a spec of that kind. */
+void spec_check_claim(struct spec_checker *checker, json_t *object, const struct spec_path *path);
+void spec_check_volume_modes(struct spec_checker *checker, const json_t *object,
+                             const struct spec_path *path);
+/* `map` must have a size for "storage". */
+void spec_check_storage(struct spec_checker *checker, const json_t *map,
+                        const struct spec_path *path);
 
 /* check_pod.c */
 void spec_check_pod(struct spec_checker *checker, json_t *object, const struct spec_path *path);
@@ -57,6 +79,10 @@ void spec_check_projection(struct spec_checker *checker, json_t *object,
 void spec_check_amount_owners(struct spec_checker *checker, const json_t *spec,
                               const json_t *containers, const struct spec_path *path);
 
+/* check_users.c */
+void spec_check_users(struct spec_checker *checker, const json_t *spec,
+                      const struct spec_path *path);
+
 /* check_container.c */
 void spec_check_container(struct spec_checker *checker, json_t *object,
                           const struct spec_path *path);
@@ -64,8 +90,6 @@ void spec_check_env(struct spec_checker *checker, json_t *object, const struct s
 void spec_check_resources(struct spec_checker *checker, json_t *object,
                           const struct spec_path *path);
 void spec_check_exec(struct spec_checker *checker, json_t *object, const struct spec_path *path);
-void spec_check_http_get(struct spec_checker *checker, json_t *object,
-                         const struct spec_path *path);
 void spec_check_grpc(struct spec_checker *checker, json_t *object, const struct spec_path *path);
 void spec_check_hook(struct spec_checker *checker, json_t *object, const struct spec_path *path);
 void spec_check_sysctl(struct spec_checker *checker, json_t *object, const struct spec_path *path);
@@ -76,6 +100,7 @@ void spec_check_liveness_probe(struct spec_checker *checker, json_t *object,
                                const struct spec_path *path);
 void spec_check_security(struct spec_checker *checker, json_t *object,
                          const struct spec_path *path);
+void spec_check_seccomp(struct spec_checker *checker, json_t *object, const struct spec_path *path);
 
 /* check_meta.c */
 void spec_check_object_meta(struct spec_checker *checker, json_t *object,

@@ -6,11 +6,7 @@
 #include "schema.h"
 #include "spec/workload.h"
 
-#define NOT_WEIGHED                                                                                \
-    "nodes are not ranked by preferences yet; replicas are spread over machines anyway"
-#define NOT_FOLLOWED                                                                               \
-    "pods are not placed by other pods yet; replicas are spread over machines anyway, so "         \
-    "preferred... may be said"
+#define RULES_MAX 32 /* each costs a look at all nodes whenever a pod is placed */
 
 /* --- nodes --- */
 
@@ -92,19 +88,33 @@ static const struct spec_schema_field node_selector[] = {
      .required = true},
 };
 
-static const struct spec_schema_object schema_node_selector = {"NodeSelector", node_selector,
-                                                               SPEC_COUNT(node_selector), NULL};
+const struct spec_schema_object spec_schema_node_selector = {"NodeSelector", node_selector,
+                                                             SPEC_COUNT(node_selector), NULL};
+
+static const struct spec_schema_field node_preference[] = {
+    {.name = "weight", .number = 1, .type = SPEC_TYPE_INT, .min = 1, .max = 100, .required = true},
+    {.name = "preference",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_node_term,
+     .required = true,
+     .keep_zero = true},
+};
+
+static const struct spec_schema_object schema_node_preference = {
+    "PreferredSchedulingTerm", node_preference, SPEC_COUNT(node_preference), NULL};
 
 static const struct spec_schema_field node_affinity[] = {
     {.name = "requiredDuringSchedulingIgnoredDuringExecution",
      .number = 1,
      .type = SPEC_TYPE_OBJECT,
-     .object = &schema_node_selector},
+     .object = &spec_schema_node_selector},
     {.name = "preferredDuringSchedulingIgnoredDuringExecution",
      .number = 2,
+     .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
-     .support = SPEC_IGNORED,
-     .reason = NOT_WEIGHED},
+     .object = &schema_node_preference,
+     .items_max = RULES_MAX},
 };
 
 static const struct spec_schema_object schema_node_affinity = {"NodeAffinity", node_affinity,
@@ -112,17 +122,80 @@ static const struct spec_schema_object schema_node_affinity = {"NodeAffinity", n
 
 /* --- other pods --- */
 
+/* Without a labelSelector no pod is meant, and so no label either. */
+static void check_keys(struct spec_checker *checker, const json_t *object, const char *keys,
+                       const struct spec_path *path)
+{
+    if (json_array_size(json_object_get(object, keys)) > 0 &&
+        json_object_get(object, "labelSelector") == NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, keys), SPEC_REASON_FORBIDDEN,
+                          "only together with labelSelector");
+}
+
+static void check_term(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    check_keys(checker, object, "matchLabelKeys", path);
+    check_keys(checker, object, "mismatchLabelKeys", path);
+}
+
+#define FIELD_LABEL_KEYS(field_name, field_number)                                                 \
+    {                                                                                              \
+        .name = (field_name), .number = (field_number), .type = SPEC_TYPE_STRING,                  \
+        .shape = SPEC_SHAPE_LIST, .format = SPEC_FORMAT_QUALIFIED, .items_max = RULES_MAX          \
+    }
+/* Empty it selects everything, which is not what none does. */
+#define FIELD_SELECTOR(field_name, field_number)                                                   \
+    {                                                                                              \
+        .name = (field_name), .number = (field_number), .type = SPEC_TYPE_OBJECT,                  \
+        .object = &spec_schema_label_selector, .keep_zero = true                                   \
+    }
+
+static const struct spec_schema_field pod_term[] = {
+    FIELD_SELECTOR("labelSelector", 1),
+    {.name = "namespaces",
+     .number = 2,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .format = SPEC_FORMAT_LABEL_NAME,
+     .items_max = 100},
+    {.name = "topologyKey",
+     .number = 3,
+     .type = SPEC_TYPE_STRING,
+     .format = SPEC_FORMAT_QUALIFIED,
+     .required = true},
+    FIELD_SELECTOR("namespaceSelector", 4),
+    FIELD_LABEL_KEYS("matchLabelKeys", 5),
+    FIELD_LABEL_KEYS("mismatchLabelKeys", 6),
+};
+
+static const struct spec_schema_object schema_pod_term = {"PodAffinityTerm", pod_term,
+                                                          SPEC_COUNT(pod_term), check_term};
+
+static const struct spec_schema_field pod_preference[] = {
+    {.name = "weight", .number = 1, .type = SPEC_TYPE_INT, .min = 1, .max = 100, .required = true},
+    {.name = "podAffinityTerm",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_pod_term,
+     .required = true},
+};
+
+static const struct spec_schema_object schema_pod_preference = {
+    "WeightedPodAffinityTerm", pod_preference, SPEC_COUNT(pod_preference), NULL};
+
 static const struct spec_schema_field pod_affinity[] = {
     {.name = "requiredDuringSchedulingIgnoredDuringExecution",
      .number = 1,
+     .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
-     .support = SPEC_REFUSED,
-     .reason = NOT_FOLLOWED},
+     .object = &schema_pod_term,
+     .items_max = RULES_MAX},
     {.name = "preferredDuringSchedulingIgnoredDuringExecution",
      .number = 2,
+     .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
-     .support = SPEC_IGNORED,
-     .reason = NOT_WEIGHED},
+     .object = &schema_pod_preference,
+     .items_max = RULES_MAX},
 };
 
 static const struct spec_schema_object schema_pod_affinity = {"PodAffinity", pod_affinity,
@@ -144,3 +217,45 @@ static const struct spec_schema_field affinity[] = {
 
 const struct spec_schema_object spec_schema_affinity = {"Affinity", affinity, SPEC_COUNT(affinity),
                                                         NULL};
+
+/* --- spread --- */
+
+static const char *const unsatisfiable[] = {"DoNotSchedule", "ScheduleAnyway", NULL};
+static const char *const policies[] = {"Honor", "Ignore", NULL};
+
+static void check_spread(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const char *when = spec_json_text(object, "whenUnsatisfiable");
+    check_keys(checker, object, "matchLabelKeys", path);
+    if (json_object_get(object, "minDomains") != NULL && when != NULL &&
+        strcmp(when, "DoNotSchedule") != 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "minDomains"), SPEC_REASON_FORBIDDEN,
+                          "only when whenUnsatisfiable is DoNotSchedule");
+}
+
+static const struct spec_schema_field spread[] = {
+    {.name = "maxSkew",
+     .number = 1,
+     .type = SPEC_TYPE_INT,
+     .min = 1,
+     .max = INT32_MAX,
+     .required = true},
+    {.name = "topologyKey",
+     .number = 2,
+     .type = SPEC_TYPE_STRING,
+     .format = SPEC_FORMAT_QUALIFIED,
+     .required = true},
+    {.name = "whenUnsatisfiable",
+     .number = 3,
+     .type = SPEC_TYPE_STRING,
+     .values = unsatisfiable,
+     .required = true},
+    FIELD_SELECTOR("labelSelector", 4),
+    {.name = "minDomains", .number = 5, .type = SPEC_TYPE_INT, .min = 1, .max = INT32_MAX},
+    {.name = "nodeAffinityPolicy", .number = 6, .type = SPEC_TYPE_STRING, .values = policies},
+    {.name = "nodeTaintsPolicy", .number = 7, .type = SPEC_TYPE_STRING, .values = policies},
+    FIELD_LABEL_KEYS("matchLabelKeys", 8),
+};
+
+const struct spec_schema_object spec_schema_spread = {"TopologySpreadConstraint", spread,
+                                                      SPEC_COUNT(spread), check_spread};

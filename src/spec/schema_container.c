@@ -5,10 +5,10 @@
 #define ID_MAX 2147483647 /* Kubernetes' limit of user and group numbers */
 
 static const char *const protocols[] = {"TCP", "UDP", "SCTP", NULL};
-static const char *const pull_policies[] = {"Always", "IfNotPresent", "Never", NULL};
+const char *const spec_pull_policies[] = {"Always", "IfNotPresent", "Never", NULL};
 static const char *const message_policies[] = {"File", "FallbackToLogsOnError", NULL};
 static const char *const container_restarts[] = {"Always", NULL};
-static const char *const seccomp_types[] = {"RuntimeDefault", "Unconfined", NULL};
+static const char *const seccomp_types[] = {"RuntimeDefault", "Localhost", "Unconfined", NULL};
 
 /* --- ports, environment --- */
 
@@ -106,6 +106,9 @@ static const struct spec_schema_field resources[] = {
 static const struct spec_schema_object schema_resources = {
     "ResourceRequirements", resources, SPEC_COUNT(resources), spec_check_resources};
 
+/* What the machine mounts below a hostPath volume shows up in containers in any case. */
+static const char *const mount_propagations[] = {"None", "HostToContainer", "Bidirectional", NULL};
+
 static const struct spec_schema_field volume_mount[] = {
     {.name = "name",
      .number = 1,
@@ -122,9 +125,7 @@ static const struct spec_schema_field volume_mount[] = {
     {.name = "mountPropagation",
      .number = 5,
      .type = SPEC_TYPE_STRING,
-     .support = SPEC_REFUSED,
-     .fallback = "None",
-     .reason = "mounts are private to each container"},
+     .values = mount_propagations},
     {.name = "subPathExpr", .number = 6, .type = SPEC_TYPE_STRING},
     {.name = "recursiveReadOnly",
      .number = 7,
@@ -171,12 +172,11 @@ static const struct spec_schema_field seccomp_profile[] = {
     {.name = "localhostProfile",
      .number = 2,
      .type = SPEC_TYPE_STRING,
-     .support = SPEC_REFUSED,
-     .reason = "profiles of the host's own are not loaded; RuntimeDefault and Unconfined are"},
+     .format = SPEC_FORMAT_FILE_PATH},
 };
 
-const struct spec_schema_object spec_schema_seccomp_profile = {"SeccompProfile", seccomp_profile,
-                                                               SPEC_COUNT(seccomp_profile), NULL};
+const struct spec_schema_object spec_schema_seccomp_profile = {
+    "SeccompProfile", seccomp_profile, SPEC_COUNT(seccomp_profile), spec_check_seccomp};
 
 static const struct spec_schema_field security_context[] = {
     {.name = "capabilities", .number = 1, .type = SPEC_TYPE_OBJECT, .object = &schema_capabilities},
@@ -225,8 +225,6 @@ const struct spec_schema_object spec_schema_security_context = {
     "SecurityContext", security_context, SPEC_COUNT(security_context), spec_check_security};
 
 /* --- the container --- */
-
-#define NO_TERMINAL "nobody can attach to a container yet"
 
 static const struct spec_schema_field container[] = {
     {.name = "name",
@@ -286,26 +284,17 @@ static const struct spec_schema_field container[] = {
      .number = 13,
      .type = SPEC_TYPE_STRING,
      .format = SPEC_FORMAT_MOUNT_PATH},
-    {.name = "imagePullPolicy", .number = 14, .type = SPEC_TYPE_STRING, .values = pull_policies},
+    {.name = "imagePullPolicy",
+     .number = 14,
+     .type = SPEC_TYPE_STRING,
+     .values = spec_pull_policies},
     {.name = "securityContext",
      .number = 15,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_security_context},
-    {.name = "stdin",
-     .number = 16,
-     .type = SPEC_TYPE_BOOL,
-     .support = SPEC_REFUSED,
-     .reason = NO_TERMINAL},
-    {.name = "stdinOnce",
-     .number = 17,
-     .type = SPEC_TYPE_BOOL,
-     .support = SPEC_REFUSED,
-     .reason = NO_TERMINAL},
-    {.name = "tty",
-     .number = 18,
-     .type = SPEC_TYPE_BOOL,
-     .support = SPEC_REFUSED,
-     .reason = NO_TERMINAL},
+    {.name = "stdin", .number = 16, .type = SPEC_TYPE_BOOL},
+    {.name = "stdinOnce", .number = 17, .type = SPEC_TYPE_BOOL},
+    {.name = "tty", .number = 18, .type = SPEC_TYPE_BOOL},
     {.name = "envFrom",
      .number = 19,
      .type = SPEC_TYPE_OBJECT,

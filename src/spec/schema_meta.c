@@ -67,8 +67,9 @@ static const struct spec_schema_field object_meta[] = {
      .number = 14,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
-     .support = SPEC_REFUSED,
-     .reason = "deletion does not wait for finalizers yet"},
+     .format = SPEC_FORMAT_QUALIFIED,
+     .items_max = 32,
+     .merge_key = ""},
     {.name = "managedFields", .number = 17, .support = SPEC_SERVER},
 };
 
@@ -77,57 +78,75 @@ const struct spec_schema_object spec_schema_object_meta = {
 
 #define NAMED_BY_OWNER "what is made from a template is named after the owner of the template"
 
+/* The fields of every template's metadata behind the name. */
+/* clang-format off */
+#define TEMPLATE_META_REST                                                                         \
+    {.name = "generateName",                                                                       \
+     .number = 2,                                                                                  \
+     .type = SPEC_TYPE_STRING,                                                                     \
+     .support = SPEC_IGNORED,                                                                      \
+     .reason = NAMED_BY_OWNER},                                                                    \
+    {.name = "namespace",                                                                          \
+     .number = 3,                                                                                  \
+     .type = SPEC_TYPE_STRING,                                                                     \
+     .support = SPEC_IGNORED,                                                                      \
+     .reason = "the pods live in the namespace of the object that makes them"},                    \
+    {.name = "selfLink", .number = 4, .support = SPEC_SERVER},                                     \
+    {.name = "uid", .number = 5, .support = SPEC_SERVER},                                          \
+    {.name = "resourceVersion", .number = 6, .support = SPEC_SERVER},                              \
+    {.name = "generation", .number = 7, .support = SPEC_SERVER},                                   \
+    {.name = "creationTimestamp", .number = 8, .support = SPEC_SERVER},                            \
+    {.name = "deletionTimestamp", .number = 9, .support = SPEC_SERVER},                            \
+    {.name = "deletionGracePeriodSeconds", .number = 10, .support = SPEC_SERVER},                  \
+    {.name = "labels",                                                                             \
+     .number = 11,                                                                                 \
+     .type = SPEC_TYPE_STRING,                                                                     \
+     .shape = SPEC_SHAPE_MAP,                                                                      \
+     .key_format = SPEC_FORMAT_QUALIFIED,                                                          \
+     .format = SPEC_FORMAT_LABEL_VALUE},                                                           \
+    {.name = "annotations",                                                                        \
+     .number = 12,                                                                                 \
+     .type = SPEC_TYPE_STRING,                                                                     \
+     .shape = SPEC_SHAPE_MAP,                                                                      \
+     .key_format = SPEC_FORMAT_ANNOTATION},                                                        \
+    {.name = "ownerReferences",                                                                    \
+     .number = 13,                                                                                 \
+     .shape = SPEC_SHAPE_LIST,                                                                     \
+     .support = SPEC_REFUSED,                                                                      \
+     .merge_key = "uid",                                                                           \
+     .reason = "a template has no owner"},                                                         \
+    {.name = "finalizers",                                                                         \
+     .number = 14,                                                                                 \
+     .type = SPEC_TYPE_STRING,                                                                     \
+     .shape = SPEC_SHAPE_LIST,                                                                     \
+     .support = SPEC_REFUSED,                                                                      \
+     .reason = "what is made from a template has none; its owner may"},                            \
+    {.name = "managedFields", .number = 17, .support = SPEC_SERVER}
+/* clang-format on */
+
 static const struct spec_schema_field template_meta[] = {
     {.name = "name",
      .number = 1,
      .type = SPEC_TYPE_STRING,
      .support = SPEC_IGNORED,
      .reason = NAMED_BY_OWNER},
-    {.name = "generateName",
-     .number = 2,
+    TEMPLATE_META_REST,
+};
+
+/* Of a claim's template: volumes go by its name. */
+static const struct spec_schema_field claim_template_meta[] = {
+    {.name = "name",
+     .number = 1,
      .type = SPEC_TYPE_STRING,
-     .support = SPEC_IGNORED,
-     .reason = NAMED_BY_OWNER},
-    {.name = "namespace",
-     .number = 3,
-     .type = SPEC_TYPE_STRING,
-     .support = SPEC_IGNORED,
-     .reason = "the pods live in the namespace of the object that makes them"},
-    {.name = "selfLink", .number = 4, .support = SPEC_SERVER},
-    {.name = "uid", .number = 5, .support = SPEC_SERVER},
-    {.name = "resourceVersion", .number = 6, .support = SPEC_SERVER},
-    {.name = "generation", .number = 7, .support = SPEC_SERVER},
-    {.name = "creationTimestamp", .number = 8, .support = SPEC_SERVER},
-    {.name = "deletionTimestamp", .number = 9, .support = SPEC_SERVER},
-    {.name = "deletionGracePeriodSeconds", .number = 10, .support = SPEC_SERVER},
-    {.name = "labels",
-     .number = 11,
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_MAP,
-     .key_format = SPEC_FORMAT_QUALIFIED,
-     .format = SPEC_FORMAT_LABEL_VALUE},
-    {.name = "annotations",
-     .number = 12,
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_MAP,
-     .key_format = SPEC_FORMAT_ANNOTATION},
-    {.name = "ownerReferences",
-     .number = 13,
-     .shape = SPEC_SHAPE_LIST,
-     .support = SPEC_REFUSED,
-     .merge_key = "uid",
-     .reason = "a template has no owner"},
-    {.name = "finalizers",
-     .number = 14,
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_LIST,
-     .support = SPEC_REFUSED,
-     .reason = "deletion does not wait for finalizers yet"},
-    {.name = "managedFields", .number = 17, .support = SPEC_SERVER},
+     .format = SPEC_FORMAT_LABEL_NAME,
+     .required = true},
+    TEMPLATE_META_REST,
 };
 
 const struct spec_schema_object spec_schema_template_meta = {
     "ObjectMeta", template_meta, SPEC_COUNT(template_meta), spec_check_meta};
+const struct spec_schema_object spec_schema_claim_template_meta = {
+    "ObjectMeta", claim_template_meta, SPEC_COUNT(claim_template_meta), spec_check_meta};
 
 static const char *const selector_operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
 

@@ -56,8 +56,8 @@ static const struct spec_schema_field http_get[] = {
      .reason = "probes speak HTTP/1.1"},
 };
 
-static const struct spec_schema_object schema_http_get = {
-    "HTTPGetAction", http_get, SPEC_COUNT(http_get), spec_check_http_get};
+static const struct spec_schema_object schema_http_get = {"HTTPGetAction", http_get,
+                                                          SPEC_COUNT(http_get), NULL};
 
 static const struct spec_schema_field tcp_socket[] = {
     {.name = "port",
@@ -170,14 +170,15 @@ static const struct spec_schema_field hook[] = {
 static const struct spec_schema_object schema_hook = {"LifecycleHandler", hook, SPEC_COUNT(hook),
                                                       spec_check_hook};
 
+/* Those with which programs are asked to end; image_stop_signal knows them. */
+static const char *const stop_signals[] = {"SIGTERM", "SIGINT",  "SIGQUIT",    "SIGHUP",
+                                           "SIGKILL", "SIGUSR1", "SIGUSR2",    "SIGWINCH",
+                                           "SIGABRT", "SIGPWR",  "SIGRTMIN+3", NULL};
+
 static const struct spec_schema_field lifecycle[] = {
     {.name = "postStart", .number = 1, .type = SPEC_TYPE_OBJECT, .object = &schema_hook},
     {.name = "preStop", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_hook},
-    {.name = "stopSignal",
-     .number = 3,
-     .type = SPEC_TYPE_STRING,
-     .support = SPEC_REFUSED,
-     .reason = "a container gets the signal that its image names, else SIGTERM"},
+    {.name = "stopSignal", .number = 3, .type = SPEC_TYPE_STRING, .values = stop_signals},
 };
 
 const struct spec_schema_object spec_schema_lifecycle = {"Lifecycle", lifecycle,

@@ -1,4 +1,5 @@
 #include "spec/service.h"
+#include "spec/field.h"
 
 #include <string.h>
 
@@ -151,12 +152,18 @@ int spec_pod_face_decode(struct bytes canonical, struct spec_pod_face *ret_face,
     struct spec_pod_face face = {
         .labels = spec_decode_pairs(&decoder, spec_decode_object(&decoder, template, "metadata"),
                                     "labels"),
+        .name_label = spec_kind_info(kind)->name_label,
+        .index_label = spec_kind_info(kind)->index_label,
         .hostname = spec_decode_text(&decoder, spec, "hostname"),
+        .host_prefix = "",
         .subdomain = spec_decode_text(&decoder, spec, "subdomain"),
     };
     /* The pods of a StatefulSet have names under its Service. */
     if (face.subdomain[0] == '\0')
         face.subdomain = spec_decode_text(&decoder, json_object_get(root, "spec"), "serviceName");
+    const struct spec_kind_info *info = spec_kind_info(kind);
+    if (info->numbers_hosts != NULL && info->numbers_hosts(root))
+        face.host_prefix = spec_decode_text(&decoder, json_object_get(root, "metadata"), "name");
     decode_named_ports(&decoder, spec, &face);
     json_decref(root);
     if (spec_decode_end(&decoder, error) != 0)

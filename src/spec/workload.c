@@ -1,12 +1,16 @@
 #include "spec/workload.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "claim_template.h"
 #include "decode.h"
 #include "json.h"
 #include "podsecurity.h"
+#include "spec/deletion.h"
 
 #define TEMPLATE_HASH_SEED 0
 
@@ -35,8 +39,8 @@ void spec_strategy_resolve(const struct spec_strategy *strategy, uint32_t replic
     *ret_unavailable = (uint32_t)(unavailable > replicas ? replicas : unavailable);
 }
 
-static struct spec_share decode_share(struct spec_decoder *decoder, const json_t *object,
-                                      const char *key)
+struct spec_share spec_decode_share(struct spec_decoder *decoder, const json_t *object,
+                                    const char *key)
 {
     const json_t *value = json_object_get(object, key);
     if (!json_is_string(value))
@@ -59,8 +63,9 @@ struct spec_strategy spec_decode_strategy(struct spec_decoder *decoder, const js
     int type = spec_decode_choice(decoder, strategy, "type", types, 0);
     return (struct spec_strategy){.recreate = type == 1,
                                   .on_delete = type == 2,
-                                  .surge = decode_share(decoder, rolling, "maxSurge"),
-                                  .unavailable = decode_share(decoder, rolling, "maxUnavailable")};
+                                  .surge = spec_decode_share(decoder, rolling, "maxSurge"),
+                                  .unavailable =
+                                      spec_decode_share(decoder, rolling, "maxUnavailable")};
 }
 
 /* --- effective requests --- */
@@ -226,64 +231,92 @@ static void decode_tolerations(struct spec_decoder *decoder, const json_t *pod_s
     workload->tolerations_count = count;
 }
 
-static void decode_requirement(struct spec_decoder *decoder, const json_t *json,
-                               struct spec_node_requirement *requirement)
+static int compare_claims(const void *a, const void *b)
 {
-    static const char *const operators[] = {"In", "NotIn", "Exists", "DoesNotExist",
-                                            "Gt", "Lt",    NULL};
-    requirement->key = spec_decode_text(decoder, json, "key");
-    requirement->operator=(enum spec_node_operator)
-        spec_decode_choice(decoder, json, "operator", operators, SPEC_NODE_IN);
-    requirement->values = spec_decode_texts(decoder, json, "values", &requirement->values_count);
-    if (requirement->operator!= SPEC_NODE_GREATER && requirement->operator!= SPEC_NODE_LESS)
-        return;
-    if (requirement->values_count != 1 ||
-        !spec_number_parse(requirement->values[0], strlen(requirement->values[0]),
-                           &requirement->number))
-        spec_decode_fail(decoder, "values");
+    const struct spec_claim_use *x = a, *y = b;
+    int order = strcmp(x->name, y->name);
+    return order != 0 ? order : (int)x->of_slot - (int)y->of_slot;
 }
 
-static void decode_node_terms(struct spec_decoder *decoder, const json_t *pod_spec,
-                              struct spec_workload *workload)
+static void decode_claims(struct spec_decoder *decoder, const json_t *pod_spec,
+                          const json_t *templates, struct spec_workload *workload)
 {
-    const json_t *affinity = spec_decode_object(decoder, pod_spec, "affinity");
-    const json_t *node = spec_decode_object(decoder, affinity, "nodeAffinity");
-    const json_t *required =
-        spec_decode_object(decoder, node, "requiredDuringSchedulingIgnoredDuringExecution");
-    const json_t *list = spec_decode_list(decoder, required, "nodeSelectorTerms");
-    size_t count = json_array_size(list);
+    const json_t *list = spec_decode_list(decoder, pod_spec, "volumes");
+    size_t count = json_array_size(templates);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        count += json_object_get(json_array_get(list, i), "persistentVolumeClaim") != NULL;
     if (count == 0)
         return;
-    struct spec_node_term *terms = SPEC_ARENA_ARRAY(&decoder->arena, struct spec_node_term, count);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *expressions =
-            spec_decode_list(decoder, spec_decode_item(decoder, list, i), "matchExpressions");
-        size_t requirements_count = json_array_size(expressions);
-        struct spec_node_requirement *requirements =
-            SPEC_ARENA_ARRAY(&decoder->arena, struct spec_node_requirement, requirements_count + 1);
-        for (size_t j = 0; j < requirements_count; j++)
-            decode_requirement(decoder, spec_decode_item(decoder, expressions, j),
-                               &requirements[j]);
-        terms[i] = (struct spec_node_term){requirements, requirements_count};
+    struct spec_claim_use *claims = SPEC_ARENA_ARRAY(&decoder->arena, struct spec_claim_use, count);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *volume = spec_decode_item(decoder, list, i);
+        const json_t *claim = spec_decode_object(decoder, volume, "persistentVolumeClaim");
+        if (claim != NULL &&
+            !spec_claim_templates_have(templates, spec_decode_text(decoder, volume, "name")))
+            claims[workload->claims_count++].name = spec_decode_text(decoder, claim, "claimName");
     }
-    workload->node_terms = terms;
-    workload->node_terms_count = count;
+    for (size_t i = 0; i < json_array_size(templates); i++) {
+        const json_t *template = spec_decode_item(decoder, templates, i);
+        claims[workload->claims_count++] = (struct spec_claim_use){
+            .name = spec_decode_text(decoder, spec_decode_object(decoder, template, "metadata"),
+                                     "name"),
+            .of_slot = true};
+    }
+    qsort(claims, workload->claims_count, sizeof(*claims), compare_claims);
+    workload->claims = claims;
+}
+
+bool spec_claim_of_slot(const struct spec_workload *workload, const struct spec_claim_use *use,
+                        uint32_t ordinal, struct spec_key *ret_key)
+{
+    char name[SPEC_NAME_CHARS_MAX + 1];
+    int length = use->of_slot
+                     ? snprintf(name, sizeof(name), "%s-%s-%u", use->name, workload->name, ordinal)
+                     : snprintf(name, sizeof(name), "%s", use->name);
+    return length > 0 && (size_t)length < sizeof(name) &&
+           spec_key_set(ret_key, SPEC_KIND_PERSISTENTVOLUMECLAIM, workload->namespace_name, name);
+}
+
+/* What is made of objects, of an image, or on a server, comes again with the next pod. */
+static bool has_data(const json_t *pod_spec)
+{
+    static const char *const made[] = {"configMap", "secret", "downwardAPI",
+                                       "projected", "nfs",    "image"};
+    const json_t *volumes = json_object_get(pod_spec, "volumes");
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        bool is_made = false;
+        for (size_t j = 0; j < sizeof(made) / sizeof(made[0]); j++)
+            is_made = is_made || json_object_get(json_array_get(volumes, i), made[j]) != NULL;
+        if (!is_made)
+            return true;
+    }
+    return false;
+}
+
+static bool is_annotated(const json_t *meta, const char *name, const char *value)
+{
+    const char *text = spec_json_text(json_object_get(meta, "annotations"), name);
+    return text != NULL && strcmp(text, value) == 0;
 }
 
 static void decode_pod(struct spec_decoder *decoder, const json_t *template,
-                       struct spec_workload *workload)
+                       const json_t *claim_templates, struct spec_workload *workload)
 {
     const json_t *spec = json_object_get(template, "spec");
     workload->template_labels =
         spec_decode_pairs(decoder, spec_decode_object(decoder, template, "metadata"), "labels");
     workload->host_network = spec_decode_boolean(decoder, spec, "hostNetwork", false);
+    workload->own_users = !spec_decode_boolean(decoder, spec, "hostUsers", true);
     workload->privileges = spec_pod_privileges(template);
     workload->requests = pod_requests(decoder, spec);
     decode_host_ports(decoder, spec, workload);
     decode_tolerations(decoder, spec, workload);
     workload->node_selector = spec_decode_pairs(decoder, spec, "nodeSelector");
-    decode_node_terms(decoder, spec, workload);
+    spec_decode_affinity(decoder, spec, workload);
+    decode_claims(decoder, spec, claim_templates, workload);
+    workload->has_data = has_data(spec) || json_array_size(claim_templates) > 0;
     workload->node_name = spec_decode_text(decoder, spec, "nodeName");
+    workload->priority_class = spec_decode_text(decoder, spec, "priorityClassName");
     workload->grace_seconds = (uint32_t)spec_decode_integer(
         decoder, spec, "terminationGracePeriodSeconds", 30, 0, INT32_MAX);
     workload->restart_policy = (enum spec_restart_policy)spec_decode_choice(
@@ -326,9 +359,13 @@ int spec_workload_decode(struct bytes canonical, struct spec_workload *ret_workl
         .name = spec_decode_text(&decoder, meta, "name"),
         .labels = spec_decode_pairs(&decoder, meta, "labels"),
         .replicas = 1,
+        .packs = is_annotated(meta, SPEC_ANNOTATION_PLACEMENT, "pack"),
+        .stays = is_annotated(meta, SPEC_ANNOTATION_REBALANCE, "never"),
         .template_hash = template_hash(template == root, template),
     };
-    decode_pod(&decoder, template, &workload);
+    const struct spec_deletion deletion = spec_deletion_of_metadata(meta);
+    workload.ends = deletion.marked && (deletion.foreground || kind == SPEC_KIND_POD);
+    decode_pod(&decoder, template, spec_claim_templates(root), &workload);
     if (info->decode != NULL)
         info->decode(&decoder, json_object_get(root, "spec"), &workload);
     json_decref(root);

@@ -126,6 +126,9 @@ static struct store_claim_brief brief_of(const struct store *store, const struct
         case 22:
             brief.deaths = (uint32_t)wire_peek_unsigned(&peek);
             break;
+        case 23:
+            brief.moves = wire_peek_unsigned(&peek) != 0;
+            break;
         default:
             wire_peek_skip(&peek);
         }

@@ -17,7 +17,7 @@ static int check_request(const struct store *store, const struct store_request *
     if (request->body.size_bytes > WIRE_OBJECT_BODY_BYTES_MAX)
         return error_set(error, ERROR_LIMIT, "%s: %zu bytes, the limit is %d", request->key,
                          request->body.size_bytes, WIRE_OBJECT_BODY_BYTES_MAX);
-    if (store->clock_ahead_ms > HLC_AHEAD_REPORT_MS)
+    if (store->clock_ahead_ms > HLC_AHEAD_REPORT_MS && !request->no_client)
         return error_set(
             error, ERROR_UNAVAILABLE,
             "the clock of this node is %lld ms ahead of the others; set it, or use another node",

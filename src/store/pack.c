@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "delta.h"
+#include "reader.h"
 
 /* A reference that saves less than half is not worth its place. */
 #define WORTH(size_bytes) ((size_bytes) / 2)
@@ -188,6 +189,7 @@ static void pack_others(struct store *store, uint32_t workload, uint8_t number)
         if (record->reference != REFERENCE_NONE || !may_pack(encoded) ||
             !cut(store, record, encoded, &tail) || !differ(store, record, tail, number, &blob))
             continue;
+        record_reader_forget(store->reader, id); /* its texts are in the old bytes */
         record_free_blob(store, record);
         keep(store, record, blob, number);
     }

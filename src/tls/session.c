@@ -15,15 +15,32 @@ struct tls_session {
     BIO *arrived, *leaving; /* owned by `ssl` */
 };
 
-struct tls_session *tls_session_new(struct tls_identity *identity)
+static struct tls_session *session_new(SSL_CTX *context)
 {
     struct tls_session *session = MEM_NEW(struct tls_session);
-    session->ssl = SSL_new(identity->context);
+    session->ssl = SSL_new(context);
     session->arrived = BIO_new(BIO_s_mem());
     session->leaving = BIO_new(BIO_s_mem());
     ASSERT(session->ssl != NULL && session->arrived != NULL && session->leaving != NULL);
     SSL_set_bio(session->ssl, session->arrived, session->leaving);
+    return session;
+}
+
+struct tls_session *tls_session_new(struct tls_identity *identity)
+{
+    struct tls_session *session = session_new(identity->context);
     SSL_set_accept_state(session->ssl);
+    return session;
+}
+
+struct tls_session *tls_session_new_client(void)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    ASSERT(context != NULL);
+    struct tls_session *session = session_new(context);
+    SSL_CTX_free(context); /* the session holds it */
+    SSL_set_verify(session->ssl, SSL_VERIFY_NONE, NULL);
+    SSL_set_connect_state(session->ssl);
     return session;
 }
 

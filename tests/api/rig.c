@@ -117,11 +117,13 @@ static void step(struct rig *rig, const struct event *event)
         case EFFECT_TRACE:
             trace(rig, effect);
             break;
+        case EFFECT_POD_UNTIL:
         case EFFECT_DATAGRAM:
         case EFFECT_STREAM:
         case EFFECT_WATCH:
         case EFFECT_KEYS:
         case EFFECT_SERVICES:
+        case EFFECT_TRACK:
         case EFFECT_FATAL:
             break;
         }
@@ -147,6 +149,24 @@ struct rig_log {
     size_t line;
     bool follow;
 };
+
+static int log_open_ended(void *context, const char *namespace_name, const char *name,
+                          const struct api_log_options *options, void **ret_log,
+                          struct error *error)
+{
+    (void)context;
+    (void)options;
+    (void)ret_log;
+    return error_set(error, ERROR_NOT_FOUND, "%s/%s left none", namespace_name, name);
+}
+
+static wall_ms_t log_ended_when(void *context, const char *namespace_name, const char *name)
+{
+    (void)context;
+    (void)namespace_name;
+    (void)name;
+    return 0;
+}
 
 static int log_open(void *context, const uint8_t pod_uid[static 16],
                     const struct api_log_options *options, void (*on_more)(void *user), void *user,
@@ -264,6 +284,7 @@ static void requests_each(void *context, api_requests_visit visit, void *user)
     visit(user, &(struct api_requests){.ingress = "shop/web",
                                        .host = "shop.example",
                                        .path = "/",
+                                       .service = "shop/front",
                                        .by_code = by_code,
                                        .by_duration = by_duration,
                                        .durations_ms = durations_ms,
@@ -421,6 +442,23 @@ static void usage_each(void *context, void (*each)(void *user, const struct pod_
     }
 }
 
+/* A point a second since the rig's clock began, which tell who was asked for. */
+static size_t usage_hour(void *context, const char *namespace_name, const char *name,
+                         uint32_t since_s, struct usage_point *ret_points)
+{
+    struct rig *rig = context;
+    uint32_t now_s = (uint32_t)(rig->now.wall_ms / 1000);
+    size_t count = 0;
+    (void)namespace_name;
+    for (uint32_t at_s = since_s + 1; at_s <= now_s && count < 3; at_s++)
+        ret_points[count++] = (struct usage_point){.at_s = at_s,
+                                                   .cpu_milli = name != NULL ? 7 : 8,
+                                                   .memory_kib = 9,
+                                                   .received = 10,
+                                                   .sent = 11};
+    return count;
+}
+
 static struct usage usage_machine(void *context)
 {
     struct rig *rig = context;
@@ -471,6 +509,8 @@ void rig_init(struct rig *rig)
         .submit = host_submit,
         .mark = host_mark,
         .log_open = log_open,
+        .log_open_ended = log_open_ended,
+        .log_ended_when = log_ended_when,
         .log_read = log_read,
         .log_close = log_close,
         .image_begin = image_begin,
@@ -491,6 +531,7 @@ void rig_init(struct rig *rig)
         .process = process,
         .usage_each = usage_each,
         .usage_machine = usage_machine,
+        .usage_hour = usage_hour,
         .peer_open = peer_open,
         .peer_write = peer_write,
         .peer_pause = peer_pause,

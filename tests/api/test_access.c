@@ -89,12 +89,16 @@ START_TEST(roles_hold_at_every_path)
         {"DELETE", DEPLOYMENTS "/a", NULL, 403, 200, 403},
         {"DELETE", "/api/v1/namespaces/shop", NULL, 403, 403, 403},
         {"POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"x\"}}", 403, 403, 403},
+        {"GET", "/api/v1/persistentvolumes", NULL, 200, 200, 403},
+        {"POST", "/api/v1/persistentvolumes", "{\"metadata\":{\"name\":\"x\"}}", 403, 403, 403},
         {"GET", "/api/v1/namespaces/default/secrets", NULL, 403, 0, 403},
         {"GET", "/api/v1/namespaces/default/pods/a/exec", NULL, 403, 404, 403},
         {"GET", "/shoal/v1/backup", NULL, 403, 403, 403},
         {"GET", "/shoal/v1/blobs/x", NULL, 403, 403, 403},
         {"GET", "/shoal/v1/gossip/trace", NULL, 403, 403, 403},
         {"POST", "/shoal/v1/images", "x", 403, 403, 403},
+        {"GET", "/shoal/v1/volumes/data", NULL, 403, 403, 403},
+        {"POST", "/shoal/v1/volumes/move", "", 403, 403, 403},
         {"POST", "/shoal/v1/keys", "{\"action\":\"install\"}", 403, 403, 403},
         {"POST", ACCESS, "{\"name\":\"x\",\"role\":\"admin\"}", 403, 403, 403},
         {"PUT", "/shoal/v1/nodes/x/ban", NULL, 403, 403, 403},
@@ -153,6 +157,11 @@ END_TEST
     "\"containers\":["                                                                             \
     "{\"name\":\"c\",\"image\":\"i\"" PRIVILEGED "}]}}}}}}"
 #define PRIVILEGED ",\"securityContext\":{\"privileged\":true}"
+#define PIPELINES  "/apis/shoal.dev/v1/namespaces/default/pipelines"
+#define RUNS       "/apis/shoal.dev/v1/namespaces/default/pipelineruns"
+#define PIPELINE(name)                                                                             \
+    "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"steps\":[{\"name\":\"a\",\"template\":{"    \
+    "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"" PRIVILEGED "}]}}}]}}"
 
 static const char *const rooted[] = {
     POD("\"hostNetwork\":true,"),
@@ -196,6 +205,11 @@ static const struct {
     {"POST", CRONJOBS, "", CRONJOB("c", "true")},
     {"PATCH", CRONJOBS "/root", "Content-Type: application/merge-patch+json\r\n",
      "{\"spec\":{\"suspend\":false}}"},
+    {"POST", PIPELINES, "", PIPELINE("p")},
+    {"POST", RUNS, "", PIPELINE("r")},
+    {"POST", RUNS, "", "{\"metadata\":{\"name\":\"r\"},\"spec\":{\"pipeline\":\"root\"}}"},
+    {"PATCH", PIPELINES "/root", "Content-Type: application/merge-patch+json\r\n",
+     "{\"spec\":{\"schedule\":\"@daily\"}}"},
     {"POST", PODS, "",
      "{\"apiVersion\":\"v1\",\"kind\":\"List\",\"items\":[" POD("\"hostNetwork\":true,") "]}"},
     {"POST", PODS, "", POD("\"hostPID\":true,")},
@@ -235,6 +249,7 @@ START_TEST(edit_finds_no_detour_to_root)
     again("POST", DEPLOYMENTS,
           "{\"metadata\":{\"name\":\"root\"},\"spec\":" TEMPLATE(PRIVILEGED) "}", 201);
     again("POST", CRONJOBS, CRONJOB("root", "true"), 201);
+    again("POST", PIPELINES, PIPELINE("root"), 201);
     ck_assert_int_eq(as(edit, "POST", DEPLOYMENTS,
                         "{\"metadata\":{\"name\":\"web\"},\"spec\":" TEMPLATE("") "}"),
                      201);

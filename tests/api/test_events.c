@@ -188,16 +188,48 @@ END_TEST
 START_TEST(a_watch_tells_what_is_new)
 {
     struct rig_connection connection;
-    static const char request[] = "GET " EVENTS "?watch=1 HTTP/1.1\r\nHost: x\r\n\r\n";
+    static const char request[] =
+        "GET " EVENTS "?watch=1&sendInitialEvents=true HTTP/1.1\r\nHost: x\r\n\r\n";
     rig_connect(&rig, &connection);
     again("POST", DEPLOYMENTS, DEPLOYMENT("old", 0), 201);
     rig_put(&connection, request, strlen(request));
-    ck_assert(strstr(buf_text(&connection.output), "\"ADDED\"") != NULL);
+    const char *old = strstr(buf_text(&connection.output), "\"ADDED\"");
+    ck_assert_ptr_nonnull(old);
+    ck_assert_ptr_nonnull(strstr(old, "\"k8s.io/initial-events-end\":\"true\""));
     buf_clear(&connection.output);
     again("POST", DEPLOYMENTS, DEPLOYMENT("new", 0), 201);
-    rig_turn(&rig, 1100);
+    rig_turn(&rig, 400);
     ck_assert(strstr(buf_text(&connection.output), "\"name\":\"new\"") != NULL);
     ck_assert(strstr(buf_text(&connection.output), "\"name\":\"old\"") == NULL);
+    ck_assert(strstr(buf_text(&connection.output), "initial-events-end") == NULL);
+    rig_hang_up(&connection);
+}
+END_TEST
+
+/* More than a watch asks each member for at a time. */
+START_TEST(a_watch_misses_nothing_of_a_burst)
+{
+    struct rig_connection connection;
+    static const char request[] = "GET " EVENTS "?watch=1 HTTP/1.1\r\nHost: x\r\n\r\n";
+    char name[24];
+    rig_connect(&rig, &connection);
+    rig_put(&connection, request, strlen(request));
+    for (int i = 0; i < 120; i++) {
+        (void)snprintf(name, sizeof(name), "d%03d", i);
+        api_object_event(rig.api, &(struct api_object_event){.kind = &spec_kind_deployment,
+                                                             .namespace_name = "default",
+                                                             .name = name,
+                                                             .uid = name,
+                                                             .container = "",
+                                                             .reason = "Tried",
+                                                             .message = ""});
+    }
+    for (int i = 0; i < 3; i++)
+        rig_turn(&rig, 400);
+    for (int i = 0; i < 120; i++) {
+        (void)snprintf(name, sizeof(name), "\"name\":\"d%03d\"", i);
+        ck_assert_msg(strstr(buf_text(&connection.output), name) != NULL, "%s is missing", name);
+    }
     rig_hang_up(&connection);
 }
 END_TEST
@@ -214,6 +246,7 @@ int main(void)
     tcase_add_test(tcase, a_cronjob_tells_of_its_jobs);
     tcase_add_test(tcase, events_are_read_like_objects);
     tcase_add_test(tcase, a_watch_tells_what_is_new);
+    tcase_add_test(tcase, a_watch_misses_nothing_of_a_burst);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

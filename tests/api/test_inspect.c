@@ -236,6 +236,9 @@ static const struct {
     {METERED "/pods", 200, "{\"cpu\":\"250000000n\",\"memory\":\"3072Ki\"}"},
     {METERED "/pods", 200, "\"window\":\"15.000s\""},
     {METERED "/namespaces/default/pods/b", 200, "\"kind\":\"PodMetrics\""},
+    {METERED "/namespaces/default/pods/b?sinceSeconds=2", 200, ",7,9,10,11],["},
+    {METERED "/nodes/n1?sinceSeconds=2", 200, ",8,9,10,11],["},
+    {METERED "/namespaces/default/pods/b%20x?sinceSeconds=2", 404, "it does not run"},
     {METERED "/namespaces/other/pods", 200, "\"items\":[]"},
     {METERED "/namespaces/default/pods/c", 404, "it does not run"},
     {METERED "/pods?labelSelector=app%3Dx", 200, "\"items\":[]"},
@@ -252,6 +255,22 @@ static const struct {
      "\ncontainer_network_transmit_bytes_total{namespace=\"default\",pod=\"b\",interface=\"eth0\"} "
      "20\n"},
 };
+
+START_TEST(requests_are_told_by_machine)
+{
+    struct answer answer;
+    EXPECT(&rig, "GET", "/shoal/v1/requests", NULL, 200, &answer);
+    const json_t *items = json_object_get(answer.json, "items");
+    json_t *wanted =
+        json_pack("{s:s, s:[{s:s, s:s, s:s, s:s, s:i, s:i, s:i}]}", "node", "n1", "routes",
+                  "ingress", "shop/web", "host", "shop.example", "path", "/", "service",
+                  "shop/front", "count", 8, "failed", 0, "durationMs", 1234);
+    ck_assert_uint_eq(json_array_size(items), 1);
+    ck_assert_msg(json_equal(json_array_get(items, 0), wanted), "%s", answer.text);
+    json_decref(wanted);
+    answer_free(&answer);
+}
+END_TEST
 
 /* As `kubectl top` and Prometheus ask. */
 START_TEST(use_is_told)
@@ -277,6 +296,7 @@ int main(void)
     tcase_add_test(tcase, test_trace_tells_messages_while_followed);
     tcase_add_test(tcase, test_trace_counts_what_a_slow_reader_loses);
     tcase_add_test(tcase, test_trace_of_a_stranger);
+    tcase_add_test(tcase, requests_are_told_by_machine);
     tcase_add_loop_test(tcase, use_is_told, 0, sizeof(metered) / sizeof(metered[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -236,6 +236,9 @@ static void begin_watch(struct rig_connection *watch, const char *path)
     rig_put(watch, request, strlen(request));
 }
 
+/* Those that every cluster has. */
+#define GIVEN_COUNT 4
+
 static void make_namespace(int number, const char *note)
 {
     char body[1024];
@@ -261,7 +264,7 @@ START_TEST(a_long_list_comes_in_chunks)
     ck_assert_ptr_nonnull(strstr(answer.head, "Transfer-Encoding: chunked"));
     ck_assert_str_eq(at(&answer, "kind"), "NamespaceList");
     ck_assert_str_ne(at(&answer, "metadata.resourceVersion"), "");
-    ck_assert_uint_eq(items(), COUNT + 1); /* and the default one */
+    ck_assert_uint_eq(items(), COUNT + GIVEN_COUNT);
 }
 END_TEST
 
@@ -320,14 +323,14 @@ START_TEST(a_watch_tells_of_what_is_under_its_path)
     begin_watch(&lab, "/apis/apps/v1/namespaces/n1/deployments");
     begin_watch(&all, "/apis/apps/v1/deployments");
     begin_watch(&namespaces, "/api/v1/namespaces");
-    ck_assert_uint_eq(events_of(&namespaces, "ADDED"), 2); /* the default one, too */
+    ck_assert_uint_eq(events_of(&namespaces, "ADDED"), 1 + GIVEN_COUNT);
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 0), 201);
     again("POST", "/apis/apps/v1/namespaces/n1/deployments", DEPLOYMENT("b", 0), 201);
     make_namespace(2, "");
     rig_turn(&rig, 100);
     ck_assert_uint_eq(events_of(&lab, "ADDED"), 1);
     ck_assert_uint_eq(events_of(&all, "ADDED"), 2);
-    ck_assert_uint_eq(events_of(&namespaces, "ADDED"), 3);
+    ck_assert_uint_eq(events_of(&namespaces, "ADDED"), 2 + GIVEN_COUNT);
     again("DELETE", "/api/v1/namespaces/n1", NULL, 200);
     rig_turn(&rig, 100);
     ck_assert_uint_eq(events_of(&lab, "DELETED"), 1);
@@ -360,14 +363,14 @@ START_TEST(a_watch_looks_only_at_what_was_written)
         again("GET", "/api/v1/namespaces", NULL, 200);
     lists_ms += processor_ms();
     begin_watch(&watch, "/api/v1/namespaces");
-    ck_assert_uint_eq(events_of(&watch, "ADDED"), COUNT + 1);
+    ck_assert_uint_eq(events_of(&watch, "ADDED"), COUNT + GIVEN_COUNT);
     double changes_ms = -processor_ms();
     for (int i = 0; i < CHANGES; i++) {
         make_namespace(COUNT + i, "");
         rig_turn(&rig, 50);
     }
     changes_ms += processor_ms();
-    ck_assert_uint_eq(events_of(&watch, "ADDED"), COUNT + CHANGES + 1);
+    ck_assert_uint_eq(events_of(&watch, "ADDED"), COUNT + CHANGES + GIVEN_COUNT);
     ck_assert_msg(changes_ms * 10 < lists_ms, "%.1f of %.1f ms", changes_ms, lists_ms);
     rig_hang_up(&watch);
 }
@@ -424,7 +427,7 @@ START_TEST(a_watch_misses_nothing_of_very_much)
     }
     make_namespace(1, "");
     rig_turn(&rig, 2000);
-    ck_assert_uint_eq(events_of(&watch, "ADDED"), 2);
+    ck_assert_uint_eq(events_of(&watch, "ADDED"), 1 + GIVEN_COUNT);
     rig_hang_up(&watch);
 }
 END_TEST

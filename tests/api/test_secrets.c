@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/memory.h"
 #include "client.h"
 
@@ -132,6 +133,35 @@ START_TEST(without_a_key_nothing_is_written_or_shown)
 }
 END_TEST
 
+/* The token is the account's, and ends with its Secret. */
+START_TEST(a_secret_may_hold_a_token_of_an_account)
+{
+    static const char secret[] = "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{"
+                                 "\"name\":\"robot\",\"annotations\":"
+                                 "{\"kubernetes.io/service-account.name\":\"robot\"}},\"type\":"
+                                 "\"kubernetes.io/service-account-token\"}";
+    struct buf token = BUF_INIT;
+    again("POST", SECRETS, secret, 422);
+    ck_assert_ptr_nonnull(strstr(answer.text, "there is no ServiceAccount \\\"robot\\\""));
+    again("POST", "/api/v1/namespaces/default/serviceaccounts",
+          "{\"apiVersion\":\"v1\",\"kind\":\"ServiceAccount\",\"metadata\":{\"name\":\"robot\"}}",
+          201);
+    again("POST", SECRETS, secret, 201);
+    ck_assert_str_eq(value_of("namespace"), "ZGVmYXVsdA==");
+    ck_assert_str_ne(value_of("ca.crt"), "");
+    base64_decode(value_of("token"), &token);
+    char *version = mem_strdup(at(&answer, "metadata.resourceVersion"));
+    again("PUT", SECRETS "/robot", secret, 200);
+    ck_assert_str_eq(at(&answer, "metadata.resourceVersion"), version);
+    mem_free(version);
+    ck_assert_int_eq(ask_as(&rig, buf_text(&token), "", "GET", PODS, NULL, &answer), 403);
+    ck_assert_ptr_nonnull(strstr(answer.text, "system:serviceaccount:default:robot"));
+    again("DELETE", SECRETS "/robot", NULL, 200);
+    ck_assert_int_eq(ask_as(&rig, buf_text(&token), "", "GET", PODS, NULL, &answer), 401);
+    buf_fini(&token);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/secrets");
@@ -142,6 +172,7 @@ int main(void)
     tcase_add_test(tcase, apply_on_the_server_compares_plain_values);
     tcase_add_test(tcase, patches_see_the_plain_object);
     tcase_add_test(tcase, without_a_key_nothing_is_written_or_shown);
+    tcase_add_test(tcase, a_secret_may_hold_a_token_of_an_account);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

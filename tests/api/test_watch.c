@@ -265,6 +265,35 @@ START_TEST(bookmarks_say_how_far_a_quiet_watch_is)
 }
 END_TEST
 
+/* Both a later turn of the loop and a client that has read go on with a long beginning. */
+START_TEST(the_beginning_ends_once)
+{
+    static const char request[] = "GET " CONFIGS "?watch=1&sendInitialEvents=true HTTP/1.1\r\n\r\n";
+    struct rig_connection watch;
+    struct events events = {.count = 0};
+    char name[16];
+    size_t bookmarks_count = 0;
+    for (int i = 0; i < 60; i++) {
+        (void)snprintf(name, sizeof(name), "c%03d", i);
+        write_config("POST", name, "x");
+    }
+    rig.look_us = 500; /* four items a turn */
+    rig_connect(&rig, &watch);
+    rig_put(&watch, request, strlen(request));
+    rig.look_us = 0;
+    rig.turn++;
+    api_connection_writable(watch.connection);
+    rig_turn(&rig, 50);
+    take_events(&watch, &events);
+    for (size_t i = 0; i < events.count; i++)
+        bookmarks_count += strcmp(field_text(events.items[i], "type"), "BOOKMARK") == 0;
+    ck_assert_uint_eq(events.count, 61);
+    ck_assert_uint_eq(bookmarks_count, 1);
+    events_free(&events);
+    rig_hang_up(&watch);
+}
+END_TEST
+
 /* ---- pods: found by their key, and shown once more when they are gone */
 
 START_TEST(a_watch_of_pods_tells_of_each)
@@ -400,6 +429,7 @@ int main(void)
     tcase_add_test(tcase, what_a_change_brings_into_a_selection_is_added);
     tcase_add_test(tcase, a_selection_goes_on_where_the_list_was);
     tcase_add_test(tcase, bookmarks_say_how_far_a_quiet_watch_is);
+    tcase_add_test(tcase, the_beginning_ends_once);
     tcase_add_test(tcase, a_watch_of_pods_tells_of_each);
     tcase_add_test(tcase, a_list_is_read_page_by_page);
     tcase_add_test(tcase, what_changes_during_a_list_is_in_it_or_in_the_watch);

@@ -17,12 +17,12 @@ import sys
 EVERYWHERE = None
 # Symbols (a trailing * matches the rest), the modules that may import them, and why that keeps the core pure.
 ALLOWED = [
-    ("memchr memcmp memcpy memmove memset strchr strcmp strlen strncmp", EVERYWHERE,
+    ("memchr memcmp memcpy memmove memset strchr strcmp strcspn strlen strncat strncmp strrchr", EVERYWHERE,
      "work on memory that is handed in"),
-    ("strcasecmp strcspn strncasecmp strpbrk strrchr strspn strstr", {"spec", "base/podrules"}, "the same, for text from users"),
+    ("strcasecmp strcspn strncasecmp strpbrk strspn strstr", {"spec", "base/podrules"}, "the same, for text from users"),
     ("snprintf vsnprintf", EVERYWHERE,
      "format into memory; the core sets no locale and prints no floating point"),
-    ("qsort", EVERYWHERE, "every comparison is a total order, so the result does not depend on the algorithm"),
+    ("bsearch qsort", EVERYWHERE, "every comparison is a total order, so the result does not depend on the algorithm"),
     ("panic", EVERYWHERE, "an invariant of our own is broken: the process ends, nothing goes on"),
     ("abort fprintf stderr", {"base/panic"}, "the end itself"),
     ("calloc realloc malloc free", {"base/memory", "base/hash"},
@@ -31,7 +31,7 @@ ALLOWED = [
     ("inet_ntop inet_pton", {"base/address"}, "text to bytes and back, no socket"),
     ("ntohl ntohs", {"wire", "wire_runtime"}, "byte order of msgpack"),
     ("strerror", {"base/error"}, "words for a failed system call of a shell; the core itself makes none"),
-    ("strtoul", {"base/address"}, "digits to a number"),
+    ("strtoul", {"base/address", "spec"}, "digits to a number"),
     ("strtod strtol strtoull __errno_location", {"spec"}, "digits to a number, with its range error"),
     ("json_*", {"spec", "control"}, "jansson on memory; spec/json.c fixes the seed of its tables"),
     ("json_load_file json_loadf json_loadfd json_load_callback json_dump_file json_dumpf json_dumpfd", set(),

@@ -1,6 +1,7 @@
 /* Three nodes whose pods share a load: the autoscaler follows it, does not flap, and survives the
  * death of the node that decides. */
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,11 +11,13 @@
 
 #define DEPLOYMENT "deployments.apps/default/web"
 #define AUTOSCALER "horizontalpodautoscalers.autoscaling/default/web"
+#define INGRESS    "ingresses.networking.k8s.io/default/web"
 #define DECISION   "scaledecisions.shoal.dev/default/deployment.web"
 #define STEP_MS    15000
 
 static struct cluster c;
-static uint32_t load_milli; /* of all pods together */
+static uint32_t load_milli;     /* of all pods together */
+static uint32_t requests_milli; /* a second, that each machine passes on for the Ingress */
 
 static void put(const char *key, const char *text)
 {
@@ -28,6 +31,21 @@ static void put(const char *key, const char *text)
     cluster_run(&c, 50);
     mem_free(body);
     json_decref(json);
+}
+
+/* `metric` and what follows it in the spec, with ' for ". */
+static void put_autoscaler(const char *metric)
+{
+    char text[1000];
+    (void)snprintf(text, sizeof(text),
+                   "{'apiVersion':'autoscaling/v2','kind':'HorizontalPodAutoscaler','metadata':{"
+                   "'name':'web'},'spec':{'scaleTargetRef':{'apiVersion':'apps/v1','kind':"
+                   "'Deployment','name':'web'},'minReplicas':1,'maxReplicas':8,'metrics':[{%s}],"
+                   "'behavior':{'scaleDown':{'stabilizationWindowSeconds':60}}}}",
+                   metric);
+    for (char *letter = text; *letter != '\0'; letter++)
+        *letter = *letter == '\'' ? '"' : *letter;
+    put(AUTOSCALER, text);
 }
 
 static void put_deployment(int replicas)
@@ -54,13 +72,9 @@ static void setup(void)
     (void)cluster_agree(&c, 10000);
     cluster_run(&c, 1000);
     put_deployment(2);
-    put(AUTOSCALER,
-        "{\"apiVersion\":\"autoscaling/v2\",\"kind\":\"HorizontalPodAutoscaler\",\"metadata\":{"
-        "\"name\":\"web\"},\"spec\":{\"scaleTargetRef\":{\"apiVersion\":\"apps/v1\",\"kind\":"
-        "\"Deployment\",\"name\":\"web\"},\"minReplicas\":1,\"maxReplicas\":8,\"metrics\":[{"
-        "\"type\":\"Resource\",\"resource\":{\"name\":\"cpu\",\"target\":{\"type\":\"Utilization\","
-        "\"averageUtilization\":50}}}],\"behavior\":{\"scaleDown\":{"
-        "\"stabilizationWindowSeconds\":60}}}}");
+    put_autoscaler("'type':'Resource','resource':{'name':'cpu','target':{'type':'Utilization',"
+                   "'averageUtilization':50}}");
+    requests_milli = 0;
     cluster_run(&c, 3000);
 }
 
@@ -89,10 +103,17 @@ static void meter(void)
                                               .memory_kib = 1024};
             memcpy(uses[pod].pod_uid, peer->pods[pod].uid, sizeof(uses[pod].pod_uid));
         }
-        if (peer->brain != NULL && peer->pods_count > 0)
-            cluster_step(
-                &c, i,
-                &(struct event){.kind = EVENT_USAGE, .uses = uses, .uses_count = peer->pods_count});
+        struct wire_request_rate rate = {.requests_milli = requests_milli};
+        struct brain_object ingress;
+        bool counts = peer->brain != NULL && brain_object(peer->brain, INGRESS, &ingress);
+        if (counts)
+            memcpy(rate.object_uid, ingress.uid, sizeof(rate.object_uid));
+        const struct wire_usage usage = {.uses = uses,
+                                         .uses_count = peer->pods_count,
+                                         .rates = &rate,
+                                         .rates_count = counts ? 1 : 0};
+        if (peer->brain != NULL && usage.uses_count + usage.rates_count > 0)
+            cluster_step(&c, i, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
     }
 }
 
@@ -124,6 +145,28 @@ START_TEST(it_follows_the_load)
     ck_assert_uint_eq(run(60, 8), 0);
     (void)run(5000, 8);
     ck_assert_uint_eq(pods_count(), 8);
+}
+END_TEST
+
+/* All machines take requests: only their sum counts. */
+START_TEST(it_follows_requests)
+{
+    put(INGRESS, "{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"Ingress\",\"metadata\":{"
+                 "\"name\":\"web\"},\"spec\":{\"defaultBackend\":{\"service\":{\"name\":\"web\","
+                 "\"port\":{\"number\":80}}}}}");
+    put_autoscaler("'type':'Object','object':{'describedObject':{'apiVersion':"
+                   "'networking.k8s.io/v1','kind':'Ingress','name':'web'},'metric':{'name':"
+                   "'requests-per-second'},'target':{'type':'AverageValue','averageValue':'10'}}");
+    requests_milli = 20000;
+    (void)run(100, 6);
+    ck_assert_uint_eq(pods_count(), 6);
+    ck_assert_uint_eq(run(100, 4), 0);
+    requests_milli = 6000;
+    (void)run(100, 3);
+    ck_assert_uint_eq(pods_count(), 6); /* not before a minute is over */
+    (void)run(100, 6);
+    ck_assert_uint_eq(pods_count(), 2);
+    ck_assert_uint_eq(run(100, 8), 0);
 }
 END_TEST
 
@@ -166,6 +209,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, it_follows_the_load);
+    tcase_add_test(tcase, it_follows_requests);
     tcase_add_test(tcase, the_next_node_goes_on);
     tcase_add_test(tcase, who_scales_to_none_gets_none);
     suite_add_tcase(suite, tcase);

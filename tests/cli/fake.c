@@ -1,5 +1,6 @@
 #include "fake.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <http_parser.h>
 #include <stdlib.h>
@@ -266,10 +267,11 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
     struct fake_run run = {.code = -1};
     size_t out_bytes = 0;
     size_t err_bytes = 0;
-    char *argv[64] = {mem_strdup("shoal")};
+    char *copies[64] = {mem_strdup("shoal")}, *argv[64]; /* the parser moves those of argv */
     int argc = 1;
     for (; *arguments != NULL; arguments++)
-        argv[argc++] = mem_strdup(*arguments);
+        copies[argc++] = mem_strdup(*arguments);
+    memcpy(argv, copies, sizeof(argv));
     struct cli_io io = {
         .in = tmpfile(),
         .out = open_memstream(&run.out, &out_bytes),
@@ -294,8 +296,8 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
     run.opened_count = agent.opened_count;
     run.body_bytes = agent.body_bytes;
     run.body_was_chunked = agent.body_was_chunked;
-    for (int i = 0; i < argc; i++) /* getopt has put them into another order, none is lost */
-        mem_free(argv[i]);
+    for (int i = 0; i < argc; i++)
+        mem_free(copies[i]);
     return run;
 }
 
@@ -311,10 +313,14 @@ static char folder[64];
 static char paths[16][256];
 static size_t paths_count;
 
+/* Also what commands have written there. */
 static void remove_files(void)
 {
-    for (size_t i = 0; i < paths_count; i++)
-        (void)unlink(paths[i]);
+    DIR *files = opendir(folder);
+    for (struct dirent *entry; files != NULL && (entry = readdir(files)) != NULL;)
+        (void)unlinkat(dirfd(files), entry->d_name, 0);
+    if (files != NULL)
+        (void)closedir(files);
     (void)rmdir(folder);
 }
 

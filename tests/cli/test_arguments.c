@@ -49,6 +49,11 @@ static const struct misuse misuses[] = {
     {{"help", "gte"}, 2, "unknown command 'gte'; did you mean 'get'?"},
     {{"--sevrer", "x", "get", "pods"}, 2, "unknown option --sevrer; did you mean --server?"},
     {{"--server", "x", "help"}, 2, "help: it has no option --server"},
+    {{"-n", "x", "help"}, 2, "help: it has no option --namespace"},
+    {{"top"}, 2, "top: say of what: shoal top nodes, shoal top pods"},
+    {{"set", "env", "deploy/web", "A=b"}, 2, "unknown command 'set env': `shoal edit"},
+    {{"run", "x", "--image=web:1"}, 2, "shoal run --name x IMAGE"},
+    {{"events", "deploy/web", "--for", "deploy/web"}, 2, "either KIND/NAME or --for"},
 };
 
 START_TEST(test_misuse)
@@ -85,6 +90,7 @@ static const struct use uses[] = {
     {{"--server", "elsewhere", "get", "ns"}, "GET /api/v1/namespaces"},
     {{"get", "ns", "--server=elsewhere"}, "GET /api/v1/namespaces"},
     {{"get", "--", "ns"}, "GET /api/v1/namespaces"},
+    {{"-n", "prod", "get", "pods"}, "GET /api/v1/namespaces/prod/pods"},
     {{"get", "pod", "-n", "a/b c"}, "GET /api/v1/namespaces/a%2Fb%20c/pods"},
 };
 

@@ -58,6 +58,67 @@ START_TEST(test_describe_daemonset)
 }
 END_TEST
 
+START_TEST(test_describe_job)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /apis/batch/v1/namespaces/default/jobs/pi",
+         .status = 200,
+         .body = "{\"metadata\":{\"name\":\"pi\",\"namespace\":\"default\",\"uid\":\"d1\"},"
+                 "\"spec\":{\"completions\":3,\"parallelism\":2,\"backoffLimit\":6},\"status\":"
+                 "{\"succeeded\":1,\"active\":2}}"},
+        {.request = "GET " PODS, .status = 200, .body = LIST(RUNNING("pi-0", "m1"))},
+        {.request = "GET " EVENTS, .status = 200, .body = LIST("")},
+    };
+    struct fake_run run = FAKE_RUN(script, "describe", "job", "pi");
+    EXPECT_HAS(run.out, "3 wanted, 1 succeeded, 2 running, 0 failed");
+    EXPECT_HAS(run.out, "2 pods at once, 6 failures");
+    EXPECT_HAS(run.out, "  pi-0   m1     1/1     Running");
+    fake_run_fini(&run);
+}
+END_TEST
+
+#define DEBUGGED(state)                                                                            \
+    "{\"status\":{\"ephemeralContainerStatuses\":[{\"name\":\"d\",\"state\":{" state "}}]}}"
+
+#define DEBUGGED_LOG                                                                               \
+    {                                                                                              \
+        .request = "GET " PODS "/web-0/log?follow=true&container=d", .status = 200,                \
+        .body = "done\n"                                                                           \
+    }
+
+/* Nothing that the program writes is lost, also if it ends while the command is about to attach. */
+START_TEST(test_debug_of_what_ends_at_once)
+{
+    static const struct fake_exchange alone[] = {
+        {.request = "PATCH " PODS "/web-0/ephemeralcontainers", .status = 200, .body = "{}"},
+        {.request = "GET " PODS "/web-0", .status = 200, .body = DEBUGGED("\"running\":{}")},
+        DEBUGGED_LOG,
+        {.status = 200, .body = DEBUGGED("\"terminated\":{\"exitCode\":3}")},
+    };
+    static const struct fake_exchange attached[] = {
+        {.request = "PATCH " PODS "/web-0/ephemeralcontainers", .status = 200, .body = "{}"},
+        {.request = "GET " PODS "/web-0", .status = 200, .body = DEBUGGED("\"running\":{}")},
+        {.request =
+             "GET " PODS "/web-0/attach?stdout=true&stderr=true&stdin=true&tty=false&container=d",
+         .status = 409,
+         .body = "{\"message\":\"container d is not running\"}"},
+        DEBUGGED_LOG,
+        {.status = 200, .body = DEBUGGED("\"terminated\":{\"exitCode\":3}")},
+    };
+    struct fake_run run =
+        FAKE_RUN(alone, "debug", "web-0", "--image", "tools:1", "-c", "d", "--", "ps");
+    ck_assert_str_eq(run.err, "");
+    ck_assert_str_eq(run.out, "done\n");
+    ck_assert_int_eq(run.code, 3);
+    fake_run_fini(&run);
+    run = FAKE_RUN(attached, "debug", "-i", "web-0", "--image", "tools:1", "-c", "d", "--", "ps");
+    ck_assert_str_eq(run.err, "");
+    ck_assert_str_eq(run.out, "done\n");
+    ck_assert_int_eq(run.code, 3);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_describe_deployment_and_node)
 {
     static const struct fake_exchange deployment[] = {
@@ -97,10 +158,17 @@ START_TEST(test_status)
          .status = 200,
          .body = LIST(NODE("m2", "suspect", "Unknown") "," NODE("m1", "alive", "True"))},
         {.request = "GET /apis/apps/v1/deployments", .status = 200, .body = LIST(DEPLOYMENT)},
+        {.request = "GET /apis/apps/v1/statefulsets", .status = 200, .body = LIST("")},
         {.request = "GET /apis/apps/v1/daemonsets", .status = 200, .body = LIST(DAEMONSET)},
+        {.request = "GET /apis/apps/v1/replicasets", .status = 200, .body = LIST("")},
+        {.request = "GET /api/v1/replicationcontrollers", .status = 200, .body = LIST("")},
         {.request = "GET /api/v1/pods",
          .status = 200,
          .body = LIST(RUNNING("web-0", "m1") "," RUNNING("web-1", "m2") "," KILLED)},
+        {.request = "GET /apis/networking.k8s.io/v1/ingresses",
+         .status = 200,
+         .body = LIST("{\"metadata\":{\"name\":\"shop\"}},{\"metadata\":{\"name\":\"next\","
+                      "\"annotations\":{\"shoal.dev/canary-stopped\":\"too many errors\"}}}")},
     };
     struct fake_run run = FAKE_RUN(script, "status");
     ck_assert_int_eq(run.code, 0);
@@ -120,7 +188,8 @@ START_TEST(test_status)
                      "  node m2: suspect for 61s\n"
                      "  deployment.apps/web slot 2: no node has enough cpu\n"
                      "  daemonset.apps/watch: m2: not enough memory\n"
-                     "  pod/eater on m3: CrashLoopBackOff: back-off 20s?[2J\n");
+                     "  pod/eater on m3: CrashLoopBackOff: back-off 20s?[2J\n"
+                     "  canary ingress/next: too many errors\n");
     fake_run_fini(&run);
 }
 END_TEST
@@ -144,6 +213,9 @@ START_TEST(test_status_groups_by_cause)
                   "\"ordinal\":0,\"reason\":\"waiting on m1\"},{\"ordinal\":1,\"reason\":"
                   "\"no room\"}]}}")},
         {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
         {.status = 200,
          .body = LIST(PULLING("a", "m1", "10") "," PULLING("b", "m2", "20") "," PULLING(
              "c", "m1",
@@ -160,6 +232,7 @@ START_TEST(test_status_groups_by_cause)
                                      "\"HTTP status "
                                      "503\"}],\"containerStatuses\":[{\"name\":\"c\",\"ready\":"
                                      "false,\"state\":{\"running\":{}}}]}}")},
+        {.status = 200, .body = LIST("")},
     };
     struct fake_run run = FAKE_RUN(script, "status");
     EXPECT_HAS(run.out, "Not well\n"
@@ -176,6 +249,10 @@ START_TEST(test_status_of_an_empty_cluster)
     static const struct fake_exchange script[] = {
         {.status = 200, .body = "{\"node\":\"m1\"}"},
         {.status = 200, .body = LIST(NODE("m1", "alive", "True"))},
+        {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
@@ -253,11 +330,32 @@ START_TEST(test_gossip_trace)
 }
 END_TEST
 
+START_TEST(test_top_of_the_last_hour)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /apis/metrics.k8s.io/v1beta1/namespaces/default/pods/web?sinceSeconds=600",
+         .status = 200,
+         .body = "{\"hour\":[[1000,0,1024,0,10],[1015,8,20480,0,20480],[1030,4,1024,0,10]]}"}};
+    struct fake_run run = FAKE_RUN(script, "top", "pod", "web", "--since", "10m");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "LAST 30s");
+    EXPECT_HAS(run.out, "cpu        0m       4m       8m       ▁█▄\n");
+    EXPECT_HAS(run.out, "memory     1024Ki   7509Ki   20Mi     ▁█▁\n");
+    EXPECT_HAS(run.out, "sent       10/s     6833/s   20Ki/s   ▁█▁\n");
+    fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("top", "pods", "--since", "10m");
+    ck_assert_int_eq(run.code, 2);
+    EXPECT_HAS(run.err, "--since is for one pod or node");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_logs)
 {
     static const struct fake_exchange script[] = {
-        {.request = "GET " PODS "/web-0/log?container=a%20b&tailLines=5&sinceSeconds=2&follow=true&"
-                    "previous=true&timestamps=true",
+        {.request =
+             "GET " PODS "/web-0/log?container=a%20b&tailLines=5&sinceSeconds=2&previous=true&"
+             "follow=true&timestamps=true",
          .status = 200,
          .body = "one\n\033[1mtwo\n",
          .chunked = true}};
@@ -268,17 +366,28 @@ START_TEST(test_logs)
     fake_run_fini(&run);
     static const struct fake_exchange of_deployment[] = {
         {.request = "GET " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT},
-        {.request = "GET " PODS,
-         .status = 200,
-         .body = LIST(KILLED "," RUNNING("web-0", "m1") "," RUNNING("web-1", "m1"))},
-        {.request = "GET " PODS "/web-0/log?follow=false&previous=false&timestamps=false",
+        {.request = "GET " PODS, .status = 200, .body = LIST(RUNNING("web-0", "m1"))},
+        {.request = "GET " PODS "/web-0/log?container=web&follow=false&timestamps=false",
          .status = 200,
          .body = "x"},
     };
     run = FAKE_RUN(of_deployment, "logs", "deployment/web");
     ck_assert_int_eq(run.code, 0);
     ck_assert_str_eq(run.out, "x");
-    ck_assert_str_eq(run.err, "shoal: web has 2 pods; this is web-0\n");
+    ck_assert_str_eq(run.err, "");
+    fake_run_fini(&run);
+    static const struct fake_exchange of_service[] = {
+        {.request = "GET /api/v1/namespaces/default/services/web",
+         .status = 200,
+         .body = "{\"spec\":{\"selector\":{\"app\":\"eater\"}}}"},
+        {.request = "GET " PODS, .status = 200, .body = LIST(RUNNING("web-0", "m1") "," KILLED)},
+        {.request = "GET " PODS "/eater/log?container=main&follow=false&timestamps=false",
+         .status = 200,
+         .body = "x"},
+    };
+    run = FAKE_RUN(of_service, "logs", "svc/web");
+    ck_assert_str_eq(run.err, "");
+    ck_assert_str_eq(run.out, "x");
     fake_run_fini(&run);
     static const struct fake_exchange waiting[] = {
         {.status = 200,
@@ -461,12 +570,15 @@ int main(void)
     tcase_set_timeout(tcase, 30);
     tcase_add_test(tcase, test_describe_pod);
     tcase_add_test(tcase, test_describe_daemonset);
+    tcase_add_test(tcase, test_describe_job);
+    tcase_add_test(tcase, test_debug_of_what_ends_at_once);
     tcase_add_test(tcase, test_describe_deployment_and_node);
     tcase_add_test(tcase, test_status);
     tcase_add_test(tcase, test_status_groups_by_cause);
     tcase_add_test(tcase, test_status_of_an_empty_cluster);
     tcase_add_test(tcase, test_gossip_status);
     tcase_add_test(tcase, test_gossip_trace);
+    tcase_add_test(tcase, test_top_of_the_last_hour);
     tcase_add_test(tcase, test_logs);
     tcase_add_test(tcase, test_image_load);
     tcase_add_test(tcase, test_image_list);

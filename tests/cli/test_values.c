@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "service_port.h"
 #include "spec/amount.h"
 #include "spec/field.h"
 #include "spec/when.h"
@@ -232,6 +233,37 @@ START_TEST(test_tables)
 }
 END_TEST
 
+static const struct {
+    uint16_t port, found; /* found 0: refused */
+    const char *says;
+} service_ports[] = {
+    {80, 8080, NULL},
+    {443, 8443, NULL},
+    {53, 53, NULL},
+    {8080, 0, "service web has no port 8080; it has: 80, 443, 53, 9"},
+    {9, 0, "pod web-0 has no port called absent"},
+};
+
+START_TEST(test_ports_of_services)
+{
+    json_t *service =
+        json_pack("{s:{s:s}, s:{s:[{s:i, s:i}, {s:i, s:s}, {s:i}, {s:i, s:s}]}}", "metadata",
+                  "name", "web", "spec", "ports", "port", 80, "targetPort", 8080, "port", 443,
+                  "targetPort", "tls", "port", 53, "port", 9, "targetPort", "absent");
+    json_t *pod = json_pack("{s:{s:s}, s:{s:[{}, {s:[{s:s, s:i}]}]}}", "metadata", "name", "web-0",
+                            "spec", "containers", "ports", "name", "tls", "containerPort", 8443);
+    struct error error = ERROR_INIT;
+    uint16_t found = 0;
+    int result = service_port_find(service, pod, service_ports[_i].port, &found, &error);
+    ck_assert_int_eq(result, service_ports[_i].says == NULL ? 0 : -1);
+    ck_assert_uint_eq(found, service_ports[_i].found);
+    if (result < 0)
+        ck_assert_str_eq(error.message, service_ports[_i].says);
+    json_decref(service);
+    json_decref(pod);
+}
+END_TEST
+
 #define ADD(name, table)                                                                           \
     tcase_add_loop_test(tcase, name, 0, (int)(sizeof(table) / sizeof((table)[0])))
 
@@ -245,6 +277,7 @@ int main(void)
     ADD(test_cores, cores);
     ADD(test_sizes, sizes);
     ADD(test_used, used);
+    ADD(test_ports_of_services, service_ports);
     tcase_add_test(tcase, test_ages);
     tcase_add_test(tcase, test_fields);
     tcase_add_test(tcase, test_tables);

@@ -160,6 +160,61 @@ START_TEST(test_create)
 }
 END_TEST
 
+START_TEST(test_create_secret)
+{
+    static const char *const wrong[][6] = {
+        {"create", "secret", "tls", "t", "--cert", "c"}, /* without a key */
+        {"create", "secret", "tls", "t"},
+        {"create", "secret", "docker-registry", "r"},
+        {"create", "secret", "opaque", "o"},
+    };
+    const char *cert = fake_file("cert", "C"), *key = fake_file("key", "K");
+    struct fake_run run = FAKE_RUN_ALONE("create", "secret", "generic", "s", "--from-literal",
+                                         "a=b", "--dry-run=client", "-o", "yaml");
+    ck_assert_str_eq(run.out, "apiVersion: v1\ndata:\n  a: Yg==\nkind: Secret\nmetadata:\n"
+                              "  name: s\n");
+    fake_run_fini(&run);
+    run =
+        FAKE_RUN_ALONE("create", "secret", "tls", "t", "--cert", cert, "--key", key, "-o", "yaml");
+    EXPECT_HAS(run.out, "  tls.crt: Qw==\n  tls.key: Sw==\n");
+    EXPECT_HAS(run.out, "type: kubernetes.io/tls\n");
+    fake_run_fini(&run);
+    static const struct fake_exchange checked[] = {
+        {.request = "POST /api/v1/namespaces/default/secrets?fieldManager=shoal-create&dryRun=All",
+         /* {"auths":{"r.example":{"username":"u","password":"p","auth":"dTpw"}}} */
+         .contains = "\".dockerconfigjson\":\"eyJhdXRocyI6eyJyLmV4YW1wbGUiOnsidXNlcm5hbWUiOiJ1Iiwi"
+                     "cGFzc3dvcmQiOiJwIiwiYXV0aCI6ImRUcHcifX19\"",
+         .status = 201,
+         .body = "{}"}};
+    run = FAKE_RUN(checked, "create", "secret", "docker-registry", "r", "--docker-server",
+                   "r.example", "--docker-username", "u", "--docker-password", "p", "--dry-run");
+    ck_assert_str_eq(run.out, "secret/r created (dry run)\n");
+    fake_run_fini(&run);
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        run = fake_run_list(NULL, 0, wrong[i]);
+        ck_assert_int_eq(run.code, 2);
+        fake_run_fini(&run);
+    }
+}
+END_TEST
+
+START_TEST(test_patch_command)
+{
+    static const struct fake_exchange script[] = {{.request = "PATCH " DEPLOYMENTS "/web",
+                                                   .contains = "{\"spec\":{\"replicas\":2}}",
+                                                   .status = 200,
+                                                   .body = "{}"}};
+    struct fake_run run =
+        FAKE_RUN(script, "patch", "deploy", "web", "-p", "{\"spec\": {\"replicas\": 2}}");
+    ck_assert_str_eq(run.out, "deployment.apps/web patched\n");
+    fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("patch", "deploy", "web", "-p", "spec: x");
+    ck_assert_int_eq(run.code, 2);
+    EXPECT_HAS(run.err, "--patch is not JSON");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_create_job)
 {
     static const struct fake_exchange script[] = {
@@ -235,6 +290,8 @@ int main(void)
     tcase_add_test(tcase, test_edit);
     tcase_add_test(tcase, test_explain);
     tcase_add_test(tcase, test_create);
+    tcase_add_test(tcase, test_create_secret);
+    tcase_add_test(tcase, test_patch_command);
     tcase_add_test(tcase, test_create_job);
     tcase_add_test(tcase, test_expose);
     tcase_add_test(tcase, test_delete_by_labels);

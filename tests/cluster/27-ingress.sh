@@ -1,6 +1,10 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
 # Ingresses: requests from the outside (m6) to every machine, and what must not disturb them.
+# shellcheck source=scripts/lib/registry.sh
+source "$SHOAL_ROOT/scripts/lib/registry.sh"
+# shellcheck source=tests/lib/kubectl.sh
+source "$SHOAL_ROOT/tests/lib/kubectl.sh"
 
 # ingress_shop IMAGE REPLICAS
 ingress_shop() {
@@ -89,13 +93,37 @@ YAML
         "$(machine_exec m6 curl -sS -o /dev/null -w '%{http_code} %{redirect_url}' -H 'Host: shop.example' "http://$(machine_address m4)/" </dev/null)"
     machine_exec m1 shoal delete ingress secure
     machine_exec m1 shoal delete secret shop-tls
+    _a_service_waits_for_port_80
     then_no_shop
     expect_soon 5 "the port is closed" eval '! ingress_page m1 2>/dev/null'
 }
 
-# A pod behind /echo that sends back what comes, and on m6 somebody who keeps talking to it through m1.
-open_socket() {
-    machine_exec m1 shoal apply -f - <<'YAML'
+# A Service of type LoadBalancer that comes later takes no request of the Ingresses, and says so; and the other way round.
+late_service() {
+    cat <<YAML
+apiVersion: v1
+kind: Service
+metadata: {name: late}
+spec: {type: LoadBalancer, selector: {app: $1}, ports: [{port: 80, targetPort: http}]}
+YAML
+}
+_a_service_waits_for_port_80() {
+    late_service nobody | machine_exec m1 shoal apply -f -
+    expect_match "who has it" "port 80 of the machines leads to the Ingresses" "$(machine_exec m3 shoal describe service late)"
+    expect_match "as an event" "PortTaken.*leads to the Ingresses" "$(machine_exec m2 shoal get events)"
+    _page_everywhere "version 1" || fail "the Service has taken the port"
+    machine_exec m1 shoal delete ingress shop
+    late_service shop | machine_exec m1 shoal apply -f -
+    expect_soon 10 "then the port leads to the Service" _page_everywhere "version 1"
+    ingress_shop shoal.example/web:1 2 | machine_exec m1 shoal apply -f -
+    expect_match "the Ingress says so" "port 80 of the machines leads to Service default/late" "$(machine_exec m4 shoal describe ingress shop)"
+    machine_exec m1 shoal delete service late
+    expect_soon 10 "and back to the Ingresses" _page_everywhere "version 1"
+}
+
+# A pod behind /echo, and behind a node port, that sends back what comes.
+echo_pod() {
+    cat <<'YAML'
 apiVersion: v1
 kind: Pod
 metadata: {name: echo, labels: {app: echo}}
@@ -120,7 +148,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata: {name: echo}
-spec: {selector: {app: echo}, ports: [{port: 8080}]}
+spec: {type: NodePort, selector: {app: echo}, ports: [{port: 8080}]}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
@@ -129,21 +157,75 @@ spec:
   rules:
     - http: {paths: [{path: /echo, pathType: Prefix, backend: {service: {name: echo, port: {number: 8080}}}}]}
 YAML
-    machine_spawn m6 socket python3 -c '
-import socket, time
+}
+then_no_echo() {
+    machine_exec m1 shoal delete ingress echo
+    machine_exec m1 shoal delete service echo
+    machine_exec m1 shoal delete pod echo
+}
+
+# socket_open MACHINE TITLE ADDRESS PORT: a WebSocket from the machine to the echo pod, on which something comes and goes
+# until its end. It is opened once. socket_lives MACHINE TITLE: answers still come.
+socket_open() {
+    machine_spawn "$1" "$2" python3 -c '
+import socket, sys, time
 answer = b""
 while b" 101 " not in answer:
     time.sleep(0.1)
-    client = socket.create_connection(("10.77.0.11", 80), 10)
-    client.sendall(b"GET /echo HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
-    answer = client.recv(4096)
+    try:
+        client = socket.create_connection((sys.argv[1], int(sys.argv[2])), 10)
+        client.sendall(b"GET /echo HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+        answer = client.recv(4096)
+    except OSError:
+        pass
 while True:
     client.sendall(b"ping")
     print(client.recv(4).decode(), flush=True)
-    time.sleep(0.05)'
-    expect_soon 15 "the socket is open" _pings 1
+    time.sleep(0.05)' "$3" "$4"
+    expect_soon 15 "$1 has an open socket to $3" _pings "$1" "$2" 1
 }
-_pings() { (($(grep -c ping "$(machine_log m6 socket)") >= $1)); }
+socket_lives() {
+    : >"$(machine_log "$1" "$2")"
+    expect_soon 5 "the $2 of $1 is still open" _pings "$1" "$2" 5
+}
+_pings() { (($(grep -c ping "$(machine_log "$1" "$2")") >= $3)); }
+
+# name_at MACHINE NAME: what pods there are told.
+name_at() {
+    # shellcheck disable=SC2016
+    machine_exec "$1" sh -c 'busybox nslookup "$0" "$(ip -4 -o address show shoal0 | sed "s/.*inet \([0-9.]*\).*/\1/")"' "$2"
+}
+
+case_connections_outlive_agents() {
+    local address port name
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    echo_pod | machine_exec m1 shoal apply -f -
+    address=$(service_get m1 echo .spec.clusterIP)
+    port=$(service_get m1 echo '.spec.ports[0].nodePort')
+    socket_open m6 websocket "$(machine_address m1)" 80
+    socket_open m6 connection "$(machine_address m2)" "$port"
+    socket_open m3 connection "$address" 8080
+    for name in $(cluster_names); do machine_signal "$name" agent KILL; done
+    socket_lives m6 websocket
+    socket_lives m6 connection
+    socket_lives m3 connection
+    for name in $(cluster_names); do
+        expect_match "a name while no agent runs on $name" "$address" "$(name_at "$name" echo.default.svc.cluster.local)"
+    done
+    for name in $(cluster_names); do cluster_agent_spawn "$name"; done
+    for name in $(cluster_names); do cluster_await_agent "$name"; done
+    cluster_await_members m1 "$CLUSTER_SIZE"
+    await_ready m1 1
+    socket_lives m6 websocket
+    socket_lives m6 connection
+    socket_lives m3 connection
+    machine_signal m6 websocket KILL
+    machine_signal m6 connection KILL
+    machine_signal m3 connection KILL
+    then_no_echo
+    then_clean
+}
 
 case_no_request_fails_while_everything_changes() {
     local name
@@ -154,7 +236,8 @@ case_no_request_fails_while_everything_changes() {
     expect_soon 5 "every machine has the page" _page_everywhere "version 1"
     for name in $(cluster_names); do urls+=("http://$(machine_address "$name")/"); done
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
-    open_socket
+    echo_pod | machine_exec m1 shoal apply -f -
+    socket_open m6 socket "$(machine_address m1)" 80
     load_begin m6 --keep 300 "${urls[@]}"
     machine_exec m2 shoal set image deployment/shop web=shoal.example/web:2
     machine_exec m2 shoal rollout status deployment/shop >/dev/null
@@ -168,11 +251,136 @@ case_no_request_fails_while_everything_changes() {
     await_ready m1 3
     expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"
     expect_soon 5 "every machine has the new page" _page_everywhere "version 2"
-    : >"$(machine_log m6 socket)"
-    expect_soon 5 "the socket is still open" _pings 5
+    socket_lives m6 socket
     machine_signal m6 socket TERM
-    machine_exec m1 shoal delete ingress echo
+    then_no_echo
+    then_no_shop
+}
+
+# ingress_canary WEIGHT: a second version of the shop.
+ingress_canary() {
+    cat <<YAML
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: canary
+  annotations:
+    nginx.ingress.kubernetes.io/canary: "true"
+    nginx.ingress.kubernetes.io/canary-weight: "$1"
+    nginx.ingress.kubernetes.io/canary-by-header: X-Canary
+    nginx.ingress.kubernetes.io/canary-by-cookie: version
+spec:
+  rules:
+    - http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: canary, port: {name: web}}}}]}
+YAML
+}
+# canary_share MACHINE COUNT [CURL ARGUMENT...]: how many of so many requests get version 2.
+canary_share() { machine_exec m6 curl -sS -m 10 "${@:3}" "http://$(machine_address "$1")/?[1-$2]" </dev/null | grep -c "version 2"; }
+
+_canary_counted() {
+    machine_exec "$1" shoal describe ingress canary | tr '\n' ' ' |
+        grep -qE 'canary +20 of 100 +[0-9]{2,3} +0 +shop +the rest +[0-9]{3} +0' || return 1
+    machine_exec "$1" curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics |
+        grep -q 'requests_total{ingress="default/canary",.*service="default/canary",code="2xx"} [0-9]'
+}
+
+case_a_canary_takes_its_share() {
+    local name count
+    local -a urls=()
+    given_cluster
+    ingress_shop shoal.example/web:1 1 | machine_exec m1 shoal apply -f -
+    ingress_shop shoal.example/web:2 1 | sed 's/shop/canary/g; /^apiVersion: networking/,$d' | machine_exec m1 shoal apply -f -
+    await_ready m1 2
+    expect_soon 5 "every machine has the page" _page_everywhere "version 1"
+    ingress_canary 20 | machine_exec m2 shoal apply -f -
+    expect_soon 5 "the header chooses everywhere" _page_everywhere "version 2" -H "X-Canary: always"
+    count=$(canary_share m3 500)
+    ((count >= 55 && count <= 145)) || fail "$count of 500 requests went to the canary, instead of about 100"
+    expect_soon 5 "requests are counted by version" _canary_counted m3
+    expect_match "a user with the cookie" "^50$" "$(canary_share m4 50 -b version=always)"
+    expect_match "and one without" "^0$" "$(canary_share m4 50 -b version=never)"
+    for name in $(cluster_names); do urls+=("http://$(machine_address "$name")/"); done
+    load_begin m6 --keep 300 "${urls[@]}"
+    ingress_canary 100 | machine_exec m3 shoal apply -f -
+    expect_soon 5 "the canary has all" _page_everywhere "version 2"
+    machine_exec m1 shoal delete deployment canary
+    expect_soon 10 "without pods it has none" _page_everywhere "version 1"
+    machine_exec m1 shoal delete ingress canary
+    expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"
+    machine_exec m1 shoal delete service canary
+    then_no_shop
+}
+
+# A version whose every answer is 500.
+ingress_broken() {
+    echo_pod | sed 's/101 Switching.*websocket/500 Broken\\r\\nContent-Length: 0\\r\\nConnection: close/; s/exec cat/exit/
+        /^apiVersion: networking/,$d'
+    echo ---
+    ingress_canary 50 | sed 's/name: canary, port: {name: web}/name: echo, port: {number: 8080}/
+        s/^  annotations:/&\n    shoal.dev\/canary-max-errors: "5%"/'
+}
+_canary_is_stopped() {
+    canary_share m2 100 >/dev/null
+    machine_exec "$1" shoal describe ingress canary | grep -q "canary is stopped: .* of .* requests .* allowed are 5%"
+}
+
+case_a_failing_canary_is_stopped() {
+    local output
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    ingress_shop shoal.example/web:1 1 | machine_exec m1 shoal apply -f -
+    ingress_broken | machine_exec m1 shoal apply -f -
+    await_ready m1 2
+    expect_soon 15 "the canary is stopped" _canary_is_stopped m4
+    expect_soon 5 "every machine has the other version alone" eval \
+        '[[ $(machine_exec m6 curl -sS "http://$(machine_address m5)/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
+    expect_match "status" "canary ingress/canary: .* requests at one machine have failed" "$(machine_exec m3 shoal status)"
+    expect_match "events" "CanaryStopped" "$(machine_exec m3 shoal get events)"
+    # It goes on with copies: these fail, too, but no client sees it.
+    load_begin m6 --keep 100 "http://$(machine_address m2)/"
+    machine_exec m1 shoal annotate ingress canary shoal.dev/canary-stopped- shoal.dev/canary-mirror=true
+    output=$(machine_exec m1 shoal describe ingress canary)
+    expect_match "it goes on" "copies of 50 of 100" "$output"
+    expect_soon 15 "it is stopped again" _canary_is_stopped m1
+    expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
+    machine_exec m1 shoal delete ingress canary
     machine_exec m1 shoal delete service echo
     machine_exec m1 shoal delete pod echo
     then_no_shop
+}
+
+# What a user of Kubernetes brings along: manifests, an image in a registry, and kubectl.
+case_a_site_needs_nothing_but_kubectl() {
+    local name file=$MACHINES_DIR/shared/site.yaml
+    local -a urls=()
+    given_cluster
+    kubectl_start "${KUBECTL:-}"
+    registry_start m6
+    cp -- "$SHOAL_CACHE"/images/web-[12].tar "$MACHINES_DIR/shared/"
+    registry_push m6 "oci-archive:$MACHINES_DIR/shared/web-1.tar" site:1
+    registry_push m6 "oci-archive:$MACHINES_DIR/shared/web-2.tar" site:2
+    sed "s|shoal.example/web|$REGISTRY_HOST/site|" "$SHOAL_ROOT/examples/site.yaml" - >"$file" <<'YAML'
+---
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata: {name: site}
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: site}
+  minReplicas: 3
+  maxReplicas: 6
+  metrics: [{type: Resource, resource: {name: cpu, target: {type: AverageValue, averageValue: 500m}}}]
+YAML
+    expect_match "apply" "ingress.networking.k8s.io/site created.*autoscaler.autoscaling/site created" "$(k m1 apply -f "$file")"
+    expect_match "rollout" "successfully rolled out" "$(k m2 rollout status deployment/site --timeout=60s)"
+    expect_soon 5 "every machine has the page" _page_everywhere "version 1"
+    for name in $(cluster_names); do urls+=("http://$(machine_address "$name")/"); done
+    load_begin m6 --keep 200 "${urls[@]}"
+    expect_match "set image" "image updated" "$(k m3 set image deployment/site "web=$REGISTRY_HOST/site:2")"
+    expect_match "update" "successfully rolled out" "$(k m4 rollout status deployment/site --timeout=60s)"
+    expect_soon 5 "every machine has the new page" _page_everywhere "version 2"
+    expect_match "requests" '[0-9]{3,} requests, 0 failed' "$(load_end m6)"
+    expect_match "autoscaler" "site +Deployment/site +.*/500m +3 +6 +3" "$(k m5 get hpa)"
+    k m1 delete -f "$file"
+    machine_signal m6 registry KILL
+    then_clean
 }

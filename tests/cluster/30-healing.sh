@@ -21,7 +21,8 @@ case_a_dead_machine_is_replaced_and_comes_back() {
     cluster_agent_start "$victim"
     cluster_await_members m1 5
     await_ready m1 10
-    expect_equal "pods are not doubled" 10 "$(pods_count "$victim")"
+    # It gets work, and the new pods start first.
+    expect_soon 20 "pods are not doubled" eval '[[ $(pods_count "$victim") == 10 ]]'
     then_deleted web
 }
 

@@ -45,3 +45,100 @@ case_a_rollout_with_host_ports_and_its_repair_wait_for_nothing() {
     machine_exec m1 shoal delete deployment web-1
     then_clean
 }
+
+case_pods_that_must_be_apart_wait_with_the_reason() {
+    local rule='{podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: web}}}]}}'
+    given_cluster
+    spread_web 1 "s|^    spec:\$|    spec:\n      affinity: $rule|; s|replicas: 4|replicas: 6|" | machine_exec m2 shoal apply -f -
+    await_ready m1 5
+    expect_equal "pods on one machine" 1 "$(most_together)"
+    expect_match "why the sixth waits" 'podAntiAffinity: a pod that it must be apart from has the same kubernetes.io/hostname' \
+        "$(machine_exec m4 shoal describe deployment web-1)"
+    expect_match "what each node says" $'Slot .*\nNODE +VERDICT.*\nm3 +podAntiAffinity.*Next: a node takes it as soon as' \
+        "$(machine_exec m4 shoal why web-1)"
+    expect_equal "the same from another peer" "$(machine_exec m4 shoal why web-1)" "$(machine_exec m1 shoal why deployment/web-1)"
+    expect_soon 20 "an event tells it" eval '[[ $(machine_exec m5 shoal events) == *podAntiAffinity* ]]'
+    expect_match "of a pod that runs" 'runs the pod.*Next: it stays; if it lost m[1-5]' \
+        "$(machine_exec m1 shoal why pod "$(pods m1 '.items[0].metadata.name')")"
+    expect_fail 1 machine_exec m1 shoal why nobody
+    expect_match "what is not there" 'no pod and no workload in default is called nobody' "$output"
+    machine_exec m1 shoal delete deployment web-1
+    then_clean
+}
+
+# Each machine has room for one of these.
+case_an_important_pod_takes_the_place_of_another() {
+    local milli class='s|^    spec:$|    spec:\n      priorityClassName: important|'
+    given_cluster
+    machine_exec m1 shoal apply -f - <<<'{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: important}, value: 1000}'
+    milli=$(machine_exec m1 shoal get node m1 -o json | jq -r '.status.allocatable.cpu | if endswith("m") then .[:-1] | tonumber else tonumber * 1000 end * 3 / 5 | floor')
+    spread_web 1 "s|replicas: 4|replicas: 5|; s|cpu: 10m|cpu: ${milli}m|" | machine_exec m1 shoal apply -f -
+    await_ready m1 5
+    spread_web 2 "s|replicas: 4|replicas: 2|; s|cpu: 10m|cpu: ${milli}m|; $class" | machine_exec m3 shoal apply -f -
+    expect_soon 15 "the important ones run" eval '[[ $(pods m2 "[.items[] | select(ready and (.metadata.name | startswith(\"web-2\")))] | length") == 2 ]]'
+    expect_equal "the others that still run" 3 "$(pods m2 '[.items[] | select(ready and (.metadata.name | startswith("web-1")))] | length')"
+    expect_match "why the others wait" 'not enough cpu' "$(machine_exec m4 shoal why web-1)"
+    machine_exec m1 shoal delete deployment web-2
+    await_ready m1 5
+    expect_fail 1 machine_exec m1 shoal delete priorityclass system-node-critical
+    machine_exec m1 shoal delete deployment web-1
+    machine_exec m1 shoal delete priorityclass important
+    then_clean
+}
+
+# on_machine MACHINE: how many Ready pods it has.
+on_machine() { pods m1 "[.items[] | select(ready and .spec.nodeName == \"$1\")] | length"; }
+
+case_a_machine_that_comes_back_gets_work() {
+    local n
+    given_cluster
+    machine_power_off m5
+    for n in 1 2 3 4 5; do spread_web "$n" | machine_exec m1 shoal apply -f -; done
+    await_ready m1 20 m5 20
+    machine_power_on m5
+    cluster_agent_start m5
+    cluster_await_members m1 5
+    expect_soon 20 "m5 has its share" eval '(($(on_machine m5) >= 3))'
+    await_ready m1 20
+    expect_equal "no more than its share" 1 "$(($(on_machine m5) <= 5))"
+    machine_exec m1 shoal delete deployment web-1 web-2 web-3 web-4 web-5
+    then_clean
+}
+
+case_a_plan_says_what_apply_then_does() {
+    local pack='s|^metadata:$|metadata:\n  annotations: {shoal.dev/placement: pack}|; ' plan
+    given_cluster
+    plan=$(spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m2 shoal plan -f -)
+    expect_match "before it is there" 'deployment.apps/web-1 would be created.*5 pods start on( m[1-5]){5}' "$plan"
+    expect_fail 1 machine_exec m1 shoal get deployment web-1
+    spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m1 shoal apply -f -
+    await_ready m1 5
+    expect_match "the same again" 'would stay as it is.*5 pods stay' "$(spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m3 shoal plan -f -)"
+    expect_match "another image, and fewer" 'would be changed.*4 pods are replaced.*1 pod stops' "$(spread_web 1 "s|web:1|web:2|" | machine_exec m3 shoal plan -f -)"
+    expect_equal "nothing has happened" 5 "$(pods_count m1)"
+    spread_web 2 "$pack" | machine_exec m4 shoal apply -f -
+    await_ready m1 9
+    expect_equal "pods that pack are on one machine" 4 "$(most_together)"
+    machine_exec m1 shoal delete deployment web-1 web-2
+    then_clean
+}
+
+# As kubectl says it, and with the version that worked back in its place.
+case_a_rollout_that_fails_is_told_and_undone() {
+    local broken='s|^spec:$|spec:\n  progressDeadlineSeconds: 4|; s|web:1|none:1|'
+    given_cluster
+    kubectl_start
+    spread_web 1 | machine_exec m1 shoal apply -f - --wait
+    expect_soon 10 "the first version is known to work" eval 'k m2 rollout history deployment/web-1 >/dev/null && machine_exec m2 shoal rollout history deployment/web-1 | grep -q complete'
+    spread_web 1 "$broken" | machine_exec m1 shoal apply -f -
+    expect_fail 1 k m2 rollout status deployment/web-1 --timeout=60s
+    expect_match "what kubectl says" "exceeded its progress deadline" "$output"
+    expect_fail 1 machine_exec m3 shoal rollout status deployment/web-1
+    expect_match "what shoal says" "the rollout of deployment.apps/web-1 failed" "$output"
+    machine_exec m1 shoal annotate deployment/web-1 shoal.dev/undo-on-failure=true
+    spread_web 1 "$broken; s|none:1|none:2|" | machine_exec m1 shoal apply -f -
+    expect_fail 1 machine_exec m3 shoal rollout status deployment/web-1
+    expect_soon 10 "all run what worked" all_run shoal.example/web:1
+    machine_exec m1 shoal delete deployment web-1
+    then_clean
+}

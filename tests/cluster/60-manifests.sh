@@ -46,3 +46,17 @@ case_unknown_commands_and_names_are_told() {
     expect_match "what it says without an agent" '/run/shoal/shoal.sock' "$output"
     then_clean
 }
+
+case_a_compose_project_runs_on_the_cluster() {
+    local n
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal convert -f "$SHOAL_ROOT/examples/compose/compose.yaml" | machine_exec m2 shoal apply -f - ||
+        fail "the manifests are not taken"
+    expect_soon 20 "its pods are ready" eval '[[ $(pods m3 "[.items[] | select(ready)] | length") == 4 ]]'
+    for n in 1 2 3; do
+        expect_equal "visit $n" "Welcome, visitor $n" "$(machine_exec m6 curl -sS -m 5 "http://$(machine_address "m$n"):8080/cgi-bin/visits")"
+    done
+    machine_exec m1 shoal delete deployment,service,configmap,pvc -l app.kubernetes.io/part-of=visitors
+    then_clean
+}

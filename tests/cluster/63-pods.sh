@@ -37,7 +37,7 @@ spec:
     image: shoal.example/busybox:1
     env: [{name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
     command: [/bin/sh, -c, 'id -G; touch /fast/x /own/x; stat -c "%g %n" /fast/x /own/x; cat /etc/one.conf; echo;
-      ls /data/logs; trap "echo TERM >>/host/said; exit 0" TERM;
+      ls /data/logs; trap "echo INT >>/host/said; exit 0" INT;
       while :; do printf "\0\0\7\0\0\0\0\0\1\0\0\0\0\2\10\1" | nc -l -p 5000 >/dev/null & wait $!; done']
     volumeMounts:
     - {name: data, mountPath: /data}
@@ -47,6 +47,7 @@ spec:
     - {name: host, mountPath: /host}
     readinessProbe: {grpc: {port: 5000}, periodSeconds: 1}
     lifecycle:
+      stopSignal: SIGINT
       postStart: {exec: {command: [/bin/sh, -c, 'echo started $POD >/host/said']}}
       preStop: {exec: {command: [/bin/sh, -c, 'echo stopping >>/host/said']}}
 YAML
@@ -54,7 +55,7 @@ YAML
     said=$(machine_exec m3 shoal logs parts | tr '\n' ';')
     expect_equal "what it sees" "1000 2000;2000 /fast/x;2000 /own/x;one file;parts;" "$said"
     machine_exec m1 shoal delete pod/parts configmap/parts
-    expect_equal "the hooks" "started parts;stopping;TERM;" "$(machine_exec m2 cat /tmp/hooks/said | tr '\n' ';')"
+    expect_equal "the hooks" "started parts;stopping;INT;" "$(machine_exec m2 cat /tmp/hooks/said | tr '\n' ';')"
     machine_exec m2 rm -r /tmp/hooks
     then_clean
 }
@@ -133,5 +134,84 @@ YAML
     expect_soon 20 "the machine's processes" eval 'machine_exec m3 shoal logs host | grep -qx "sees it"'
     expect_soon 20 "its time is over" eval '[[ $(machine_exec m4 shoal get pod late) == *DeadlineExceeded* ]]'
     machine_exec m1 shoal delete pod/shared pod/host pod/late
+    then_clean
+}
+
+# By TLS the probe asks what every machine has: its API. The machine mounts something after the pod has begun. Without
+# DNS, variables tell the pod where the Services of its namespace are.
+case_a_pod_is_asked_by_tls_and_sees_later_mounts_and_services() {
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m2
+    machine_exec m2 sh -c 'mkdir /tmp/media && mount --bind /tmp/media /tmp/media && mount --make-shared /tmp/media'
+    machine_exec m2 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Service
+metadata: {name: film-store}
+spec: {clusterIP: 10.96.7.7, selector: {app: films}, ports: [{name: http, port: 80}]}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: player}
+spec:
+  nodeName: m2
+  hostNetwork: true
+  terminationGracePeriodSeconds: 0
+  volumes: [{name: media, hostPath: {path: /tmp/media}}]
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [sleep, '1000']
+    volumeMounts: [{name: media, mountPath: /media, mountPropagation: HostToContainer}]
+    readinessProbe: {httpGet: {scheme: HTTPS, host: 127.0.0.1, port: 6443, path: /readyz}, periodSeconds: 1}
+YAML
+    await_ready m1 1
+    machine_exec m2 sh -c 'mkdir /tmp/media/disk && mount -t tmpfs disk /tmp/media/disk && echo film >/tmp/media/disk/a'
+    expect_soon 5 "what was mounted later" eval '[[ $(machine_exec m1 shoal exec player -- cat /media/disk/a) == film ]]'
+    expect_equal "what it knows of the Service" "10.96.7.7 80 tcp://10.96.7.7:80" \
+        "$(machine_exec m1 shoal exec player -- sh -c 'echo $FILM_STORE_SERVICE_HOST $FILM_STORE_SERVICE_PORT_HTTP $FILM_STORE_PORT')"
+    machine_exec m1 shoal delete pod/player service/film-store
+    machine_exec m2 sh -c 'umount /tmp/media/disk && umount /tmp/media && rm -r /tmp/media'
+    then_clean
+}
+
+# Files that only their owner may read are the pod's root's, whether they lie on a disk or in memory.
+case_a_pod_has_users_of_its_own() {
+    local uid
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Secret
+metadata: {name: own}
+stringData: {word: secret}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: own}
+data: {word: open}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: own}
+spec:
+  hostUsers: false
+  nodeName: m2
+  terminationGracePeriodSeconds: 0
+  volumes:
+  - {name: data, emptyDir: {}}
+  - {name: secret, secret: {secretName: own, defaultMode: 0400}}
+  - {name: open, configMap: {name: own, defaultMode: 0400}}
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [/bin/sh, -c, 'id -u; cat /secret/word; echo; cat /open/word; echo; touch /data/x; stat -c %u /data/x /secret/..data/word; exec sleep 2222']
+    volumeMounts: [{name: data, mountPath: /data}, {name: secret, mountPath: /secret}, {name: open, mountPath: /open}]
+YAML
+    await_ready m1 1
+    expect_equal "what it sees" "0;secret;open;0;0;" "$(machine_exec m3 shoal logs own | tr '\n' ';')"
+    expect_equal "who somebody is that enters" 0 "$(machine_exec m1 shoal exec own -- id -u)"
+    uid=$(machine_exec m2 sh -c 'stat -c %u "/proc/$(pgrep -fx "sleep 2222")"')
+    ((uid >= 1879048192)) || fail "its root is user $uid on the machine"
+    machine_exec m1 shoal delete pod/own secret/own configmap/own
     then_clean
 }

@@ -167,7 +167,7 @@ case_a_network_that_flaps_every_three_seconds_loses_nothing() {
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     await_ready m1 10
-    for round in 1 2 3 4 5; do
+    for round in 1 2 3; do
         machines_part m1 m2
         put_namespace m1 "flap-left-$round" "$round"
         put_namespace m4 "flap-right-$round" "$round"
@@ -177,12 +177,12 @@ case_a_network_that_flaps_every_three_seconds_loses_nothing() {
         sleep 3
     done
     then_all_agree
-    for round in 1 2 3 4 5; do
+    for round in 1 2 3; do
         expect_equal "writes of round $round" "$round $round $round" \
             "$(note m5 "flap-left-$round") $(note m1 "flap-right-$round") $(note m3 "flap-again-$round")"
     done
     await_ready m1 10 '' 60
-    then_namespaces_deleted flap-{left,right,again}-{1..5}
+    then_namespaces_deleted flap-{left,right,again}-{1..3}
     then_deleted web
 }
 

@@ -29,14 +29,65 @@ case_a_rollout_is_undone_by_any_client() {
 }
 _is_revision() { [[ $(k "$1" get deployment web -o 'jsonpath={.metadata.annotations.deployment\.kubernetes\.io/revision}') == "$2" ]]; }
 
+_daemon_runs() { pods "$1" "[.items[] | select(ready and image == \"shoal.example/$2\")] | length" | grep -qx 5; }
+
+case_a_daemonset_has_a_history() {
+    local revisions
+    given_cluster
+    kubectl_start
+    apply_daemon m1 web:1 5
+    expect_soon 20 "the first version" _daemon_runs m2 web:1
+    expect_match "nowhere to go" "no last revision|no revision" "$(k m2 rollout undo daemonset/watch)"
+    apply_daemon m2 web:2 5
+    expect_soon 30 "the second version" _daemon_runs m3 web:2
+    expect_match "kubectl lists both" $'\n1 +<none>\n2 +<none>' "$(k m4 rollout history daemonset/watch)"
+    expect_match "one of them" "shoal.example/web:1" "$(k m5 rollout history daemonset/watch --revision=1)"
+    revisions=$(k m1 get controllerrevisions)
+    expect_match "as objects" "watch-[a-z0-9]+ +daemonset.apps/watch +2 " "$revisions"
+    expect_match "undone" "rolled back" "$(k m3 rollout undo daemonset/watch)"
+    expect_soon 30 "the first version again" _daemon_runs m4 web:1
+    expect_match "history" "3 .* 5 .*shoal.example/web:1" "$(machine_exec m5 shoal rollout history daemonset watch)"
+    machine_exec m1 shoal rollout undo daemonset watch --to-revision 2
+    machine_exec m3 shoal delete daemonset/watch service/watch
+    expect_soon 10 "its revisions go with it" _is_gone m4 controllerrevisions
+    then_clean
+}
+
 case_a_namespace_takes_along_what_is_in_it() {
     given_cluster
     kubectl_start
     k m1 create namespace lab
     k m2 create configmap settings -n lab --from-literal=a=b
     k m3 create deployment web -n lab --image=shoal.example/web:1 --replicas=2
+    k m3 rollout status deployment/web -n lab # a server that has just begun does not hear SIGTERM
     machine_exec m4 shoal delete namespace lab
     expect_soon 20 "the Deployment" _is_gone m5 deployments -n lab
     expect_soon 20 "the ConfigMap" _is_gone m1 configmaps -n lab
+    then_clean
+}
+
+case_an_object_stays_until_its_finalizers_are_gone() {
+    local watch=$MACHINES_DIR/shared/watch said
+    given_cluster
+    kubectl_start
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: guarded, finalizers: [example.com/guard]}
+YAML
+    kubectl_watch "$watch" configmaps --watch --output-watch-events
+    expect_soon 20 "a watch begins" _has_said "ADDED +guarded" "$watch.said"
+    k m2 delete configmap guarded --wait=false
+    expect_match "it is marked" "^20" "$(k m3 get configmap guarded -o 'jsonpath={.metadata.deletionTimestamp}')"
+    said=$(k m4 patch configmap guarded --type merge -p '{"metadata":{"finalizers":["example.com/guard","b.c/d"]}}' || true)
+    expect_match "nobody joins them now" "cannot be added" "$said"
+    k m5 patch configmap guarded --type merge -p '{"metadata":{"finalizers":null}}'
+    expect_soon 10 "it goes" _is_gone m1 configmaps
+    expect_soon 10 "a watch saw all" _has_said "ADDED +guarded.*MODIFIED +guarded.*DELETED +guarded" "$watch.said"
+    kubectl_unwatch "$watch"
+    k m1 create deployment web --image=shoal.example/web:1 --replicas=2
+    k m2 rollout status deployment/web --timeout=60s
+    k m3 delete deployment web --cascade=foreground --timeout=60s
+    expect_equal "its pods went first" "" "$(pods m3 '.items[].metadata.name')"
     then_clean
 }

@@ -50,3 +50,17 @@ case_a_job_fails_as_it_says() {
     k m1 delete jobs --all
     then_clean
 }
+
+case_a_gang_finds_its_master() {
+    local log
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/training.yaml"
+    machine_exec m2 shoal wait job/training --for=condition=Complete --timeout=60s ||
+        fail "$(machine_exec m2 shoal describe pods; machine_exec m2 shoal status)"
+    log=$(machine_exec m3 shoal logs "$(pods m3 '.items[] | select(.metadata.labels["batch.kubernetes.io/job-completion-index"] == "0") | .metadata.name')" | sort)
+    expect_equal "who came to the master" $'worker 1 of 4\nworker 2 of 4\nworker 3 of 4' "$log"
+    expect_equal "machines that took part" 4 "$(pods m3 '[.items[].spec.nodeName] | unique | length')"
+    machine_exec m1 shoal delete job training
+    then_clean
+}

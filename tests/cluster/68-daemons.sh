@@ -1,13 +1,14 @@
 # shellcheck shell=bash
 # DaemonSets: a pod on each machine.
 
-apply_daemon() { # VIA IMAGE
+apply_daemon() { # VIA IMAGE [AT_A_TIME]
     machine_exec "$1" shoal apply -f - <<YAML
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: watch}
 spec:
   selector: {matchLabels: {app: watch}}
+  updateStrategy: {rollingUpdate: {maxUnavailable: ${3:-1}}}
   template:
     metadata: {labels: {app: watch}}
     spec:

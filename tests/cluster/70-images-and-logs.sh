@@ -65,3 +65,47 @@ YAML
     machine_exec m1 shoal delete pod counter
     then_clean
 }
+
+# Three pods of four parts each count to 300; their lines come as one log in the order of their times.
+case_logs_of_a_workload_come_as_one() {
+    local pod
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: choir}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: choir}}
+  template:
+    metadata: {labels: {app: choir}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      containers:
+      - {name: main, image: shoal.example/busybox:1, command: [/bin/sh, -c, 'i=0; while [ $i -lt 300 ]; do i=$((i+1)); echo line $i; done; exec sleep 1000']}
+      - {name: other, image: shoal.example/busybox:1, command: [/bin/sh, -c, 'echo low voice; exec sleep 1000']}
+YAML
+    await_ready m1 3
+    expect_soon 20 "all lines of all pods" eval '[[ $(machine_exec m2 shoal logs deployment/choir -c main | grep -c "^\[pod/choir-.*/main\] line [0-9]*$") == 900 ]]'
+    machine_exec m3 shoal logs deploy/choir --timestamps --prefix=false >"$MACHINES_DIR/shared/merged"
+    expect_equal "lines of both containers" 903 "$(wc -l <"$MACHINES_DIR/shared/merged")"
+    LC_ALL=C sort -c -k1,1 "$MACHINES_DIR/shared/merged"
+    expect_equal "the last of each" "3" "$(machine_exec m4 shoal logs -l app=choir -c main --tail 1 | grep -c 'line 300$')"
+    expect_fail 1 machine_exec m4 shoal logs -l app=choir --max-log-requests 5
+    expect_match "too many" "these are 6 containers" "$output"
+    # New pods join a log that somebody follows, and those that are gone leave theirs.
+    machine_spawn m5 follow shoal logs -f deployment/choir -c other
+    expect_soon 20 "three are followed" eval '[[ $(grep -c "low voice" "$(machine_log m5 follow)") == 3 ]]'
+    pod=$(pods m1 '.items[0].metadata.name')
+    machine_exec m1 shoal delete pod "$pod"
+    expect_soon 30 "a new one joins" eval '[[ $(grep -c "low voice" "$(machine_log m5 follow)") == 4 ]]'
+    expect_equal "the log of one that is gone" "line 300" "$(machine_exec m2 shoal logs "$pod" -c main --tail 1)"
+    kubectl_start "${KUBECTL:-}"
+    expect_equal "and by the API" "low voice" "$(k m3 get --raw "/api/v1/namespaces/default/pods/$pod/log?container=other")"
+    expect_equal "kubectl, all pods" "3" "$(k m4 logs -l app=choir -c other --prefix | grep -c 'low voice')"
+    expect_equal "kubectl, since a time" "" "$(k m4 logs deployment/choir -c other --since-time="$(date -u -d '+1 hour' +%FT%TZ)" | grep -v ^Found)"
+    machine_exec m5 bash -c 'kill $(cat /run/follow.pid)'
+    machine_exec m1 shoal delete deployment choir
+    then_clean
+}

@@ -120,14 +120,16 @@ image_ids() { pods m1 '[.items[] | select(ready) | .status.containerStatuses[0].
 _runs_other_than() { [[ $(pods_ready m1) == 2 && -n $(image_ids) && $(image_ids) != "$1" ]]; }
 
 case_a_moved_tag_gives_one_version_the_same_bytes() {
-    local before
+    local before index
     given_cluster
     registry_start m6
     cp -- "$SHOAL_CACHE"/images/web-[12].tar "$MACHINES_DIR/shared/"
     registry_push m6 "oci-archive:$MACHINES_DIR/shared/web-1.tar" moving:latest
+    index=$(registry_index m6 moving:latest)
     deploy_tag 1 1
     await_ready m1 1
     before=$(image_ids)
+    expect_match "what every processor finds its image by" "$index" "$before"
     registry_push m6 "oci-archive:$MACHINES_DIR/shared/web-2.tar" moving:latest
     deploy_tag 2 1
     await_ready m1 2

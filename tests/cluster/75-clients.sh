@@ -26,3 +26,19 @@ print(data.count(b"HTTP/1.1 201"), data.count(b"HTTP/1.1 409"))')
     machine_exec m1 bash -c 'for number in {0..99}; do echo "early-$number"; done | xargs -n 50 shoal delete namespace' >/dev/null
     then_clean
 }
+
+# docs/metrics.md is what an agent says of its own metrics; SHOAL_UPDATE_METRICS=1 writes it anew.
+case_all_metrics_are_documented() {
+    given_cluster
+    {
+        printf '# Metrics\n\nWhat an agent serves under `/metrics`; [`operating.md`](operating.md#looking) says how to read them and what is worth an alert.\n'
+        printf 'Those of pods have the names that cAdvisor gives them.\n\n| metric | type | |\n|---|---|---|\n'
+        machine_exec m1 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics |
+            awk '$2 == "HELP" { help = $0; sub(/^# HELP [^ ]+ /, "", help); gsub(/\|/, "\\|", help) }
+                 $2 == "TYPE" { printf "| `%s` | %s | %s |\n", $3, $4, help }'
+    } >"$MACHINES_DIR/metrics.md"
+    [[ -z ${SHOAL_UPDATE_METRICS:-} ]] || cp -- "$MACHINES_DIR/metrics.md" "$SHOAL_ROOT/docs/metrics.md"
+    diff "$SHOAL_ROOT/docs/metrics.md" "$MACHINES_DIR/metrics.md" ||
+        fail "docs/metrics.md is old: SHOAL_UPDATE_METRICS=1 tests/cluster/run all_metrics writes it anew"
+    then_clean
+}

@@ -63,3 +63,130 @@ PYTHON
     machine_exec m1 shoal delete pod box
     then_clean
 }
+
+# _terminal MACHINE COMMAND... <<STEPS: in a terminal there (terminal.py).
+_terminal() {
+    local name=$1
+    shift
+    machine_exec "$name" python3 "$SHOAL_ROOT/tests/cluster/terminal.py" "$@"
+}
+# _kubectl_terminal ARGUMENT... <<STEPS: kubectl in a terminal on m6, by the agent of m4.
+_kubectl_terminal() {
+    _terminal m6 env KUBECONFIG="$MACHINES_DIR/shared/admin.conf" "$MACHINES_DIR/shared/kubectl" --context m4 "$@"
+}
+
+case_a_terminal_is_attached_from_any_agent() {
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: console}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers:
+  - {name: main, image: shoal.example/busybox:1, command: [/bin/sh], stdin: true, tty: true}
+YAML
+    machine_exec m1 shoal wait pod/console --for=condition=Ready --timeout=60s
+    # A terminal that vanishes leaves the shell and what it knows.
+    _terminal m2 shoal attach -it console >/dev/null <<'STEPS'
+wait #
+size 33 99
+say word=kept; stty size
+wait 33 99
+vanish
+STEPS
+    kubectl_start "${KUBECTL:-}"
+    _kubectl_terminal attach -it console >/dev/null <<'STEPS'
+size 44 88
+say stty size; echo word is $word
+wait 44 88
+wait word is kept
+say exit 3
+end 0
+STEPS
+    _kubectl_terminal run once -it --rm --restart=Never --image=shoal.example/busybox:1 -- sh >/dev/null <<'STEPS'
+wait #
+say echo $((6 * 7)); exit 0
+wait 42
+wait deleted
+end 0
+STEPS
+    expect_equal "kubectl run -i" "piped" "$(echo piped | k m3 run piped -i --rm --quiet --restart=Never --image=shoal.example/busybox:1 -- cat)"
+    _terminal m3 shoal run -it shoal.example/busybox:1 sh >/dev/null <<'STEPS'
+wait #
+say tty; exit 5
+wait /dev/pts/0
+end 5
+STEPS
+    expect_equal "shoal run -i" "piped" "$(echo piped | machine_exec m5 shoal run -i shoal.example/busybox:1 cat)"
+    machine_exec m1 shoal delete pod console
+    then_clean
+}
+
+# No image needs a tar, and both sides may be any machine.
+case_files_are_copied_into_containers_and_out() {
+    local folder=$MACHINES_DIR/shared/copies
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: box, labels: {app: box}}
+spec:
+  terminationGracePeriodSeconds: 0
+  securityContext: {runAsUser: 1000}
+  containers:
+  - {name: main, image: shoal.example/busybox:1, command: [/bin/sleep, "1000"], volumeMounts: [{name: data, mountPath: /data}]}
+  - {name: other, image: shoal.example/busybox:1, command: [/bin/sleep, "1000"]}
+  volumes: [{name: data, emptyDir: {}}]
+YAML
+    machine_exec m1 shoal wait pod/box --for=condition=Ready --timeout=60s
+    mkdir -p "$folder/site/deep"
+    head -c 5000000 /dev/urandom >"$folder/site/deep/bytes"
+    printf 'exit 7\n' >"$folder/site/run"
+    chmod 750 "$folder/site/run"
+    machine_exec m2 shoal cp "$folder/site" default/box:/data -c main
+    expect_equal "mode and owner" "750 1000" "$(machine_exec m3 shoal exec box -c main -- stat -c '%a %u' /data/site/run)"
+    machine_exec m4 shoal cp box:/data/site "$folder/back" -c main
+    expect_equal "there and back" "" "$(diff -r "$folder/site" "$folder/back" 2>&1)"
+    machine_exec m5 shoal cp box:/etc/passwd "$folder" -c other
+    expect_match "a file into a folder" "root" "$(cat "$folder/passwd")"
+    expect_match "not there" "/none: No such file" "$(machine_exec m5 shoal cp box:/none "$folder" -c other 2>&1 || true)"
+    expect_match "not allowed" "ermission denied" "$(machine_exec m5 shoal cp "$folder/passwd" box:/etc/passwd -c other 2>&1 || true)"
+    machine_exec m1 shoal delete pod box
+    then_clean
+}
+
+# Tools come in an image of their own; the pod goes on.
+case_a_running_pod_is_looked_into() {
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: sealed}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers:
+  - {name: main, image: shoal.example/busybox:1, command: [/bin/sh, -c, 'mkdir -p /tmp/www; echo inside >/tmp/www/index.html; exec httpd -f -p 127.0.0.1:80 -h /tmp/www']}
+YAML
+    machine_exec m1 shoal wait pod/sealed --for=condition=Ready --timeout=60s
+    expect_equal "its network" "inside" "$(machine_exec m2 shoal debug sealed --image shoal.example/busybox:1 -- wget -qO- 127.0.0.1)"
+    expect_equal "its files and processes" "inside" "$(machine_exec m3 shoal debug sealed --image shoal.example/busybox:1 --target main -- cat /proc/1/root/tmp/www/index.html)"
+    _terminal m4 shoal debug -it sealed --image shoal.example/busybox:1 --target main >/dev/null <<'STEPS'
+wait #
+say ps; exit 3
+wait httpd -f
+end 3
+STEPS
+    expect_match "no such image" "nosuch" "$(machine_exec m5 shoal debug sealed --image shoal.example/nosuch:1 2>&1 || true)"
+    kubectl_start "${KUBECTL:-}"
+    expect_equal "seen anywhere" "debugger-1 debugger-2 debugger-3" "$(k m5 get pod sealed -o 'jsonpath={.status.ephemeralContainerStatuses[*].name}')"
+    expect_equal "its own container is still meant" "inside" "$(machine_exec m2 shoal exec sealed cat /tmp/www/index.html)"
+    expect_equal "what is piped in has an end" "piped" "$(echo 'echo piped' |
+        machine_exec m3 timeout 30 shoal debug -i sealed --image shoal.example/busybox:1 -- sh)"
+    expect_equal "the pod is as it was" "Running 0 true" "$(k m1 get pod sealed -o 'jsonpath={.status.phase} {.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready}')"
+    machine_exec m1 shoal delete pod sealed
+    then_clean
+}

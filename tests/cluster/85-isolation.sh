@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
 # What a container can reach, beside what crun with Docker's defaults would let it.
 
 # _reach_of_docker NAME CAPABILITIES: what tests/runtime/reach.c tells under crun on m1, to the file docker.NAME. crun does
@@ -60,5 +61,37 @@ case_a_container_reaches_no_more_than_docker_lets_it() {
         expect_equal "what $name reaches beyond Docker's container" '' "$more"
     done
     machine_exec m1 shoal delete pod plain tracer
+    then_clean
+}
+
+# The machine has the profile later than the pod.
+case_a_profile_of_the_machine_confines_a_container() {
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: confined}
+spec:
+  nodeName: m3
+  terminationGracePeriodSeconds: 0
+  securityContext: {seccompProfile: {type: Localhost, localhostProfile: profiles/no-folders.json}}
+  containers:
+  - {name: main, image: 'shoal.example/busybox:1', command: [/bin/sh, -c, 'mkdir /new; exec sleep 1000']}
+YAML
+    expect_soon 20 "it says what it waits for" eval \
+        'machine_exec m2 shoal describe pod confined | grep "profile profiles/no-folders.json: this node has no such file in /var/lib/shoal/seccomp"'
+    expect_match "why" "no such file" "$(machine_exec m4 shoal why pod/confined)"
+    machine_exec m3 sh -c 'mkdir -p /var/lib/shoal/seccomp/profiles && cat >/var/lib/shoal/seccomp/profiles/no-folders.json' <<'JSON'
+{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO", "errnoRet": 95}]}
+JSON
+    expect_soon 60 "it starts" eval '[[ $(pods m1 "[.items[] | select(ready)] | length") == 1 ]]'
+    expect_match "its log" "can't create directory '/new': Operation not supported" "$(machine_exec m1 shoal logs confined)"
+    machine_exec m3 rm -r /var/lib/shoal/seccomp
+    expect_match "who enters it" "Operation not supported" "$(machine_exec m5 shoal exec confined -- mkdir /other 2>&1 || true)"
+    echo copied >"$MACHINES_DIR/shared/copied"
+    machine_exec m5 shoal cp "$MACHINES_DIR/shared/copied" confined:/tmp/copied
+    expect_equal "a copied file" "copied" "$(machine_exec m5 shoal exec confined -- cat /tmp/copied)"
+    machine_exec m1 shoal delete pod confined
     then_clean
 }

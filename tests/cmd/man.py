@@ -29,12 +29,12 @@ def main():
     manual = {False: plain(page_user), True: plain(page_agent)}
     overview = run(shoal, "help").stdout
     # A command's name ends where two spaces are.
-    commands = re.findall(r"^  (\S+(?: \S+)*?)  ", section(overview, "Commands"), re.M)
+    commands = re.findall(r"^  (\S+(?: \S+)*?)  ", overview.partition("\nOptions of")[0], re.M)
     if len(commands) < 10:
         findings.append(f"help lists only {commands}")
     for command in commands:
         text = run(shoal, "help", *command.split()).stdout
-        page = manual[command == "agent"]
+        page = manual[command in ("agent", "install")]  # they have the same options
         if f"{command}" not in page:
             findings.append(f"the manual does not speak of {command}")
         options = re.findall(r"^ +(?:(-\w), )?(--[\w-]+)", section(text, "Options"), re.M)

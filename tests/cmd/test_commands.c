@@ -60,6 +60,7 @@ static struct run run_list(const char *const *arguments)
 
 static void expect(struct run run, int code, const char *out, const char *err)
 {
+    ck_assert(run.out != NULL && run.err != NULL);
     ck_assert_msg(run.code == code, "%d: %s", run.code, run.err);
     ck_assert_msg(strstr(run.out, out) != NULL, "%s", run.out);
     ck_assert_msg(strstr(run.err, err) != NULL, "%s", run.err);

@@ -85,6 +85,31 @@ START_TEST(an_update_stops_no_more_than_it_may)
 }
 END_TEST
 
+#define SURGE "{\"rollingUpdate\":{\"maxSurge\":2,\"maxUnavailable\":0}}"
+
+/* Mutation: `place` does not grow; all five start a second pod at once. */
+START_TEST(with_a_surge_no_node_is_without_a_pod)
+{
+    world_apply_daemonset(&world, 0, 1, "", SURGE);
+    world_run(&world, 1000);
+    world_watch(&world);
+    world_apply_daemonset(&world, 1, 2, "", SURGE);
+    world_run(&world, 3000);
+    expect_on_each(2, 0, 4);
+    ck_assert_uint_eq(world.ready_min, 5);
+    ck_assert_uint_eq(world.pods_max, 7);
+    world.broken[3] = true;
+    world_apply_daemonset(&world, 2, 3, "", SURGE);
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).pods, 2);
+    world_apply_daemonset(&world, 3, 4, "", SURGE);
+    world_run(&world, 3000);
+    expect_on_each(4, 0, 4);
+    ck_assert_uint_eq(world.ready_min, 5);
+    ck_assert_uint_eq(world.pods_max, 7);
+}
+END_TEST
+
 START_TEST(a_bad_version_stops_one_pod_and_is_replaced_at_once)
 {
     world.broken[2] = true;
@@ -153,6 +178,7 @@ int main(void)
     tcase_add_test(tcase, each_node_has_one_also_one_that_comes_back);
     tcase_add_loop_test(tcase, an_update_stops_no_more_than_it_may, 0,
                         sizeof(strategies) / sizeof(strategies[0]));
+    tcase_add_test(tcase, with_a_surge_no_node_is_without_a_pod);
     tcase_add_test(tcase, a_bad_version_stops_one_pod_and_is_replaced_at_once);
     tcase_add_test(tcase, a_node_that_cannot_says_why_and_no_other_takes_its_place);
     tcase_add_test(tcase, a_cordoned_node_keeps_its_pod_and_one_that_leaves_does_not);

@@ -175,7 +175,7 @@ START_TEST(what_has_all_its_pods_is_not_looked_at_for_each_member)
     const boot_ms_t now_boot_ms = 1;
     ck_assert_uint_eq(control_deadline(control), BOOT_MS_NEVER);
     control_members_changed(control, now_boot_ms);
-    ck_assert_uint_eq(control_deadline(control), BOOT_MS_NEVER);
+    ck_assert_uint_ge(control_deadline(control), now_boot_ms + 3000); /* is a new one there? */
     /* One that waits for a place is. */
     world_apply(&world, 0, &(struct world_spec){.replicas = 6, .image = 2, .cpu = "100"});
     world_run(&world, 1000);

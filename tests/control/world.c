@@ -15,6 +15,7 @@
 
 static const char workload_key[] = "deployments.apps/default/w";
 static const char pod_key[] = "pods/default/p";
+static const char statefulset_key[] = "statefulsets.apps/default/s";
 static const char daemonset_key[] = "daemonsets.apps/default/d";
 
 static struct instant instant_of(const struct world *world)
@@ -81,6 +82,14 @@ static void spread(struct port *port, const struct store_change *change)
     buf_fini(&payload);
 }
 
+/* What object controllers write down matters to no test that uses this world. */
+static bool drop_object(void *context, const struct control_write *write)
+{
+    (void)context;
+    (void)write;
+    return true;
+}
+
 static uint64_t publish_claim(void *context, struct wire_claim *claim, const uint64_t *tell_first,
                               size_t tell_first_count)
 {
@@ -125,9 +134,10 @@ static void publish_status(void *context, const struct wire_resources *allocated
 }
 
 static void send_offers(void *context, uint64_t node, const char *key,
-                        const struct wire_offer *offers, size_t offers_count)
+                        const struct wire_offer *offers, size_t offers_count, bool again)
 {
     struct port *port = context;
+    (void)again;
     struct world *world = port->world;
     MEM_GROW(world->packets, world->packets_count, world->packets_capacity);
     struct world_packet *packet = &world->packets[world->packets_count++];
@@ -137,14 +147,22 @@ static void send_offers(void *context, uint64_t node, const char *key,
         wire_put_offer(&packet->payload, &offers[i]);
 }
 
+static void ask_lease(void *context, const struct control_lease_request *request)
+{
+    const struct port *port = context;
+    voters_ask(port->world, port->node->control, instant_of(port->world).boot_ms, request);
+}
+
 static struct control_output output_of(struct port *port)
 {
     return (struct control_output){
         .context = port,
         .effects = &port->node->effects,
         .publish_claim = publish_claim,
+        .write_object = drop_object,
         .keep_past = keep_past,
         .publish_decline = publish_decline,
+        .ask_lease = ask_lease,
         .publish_status = publish_status,
         .send_offers = send_offers,
     };
@@ -318,6 +336,18 @@ static void remember_pasts(struct world_node *node, const struct control_view *v
     }
 }
 
+static void copy_statuses(const struct world *world, const struct world_node *peer,
+                          struct world_node *node)
+{
+    struct store_change change;
+    for (size_t i = 0; i < world->nodes_count; i++) {
+        const struct wire_node_status *status = store_node_status(peer->store, world->nodes[i].id);
+        if (status != NULL && &world->nodes[i] != node)
+            (void)store_put_node_status(node->store, instant_of(world), status, STORE_REMOTE,
+                                        &change);
+    }
+}
+
 /* The disk of a node is what another knows of objects, plus its own claims as they were; it has
  * synchronised with that peer before it acts. */
 void world_restart(struct world *world, size_t index, bool adopt,
@@ -334,6 +364,7 @@ void world_restart(struct world *world, size_t index, bool adopt,
     store_each_object(peer->store, "", copy_version, node);
     store_each_version(peer->store, world->workload_key, copy_version, node);
     store_each_claim(peer->store, copy_claim, node);
+    copy_statuses(world, peer, node);
     for (size_t i = 0; i < world->nodes_count; i++)
         if (world->nodes[i].on)
             store_set_node_void(world->nodes[i].store, node->id, 0);
@@ -368,17 +399,20 @@ void world_restart(struct world *world, size_t index, bool adopt,
 
 static void write_body(const char *name, const struct world_spec *spec, struct buf *text)
 {
-    buf_printf(
-        text,
-        "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"%s\"},"
-        "\"spec\":{\"replicas\":%u,\"paused\":%s,\"selector\":{\"matchLabels\":{\"app\":\"w\"}},",
-        name, spec->replicas, spec->paused ? "true" : "false");
+    buf_printf(text,
+               "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"%s\","
+               "\"annotations\":{%s}},\"spec\":{\"replicas\":%u,\"paused\":%s,\"selector\":{"
+               "\"matchLabels\":{\"app\":\"w\"}},",
+               name, spec->annotation != NULL ? spec->annotation : "", spec->replicas,
+               spec->paused ? "true" : "false");
     if (spec->strategy != NULL)
         buf_printf(text, "\"strategy\":%s,", spec->strategy);
     buf_printf(text,
-               "\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},\"spec\":{\"containers\":[{"
-               "\"name\":\"c\",\"image\":\"i:%d\",\"resources\":{\"requests\":{\"cpu\":\"%s\"",
-               spec->image, spec->cpu != NULL ? spec->cpu : "100m");
+               "\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\",\"own\":\"%s\"}},"
+               "\"spec\":{%s\"containers\":[{\"name\":\"c\",\"image\":\"i:%d\",\"resources\":{"
+               "\"requests\":{\"cpu\":\"%s\"",
+               name, spec->pod != NULL ? spec->pod : "", spec->image,
+               spec->cpu != NULL ? spec->cpu : "100m");
     if (spec->devices != NULL)
         buf_printf(text, ",\"%s\":1},\"limits\":{\"%s\":1", spec->devices, spec->devices);
     buf_append_text(text, "}}}]}}}}");
@@ -449,6 +483,21 @@ void world_apply_daemonset(struct world *world, size_t at, int image, const char
     buf_fini(&text);
 }
 
+void world_apply_statefulset(struct world *world, size_t at, int image, uint32_t replicas,
+                             const char *members)
+{
+    struct buf text = BUF_INIT;
+    buf_printf(&text,
+               "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"s\"},"
+               "\"spec\":{\"replicas\":%u,%s\"selector\":{\"matchLabels\":{\"app\":\"s\"}},"
+               "\"template\":{\"metadata\":{\"labels\":{\"app\":\"s\"}},\"spec\":{\"containers\":[{"
+               "\"name\":\"c\",\"image\":\"i:%d\"}]}}}}",
+               replicas, members, image);
+    world->workload_key = statefulset_key;
+    write_object(world, at, statefulset_key, 98, &text, world->workload_uid);
+    buf_fini(&text);
+}
+
 void world_apply(struct world *world, size_t at, const struct world_spec *spec)
 {
     apply(world, at, workload_key, 0, spec, world->workload_uid);
@@ -510,6 +559,22 @@ void world_delete_pod(struct world *world, size_t at)
     delete_object(world, at, pod_key);
 }
 
+void world_label(struct world *world, size_t per_zone)
+{
+    static char names[WORLD_NODES_MAX][2][4];
+    static struct wire_pair labels[WORLD_NODES_MAX][2];
+    for (size_t i = 0; i < world->nodes_count; i++) {
+        snprintf(names[i][0], sizeof(names[i][0]), "n%zu", i);
+        snprintf(names[i][1], sizeof(names[i][1]), "z%zu", per_zone > 0 ? i / per_zone : 0);
+        labels[i][0] = (struct wire_pair){.name = bytes_of("kubernetes.io/hostname"),
+                                          .value = bytes_of(names[i][0])};
+        labels[i][1] = (struct wire_pair){.name = bytes_of("topology.kubernetes.io/zone"),
+                                          .value = bytes_of(names[i][1])};
+        world->nodes[i].record.labels = labels[i];
+        world->nodes[i].record.labels_count = per_zone > 0 ? 2 : 1;
+    }
+}
+
 void world_repel(struct world *world, size_t index)
 {
     static struct wire_taint taint;
@@ -523,6 +588,13 @@ void world_repel(struct world *world, size_t index)
     for (size_t i = 0; i < world->nodes_count; i++)
         control_holder_changed(world->nodes[i].control, world->nodes[i].store,
                                world->nodes[index].id, instant_of(world).boot_ms);
+}
+
+void world_cordon(struct world *world, size_t index, bool cordoned)
+{
+    world->nodes[index].record.unschedulable = cordoned;
+    for (size_t i = 0; i < world->nodes_count; i++)
+        control_members_changed(world->nodes[i].control, instant_of(world).boot_ms);
 }
 
 /* ---- the pretended runtime */

@@ -20,6 +20,7 @@
 #define WORLD_GRACE_MS     10
 #define WORLD_DISK_MS      2
 #define WORLD_DISK_LATE_MS 1000
+#define WORLD_LEASES_MAX   16
 
 struct world_pod {
     bool there, ready, stopping, finished, refused;
@@ -51,6 +52,11 @@ struct world_packet {
     struct buf payload;
 };
 
+struct world_lease {
+    char name[64], holder[64]; /* no holder: it is free */
+    uint64_t until_ms;
+};
+
 struct world {
     struct world_node nodes[WORLD_NODES_MAX];
     size_t nodes_count;
@@ -62,6 +68,8 @@ struct world {
     /* Pods of i:NUMBER cannot be started on these nodes: bit i is node i. */
     uint32_t refused_at[WORLD_BROKEN_MAX];
     bool disk_stuck[WORLD_NODES_MAX];
+    struct world_lease leases[WORLD_LEASES_MAX];
+    bool no_majority;                      /* the voters for leases do not answer */
     bool repelled;                         /* world_repel */
     bool has_clients;                      /* all pods have */
     const char *pressure[WORLD_NODES_MAX]; /* why it takes no new pods; NULL: it does */
@@ -87,7 +95,9 @@ struct world_spec {
     const char *cpu;      /* NULL: 100m */
     const char *strategy; /* JSON of spec.strategy; NULL: the default */
     bool paused;
-    const char *devices; /* a device name of which one is asked for; NULL: none */
+    const char *devices;    /* a device name of which one is asked for; NULL: none */
+    const char *annotation; /* JSON of one, "name":"value"; NULL: none */
+    const char *pod; /* more members of its pods' spec, each followed by a comma; NULL: none */
 };
 /* Writes deployment "w" at node `at` (an index), which then offers its slots. */
 void world_apply(struct world *world, size_t at, const struct world_spec *spec);
@@ -108,8 +118,15 @@ void world_delete_pod(struct world *world, size_t at);
 void world_apply_daemonset(struct world *world, size_t at, int image, const char *pod_spec,
                            const char *strategy);
 void world_delete_daemonset(struct world *world, size_t at);
+/* Node i is called n<i>, in the zone z<i / per_zone>; 0: in none. */
+void world_label(struct world *world, size_t per_zone);
+/* The same for a StatefulSet "s"; `members`: of its spec, each followed by a comma. */
+void world_apply_statefulset(struct world *world, size_t at, int image, uint32_t replicas,
+                             const char *members);
 /* The node says that it wants its pods to go, and everybody hears it. */
 void world_repel(struct world *world, size_t index);
+/* It takes no new pods, or takes them again. */
+void world_cordon(struct world *world, size_t index, bool cordoned);
 /* Lets `ms` pass. Every millisecond every invariant is checked. */
 void world_run(struct world *world, uint64_t ms);
 void world_watch(struct world *world);
@@ -133,5 +150,9 @@ void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[sta
 /* It was evicted: all its containers ended for good, and it is still there. */
 void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[static 16]);
 struct wire_resources world_allocated(const struct world *world, size_t index);
+
+/* voters.c: control asks for a lease. */
+void voters_ask(struct world *world, struct control *control, boot_ms_t now_boot_ms,
+                const struct control_lease_request *request);
 
 #endif

@@ -1,4 +1,4 @@
-foreach name : ['measure', 'remove']
+foreach name : ['copy', 'measure', 'remove']
   test('dirtree/' + name, executable('test_dirtree_' + name, 'test_' + name + '.c', dependencies: [dirtree_dep, check_dep],
     c_args: gnu_source), suite: 'unit', timeout: 60)
 endforeach

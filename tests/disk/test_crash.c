@@ -2,6 +2,7 @@
  * absent. */
 #include <signal.h>
 #include <sys/wait.h>
+#include <time.h>
 
 #include "base/prng.h"
 #include "disk_fixture.h"
@@ -97,9 +98,39 @@ START_TEST(acknowledged_batches_survive_kill_9)
 }
 END_TEST
 
+/* It leaves the lock for a moment to a child that it has just forked. */
+START_TEST(the_directory_of_a_killed_owner_is_waited_for)
+{
+    int fds[2];
+    char byte;
+    ck_assert_int_eq(pipe(fds), 0);
+    pid_t pid = fork();
+    ck_assert_int_ge(pid, 0);
+    if (pid == 0) {
+        const struct timespec moment = {.tv_nsec = 300000000};
+        if (fixture_try_open(0) == NULL)
+            _exit(1);
+        if (fork() == 0) {
+            (void)nanosleep(&moment, NULL);
+            _exit(0);
+        }
+        (void)!write(fds[1], "x", 1);
+        (void)pause();
+    }
+    ck_assert_int_eq(read(fds[0], &byte, 1), 1);
+    ck_assert_ptr_null(fixture_try_open(0));
+    ck_assert_int_eq(kill(pid, SIGKILL), 0);
+    ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
+    disk_close(fixture_open());
+    (void)close(fds[0]);
+    (void)close(fds[1]);
+}
+END_TEST
+
 int main(void)
 {
     TCase *cases = tcase_create("crash");
     tcase_add_test(cases, acknowledged_batches_survive_kill_9);
+    tcase_add_test(cases, the_directory_of_a_killed_owner_is_waited_for);
     return fixture_run(cases, "disk-crash");
 }

@@ -37,9 +37,11 @@ def backend(key, *addresses, finishing=()):
     return frame(BACKEND, key.encode(), b"".join(socket.inet_aton(ip) + struct.pack(">HB", port, takes) for (ip, port), takes in pods))
 
 
-def routes(key, *rules, order=0, redirects=False, body_max=1 << 60, silence_ms=60000):
-    """Each rule: (host, path, exact, backend[, replacement, replaces all])."""
-    body = struct.pack(">QBQQ", order, redirects, body_max, silence_ms)
+def routes(key, *rules, order=0, redirects=False, h2=False, body_max=1 << 60, silence_ms=60000,
+           owner="me", canary=(0, 0, "", "", ""), mirrors=False):
+    """Each rule: (host, path, exact, backend[, replacement, replaces all]). Canary: total, weight, header, value, cookie."""
+    body = struct.pack(">QBBQQ", order, redirects, h2, body_max, silence_ms) + text(owner)
+    body += struct.pack(">II", *canary[:2]) + bytes([mirrors]) + b"".join(text(rule) for rule in canary[2:])
     for host, path, exact, to, *change in rules:
         replacement, whole = change or ("", False)
         body += text(host) + text(path) + bytes([exact]) + text(to) + text(replacement) + bytes([whole])

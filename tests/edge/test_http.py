@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """The HTTP proxy of the edge process: routes, bodies, upgrades, failures of clients and pods."""
 
+import collections
 import http.client
 import http.server
 import pathlib
 import socket
+import socketserver
 import ssl
 import subprocess
 import sys
@@ -62,6 +64,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         if self.path == "/slow":
             time.sleep(0.5)
+        if self.path == "/none":
+            self.send_response(204)
+            self.end_headers()
+            return
         body = f"{self.server.name} {self.path} {len(self.body())} {self.headers.get('X-Forwarded-For')}".encode()
         self.send_response(200)
         if self.path == "/chunked":
@@ -82,7 +88,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.command != "HEAD":
             self.wfile.write(body)
 
-    do_POST = do_HEAD = do_GET
+    do_POST = do_PUT = do_HEAD = do_GET
 
     def upgrade(self):
         """Sends everything back."""
@@ -94,6 +100,45 @@ class Handler(http.server.BaseHTTPRequestHandler):
         while data := self.connection.recv(4096):
             self.connection.sendall(data)
         self.close_connection = True
+
+
+def frame2(kind, flags, stream, payload=b""):
+    """Of HTTP/2."""
+    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
+
+
+class Grpc(socketserver.ThreadingTCPServer):
+    """Speaks HTTP/2 alone. Answers a call when all of it has come with its size, and says by trailers that it went well."""
+
+    daemon_threads = allow_reuse_address = True
+
+    def __init__(self):
+        self.connections = 0
+        super().__init__(("127.0.0.1", 0), GrpcHandler)
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def handle_error(self, request, client_address):
+        """The proxy closes connections that it does not need."""
+
+
+class GrpcHandler(socketserver.StreamRequestHandler):
+    def handle(self):
+        self.server.connections += 1
+        sizes = collections.Counter()
+        assert self.rfile.read(24) == b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+        self.wfile.write(frame2(4, 0, 0))
+        while head := self.rfile.read(9):
+            size, kind, flags, stream = int.from_bytes(head[:3], "big"), head[3], head[4], int.from_bytes(head[5:], "big")
+            payload = self.rfile.read(size)
+            if kind == 4 and not flags & 1:
+                self.wfile.write(frame2(4, 1, 0))
+            elif kind == 0:
+                sizes[stream] += size
+                window = size.to_bytes(4, "big")
+                self.wfile.write(frame2(8, 0, 0, window) + frame2(8, 0, stream, window) if size else b"")
+            if kind in (0, 1) and flags & 1:
+                self.wfile.write(frame2(1, 4, stream, b"\x88") + frame2(0, 0, stream, str(sizes[stream]).encode()) +
+                                 frame2(1, 5, stream, b"\0\x0bgrpc-status\x010"))
 
 
 class Http(unittest.TestCase):
@@ -142,6 +187,61 @@ class Http(unittest.TestCase):
         self.assertEqual(self.ask("/strip/x?y", Host="shop.example")[1], "one /x?y 0 127.0.0.1")
         self.assertEqual(self.ask("/none", Host="shop.example")[0], 503)
         self.assertEqual(self.ask("/", Host="other.example")[0], 404)
+
+    def test_canary(self):
+        one, two = self.pods
+
+        def feed(weight, *canaries):
+            self.feed(backend("one", one.address), backend("two", *canaries),
+                      routes("a", ("", "/", False, "one"), ("", "/old", False, "one", "/", False)),
+                      routes("b", ("", "/", False, "two"), ("", "/new", False, "two"),
+                             canary=(100, weight, "X-Canary", "", "version")))
+
+        def share(**headers):
+            return sum(self.ask(**headers)[1].startswith("two ") for _ in range(300))
+
+        feed(20, two.address)
+        self.assertTrue(25 <= share() <= 100, "20% of 300 are 60, with a deviation of 7")
+        self.assertEqual(share(Cookie="version=always"), 300)
+        self.assertEqual(share(Cookie="version=never"), 0)
+        self.assertIn(share(Cookie="version=of-a-user"), (0, 300))
+        self.assertEqual(self.ask("/x", **{"X-Canary": "always", "Cookie": "version=never"})[1], "two /x 0 127.0.0.1")
+        self.assertEqual(self.ask("/new", **{"X-Canary": "never"})[1], "one /new 0 127.0.0.1")
+        feed(100, two.address)
+        self.assertEqual(share(), 300)
+        self.assertEqual(self.ask("/old/x")[1], "one /x 0 127.0.0.1")  # has no canary
+        feed(100)
+        self.assertEqual(share(), 0, "without pods it takes no requests")
+        with socket.socket() as closed:
+            closed.bind(("127.0.0.1", 0))
+            feed(100, closed.getsockname())
+            self.assertEqual(self.ask("/")[1], "one / 0 127.0.0.1")
+
+    def test_mirror(self):
+        one, two = self.pods
+        canary = routes("b", ("", "/", False, "two"), canary=(100, 100, "", "", ""), mirrors=True)
+
+        def await_copies(count):
+            deadline = time.monotonic() + 10
+            while two.requests != count:
+                self.assertLess(time.monotonic(), deadline, two.requests)
+                time.sleep(0.01)
+
+        self.feed(backend("one", one.address), backend("two", two.address), routes("a", ("", "/", False, "one")), canary)
+        for _ in range(20):
+            self.assertEqual(self.ask("/x")[1], "one /x 0 127.0.0.1")
+        await_copies(20)
+        self.assertEqual(self.ask("/x", "POST", b"a" * 1000)[1], "one /x 1000 127.0.0.1")
+        self.ask("/slow", "HEAD")
+        await_copies(22)
+        self.assertEqual(self.ask("/x", "POST", b"a" * 100000)[0], 200)  # too long to be kept
+        with socket.socket() as mute:
+            mute.bind(("127.0.0.1", 0))
+            mute.listen()
+            self.feed(backend("one", one.address), backend("two", mute.getsockname()), routes("a", ("", "/", False, "one")), canary)
+            for _ in range(400):  # more than there may be copies
+                self.assertEqual(self.ask("/x")[0], 200)
+        self.assertEqual(two.requests, 22)
 
     def test_bodies(self):
         self.feed_web(body_max=1 << 20)
@@ -227,10 +327,14 @@ class Http(unittest.TestCase):
             threads = [threading.Thread(target=lambda method=method: answers.append(self.ask("/", method)[0])) for method in ("GET", "POST")]
             for thread in threads:
                 thread.start()
-            time.sleep(0.2)
+            asked = [mute.accept()[0] for _ in threads]
+            for connection in asked:
+                connection.recv(1)
             self.feed(backend("web", self.pods[0].address), routes("a", ("", "/", False, "web")))
             for thread in threads:
                 thread.join()
+            for connection in asked:
+                connection.close()
             self.assertEqual(sorted(answers), [200, 502])
 
     def test_slow_ones_are_ended(self):
@@ -293,16 +397,76 @@ class Http(unittest.TestCase):
                 while piece := client.recv(65536):
                     answer += piece
                 self.assertIn(b"one / 100000", answer)
+        # By TLS the client says that it speaks HTTP/2 (ALPN), and sends many requests at once.
+        answers = self.curl("-Z", "--parallel-max", "60", "-w", "\\n%{http_version} %{num_connects}\\n",
+                            *(f"/{i}" if i % 5 else "/slow" for i in range(100)), scheme="https")
+        self.assertEqual(answers.count(b" /slow "), 20)
+        self.assertEqual(answers.count(b"\n2 "), 100)
+        self.assertEqual(answers.count(b"\n2 1"), 1)
         answer = self.raw(b"GET /x?y HTTP/1.1\r\nHost: a.example:80\r\nConnection: close\r\n\r\n")
         self.assertIn(b" 308 ", answer)
         self.assertIn(b"Location: https://a.example/x?y\r\n", answer)
+
+    def curl(self, *arguments, scheme="http", stdin=None):
+        """What curl prints of requests by HTTP/2."""
+        option = "--http2" if scheme == "https" else "--http2-prior-knowledge"
+        urls = [argument if argument[0] != "/" else f"{scheme}://127.0.0.1:{self.edge.https if scheme == 'https' else self.edge.http}{argument}"
+                for argument in arguments]
+        return subprocess.run(["curl", "-sSk", "-m", "20", option, *urls], stdin=stdin, capture_output=True, check=True).stdout
+
+    def test_http2(self):
+        self.feed_web()
+        self.assertRegex(self.curl("/a"), rb"^(one|two) /a 0 127\.0\.0\.1$")
+        self.assertRegex(self.curl("/chunked"), rb"^(one|two) /chunked 0 127\.0\.0\.1$")
+        self.assertRegex(self.curl("/old"), rb"^(one|two) /old 0 127\.0\.0\.1$")
+        self.assertIn(b"HTTP/2 200", self.curl("-I", "/a"))
+        self.assertIn(b"HTTP/2 204", self.curl("-i", "/none"))
+        with tempfile.NamedTemporaryFile() as body:
+            body.write(b"y" * 3000000)
+            body.flush()
+            self.assertRegex(self.curl("--data-binary", f"@{body.name}", "/b"), rb" /b 3000000 ")
+            body.seek(0)
+            self.assertRegex(self.curl("-T", "-", "/b", stdin=body), rb" /b 3000000 ")  # without a length
+        answer = self.curl("-H", "X-Size: 5000000", "/large")
+        self.assertEqual(len(answer), len(answer.rstrip(b"x")) + 5000000)
+
+    def test_grpc(self):
+        pod = Grpc()
+        self.feed(backend("web", pod.server_address), routes("default/web", ("", "/", False, "web"), h2=True))
+        with tempfile.NamedTemporaryFile() as body:
+            body.write(b"y" * 1000000)
+            body.flush()
+            for _ in range(3):
+                answer = self.curl("-i", "--data-binary", f"@{body.name}", "/b")
+                self.assertRegex(answer, rb"(?s)^HTTP/2 200.*\r\n\r\n1000000")
+                self.assertIn(b"grpc-status: 0", answer)
+        answer = self.raw(b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
+        self.assertTrue(answer.endswith(b"\r\n\r\n1\r\n0\r\n0\r\ngrpc-status: 0\r\n\r\n"), answer)
+        self.assertEqual(pod.connections, 1)
+        pod.shutdown()
+        pod.server_close()
+
+    def test_http2_is_limited(self):
+        """A head that is small on the wire and large when it is decoded, and requests that are taken back at once."""
+        self.feed_web()
+        begin = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0, b"")
+        head = b"\x82\x86\x84\x41\x01a"  # GET, http, /, and a as authority
+        bomb = b"\x40\x01b\x7f\xa1\x1e" + b"c" * 4000 + b"\xbe" * 10000  # a field of 4,000 bytes, then its number
+        answer = self.raw(begin + frame2(1, 5, 1, head + bomb) + frame2(1, 5, 3, head) + frame2(7, 0, 0, bytes(8)))
+        self.assertIn(frame2(3, 0, 1, b"")[3:9], answer)  # RST_STREAM
+        self.assertIn(b"one / " if b"one / " in answer else b"two / ", answer)
+        resets = b"".join(frame2(1, 5, stream, head) + frame2(3, 0, stream, b"\0\0\0\x08") for stream in range(1, 8001, 2))
+        started = time.monotonic()
+        self.assertIn(b"\x07\0", self.raw(begin + resets))  # GOAWAY, and the end
+        self.assertLess(time.monotonic() - started, 9)
+        self.assertEqual(self.ask("/")[0], 200)
 
     def test_counts(self):
         self.feed_web()
         for _ in range(3):
             self.ask("/")
         deadline = time.monotonic() + 10
-        while (found := counts(self.edge)).get("default/web  /", [0] * 3)[2] != 3:
+        while (found := counts(self.edge)).get("default/web  / web", [0] * 3)[2] != 3:
             self.assertLess(time.monotonic(), deadline, found)
 
 

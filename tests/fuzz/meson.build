@@ -18,8 +18,10 @@ fuzz_harnesses = [
   ['token', [api_dep, jansson_dep], []],
   ['proxy', [proxy_dep], []],
   ['dockerfile', [dockerfile_dep], []],
+  ['tarball', [tarball_dep, tarball_private_dep], []],
   ['channels', [websocket_dep, spdy_dep], []],
   ['grpc_health', [runtime_dep, runtime_private_dep], []],
+  ['profile', [runtime_dep, runtime_private_dep], []],
 ]
 foreach harness : fuzz_harnesses
   name = harness[0]

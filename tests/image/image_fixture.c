@@ -1,4 +1,5 @@
 #include "image_fixture.h"
+#include "base/architecture.h"
 #include "dirtree/dirtree.h"
 
 #include <archive.h>
@@ -238,7 +239,7 @@ static struct buf make_config(const struct recipe *recipe, struct made *made)
     buf_printf(&config,
                "{\"architecture\":\"%s\",\"os\":\"linux\",\"config\":%s,\"rootfs\":{\"type\":"
                "\"layers\",\"diff_ids\":[",
-               or_text(recipe->architecture, "amd64"), or_text(recipe->settings, "{}"));
+               or_text(recipe->architecture, ARCHITECTURE), or_text(recipe->settings, "{}"));
     for (size_t i = 0; i < recipe->layers_count; i++) {
         digest_of(recipe->layers[i].data, recipe->layers[i].size_bytes, made->diff_id);
         buf_printf(&config, "%s\"%s\"", i == 0 ? "" : ",", made->diff_id);

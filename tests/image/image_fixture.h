@@ -84,7 +84,7 @@ struct recipe {
     const struct buf *layers; /* plain tars, bottom first */
     size_t layers_count;
     enum pack pack;           /* of the layers */
-    const char *architecture; /* "amd64" */
+    const char *architecture; /* that of this program */
     const char *settings;     /* JSON of `config`, "{}" */
     const char *ref_name;     /* org.opencontainers.image.ref.name */
     const char *full_name;    /* io.containerd.image.name */

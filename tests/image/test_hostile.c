@@ -148,7 +148,7 @@ START_TEST(wrong_digests_and_holes_are_named)
         enum error_code code;
         const char *says;
     } cases[] = {
-        {"C", "amd64", "amd46", false, ERROR_CORRUPT, "digest mismatch: blob sha256:"},
+        {"C", "rootfs", "rootsf", false, ERROR_CORRUPT, "digest mismatch: blob sha256:"},
         {"M", "layers", "lawyer", false, ERROR_CORRUPT, "digest mismatch: blob sha256:"},
         {"L", "xxxx", "xxyx", false, ERROR_CORRUPT, "digest mismatch: blob sha256:"},
         {"C", NULL, NULL, false, ERROR_CORRUPT, "configuration sha256:"},
@@ -171,7 +171,7 @@ START_TEST(wrong_digests_and_holes_are_named)
         {"index.json", "\"annotations\":{", "\"annotations\":3,\"x\":{", false, ERROR_CORRUPT,
          "\"annotations\" is not an object"},
         {"oci-layout", "1.0.0", "2.0.0", false, ERROR_UNSUPPORTED, "oci-layout"},
-        {"C", "amd64", "amd46", true, ERROR_CORRUPT, "digest mismatch: \""},
+        {"C", "rootfs", "rootsf", true, ERROR_CORRUPT, "digest mismatch: \""},
         {"L", "xxxx", "xxyx", true, ERROR_CORRUPT, "digest mismatch: the configuration says"},
         {"C", NULL, NULL, true, ERROR_CORRUPT, "configuration \""},
         {"L", NULL, NULL, true, ERROR_CORRUPT, "layer \""},

@@ -1,6 +1,7 @@
 /* Every kind of archive that people have, and what comes out of the store for it. */
 #include <unistd.h>
 
+#include "base/architecture.h"
 #include "image_fixture.h"
 
 static struct buf layers[2];
@@ -54,7 +55,7 @@ static void expect_usual_image(struct image_store *store, const char *reference,
     ck_assert_uint_eq(image->config.labels_count, 2);
     ck_assert_str_eq(image->config.labels[0].key, "a");
     ck_assert_str_eq(image->config.labels[0].value, "2");
-    ck_assert_str_eq(image->config.architecture, "amd64");
+    ck_assert_str_eq(image->config.architecture, ARCHITECTURE);
     ck_assert_uint_eq(image->lowerdirs.count, 2);
     char path[600];
     (void)snprintf(path, sizeof(path), "%s/etc/os", image->lowerdirs.items[0]);

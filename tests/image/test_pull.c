@@ -2,6 +2,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include "base/architecture.h"
 #include "image/source.h"
 #include "image_fixture.h"
 
@@ -168,6 +169,18 @@ START_TEST(an_image_comes_in_every_packing)
 }
 END_TEST
 
+/* Members with another processor find theirs by it. */
+static void expect_index(struct image_store *store, const char *digest)
+{
+    struct image_reference reference;
+    struct image_known known;
+    ck_assert_int_eq(image_reference_parse(NAME, &reference, &fixture_error), 0);
+    ck_assert(image_store_has(store, &reference, &known));
+    ck_assert_str_eq(known.index_digest, digest);
+    ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);
+    ck_assert_int_eq(image_store_blob(store, digest, NULL), IMAGE_BLOB_COMPLETE);
+}
+
 START_TEST(an_index_gives_the_image_for_this_machine)
 {
     struct image_store *store = fixture_store();
@@ -186,7 +199,7 @@ START_TEST(an_index_gives_the_image_for_this_machine)
             buf_printf(&index,
                        ",{\"mediaType\":\"application/vnd.oci.image.manifest.v1+json\",\"digest\":"
                        "\"%s\",\"size\":%zu,\"platform\":{\"os\":\"linux\",\"architecture\":"
-                       "\"amd64\"}}",
+                       "\"" ARCHITECTURE "\"}}",
                        registry.made.manifest, registry.made.manifest_bytes);
         buf_append_text(&index, "]}");
         digest_of(index.data, index.size_bytes, digest);
@@ -197,6 +210,8 @@ START_TEST(an_index_gives_the_image_for_this_machine)
             expect_error(pull(store, "other:1"), ERROR_UNSUPPORTED, "linux/s390x");
         else
             ck_assert_msg(pull(store, NAME) == 0, "%s", fixture_error.message);
+        if (!other_only)
+            expect_index(store, digest);
     }
     struct image *image = must_find(store, NAME);
     ck_assert_str_eq(image->manifest_digest, registry.made.manifest);

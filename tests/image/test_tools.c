@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/architecture.h"
 #include "image_fixture.h"
 
 static void shell(const char *script)
@@ -40,7 +41,7 @@ static void make_layout(void)
           "umoci insert --image lay:web --whiteout /etc/low >/dev/null\n"
           "umoci config --image lay:web --config.entrypoint /bin/tool --config.cmd serve "
           "--config.user web --config.env A=1 --config.exposedports 8080/tcp --config.stopsignal "
-          "SIGQUIT --architecture amd64 --os linux 2>/dev/null");
+          "SIGQUIT --architecture " ARCHITECTURE " --os linux 2>/dev/null");
 }
 
 static void expect_web(struct image_store *store, const char *reference)

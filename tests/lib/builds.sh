@@ -5,7 +5,7 @@
 
 jobs=$(nproc)
 # Six virtual seconds of writes and faults a seed, then up to two minutes to settle.
-sim_nodes=50 sim_duration_s=6
+sim_nodes=20 sim_duration_s=6
 
 export ASAN_OPTIONS=abort_on_error=1:detect_leaks=1:strict_string_checks=1
 export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1

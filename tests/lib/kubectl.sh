@@ -75,6 +75,54 @@ _changed() {
     printf '%s' "$MACHINES_DIR/shared/changed.yaml"
 }
 
+# kubectl_watch FILE ARGUMENT...: `kubectl get` that goes on, at m1, until kubectl_unwatch FILE; FILE.said has what it says.
+kubectl_watch() {
+    local file=$1
+    shift
+    rm -f -- "$file" "$file.said"
+    # shellcheck disable=SC2016
+    machine_exec m6 env KUBECONFIG="$MACHINES_DIR/shared/admin.conf" sh -c 'echo $$ >"$0"; exec "$@"' "$file" \
+        "$MACHINES_DIR/shared/kubectl" --context m1 --cache-dir /tmp/kube get "$@" >"$file.said" 2>&1 &
+    await 20 test -s "$file"
+}
+kubectl_unwatch() { machine_exec m6 kill "$(cat "$1")"; }
+
+# said WHAT REGEX FILE: the watch says so, soon.
+_has_said() { [[ $(tr '\n' ' ' <"$2") =~ $1 ]]; }
+said() {
+    if await 10 _has_said "$2" "$3.said"; then
+        kubectl_passed=$((kubectl_passed + 1))
+    else
+        kubectl_failed+=("$1")
+        printf 'not ok: %s: wants /%s/, says:\n%s\n' "$1" "$2" "$(tail -n 25 "$3.said")"
+    fi
+}
+
+# Deletion in all forms, and watches that see it.
+_kubectl_endings() {
+    local plural=$1 file=$2 one=$1/thing watch=$MACHINES_DIR/shared/watch
+    try "$plural: create for a finalizer" "created" create -f "$file"
+    kubectl_watch "$watch-1" "$plural" -l app=thing --watch --output-watch-events
+    kubectl_watch "$watch-2" "$plural" --field-selector metadata.name=thing --watch-only -o name
+    said "$plural: watch begins" "ADDED +.*thing" "$watch-1"
+    try "$plural: a finalizer" "patched" patch "$one" --type merge -p '{"metadata":{"finalizers":["example.com/guard"]}}'
+    try "$plural: delete what has one" "deleted" delete "$one" --wait=false
+    try "$plural: it is marked" "^20" get "$one" -o 'jsonpath={.metadata.deletionTimestamp}'
+    refused "$plural: no more finalizers" "cannot be added" patch "$one" --type merge \
+        -p '{"metadata":{"finalizers":["example.com/guard","example.com/other"]}}'
+    try "$plural: without it" "patched" patch "$one" --type json -p '[{"op":"remove","path":"/metadata/finalizers"}]'
+    try "$plural: it goes" "^$" delete "$one" --ignore-not-found --timeout=60s
+    said "$plural: watch" "ADDED +.*thing.*MODIFIED +.*thing.*DELETED +.*thing" "$watch-1"
+    said "$plural: watch only" "/thing" "$watch-2" # it begins later than the other, or not
+    kubectl_unwatch "$watch-1"
+    kubectl_unwatch "$watch-2"
+    try "$plural: create for the foreground" "created" create -f "$file"
+    try "$plural: delete in the foreground" "deleted" delete "$one" --cascade=foreground --timeout=60s
+    refused "$plural: gone with all" "NotFound" get "$one"
+    try "$plural: create for force" "created" create -f "$file"
+    try "$plural: delete by force" "deleted" delete -f "$file" --force --grace-period=0 --timeout=60s
+}
+
 # Everything that works the same for all kinds.
 _kubectl_kind() {
     local plural=$1 file=$MACHINES_DIR/shared/kinds/$1.yaml one=$1/thing changed known=yes
@@ -84,7 +132,8 @@ _kubectl_kind() {
     try "$plural: apply what is there" "configured" apply -f "$file"
     # 1.20 knows CronJobs as v1beta1 only: it cannot describe them, nor see that nothing has changed.
     [[ $plural != cronjobs ]] || ((_kubectl_minor >= 21)) || known=no
-    [[ $known == no ]] || try "$plural: apply again" "unchanged" apply -f "$file"
+    # Of kinds that it does not know it sends lists as a whole, which have defaults by now.
+    [[ $known == no || $plural == pipeline* ]] || try "$plural: apply again" "unchanged" apply -f "$file"
     refused "$plural: diff" "tier: front" diff -f "$changed"
     try "$plural: apply a change" "configured" apply -f "$changed"
     try "$plural: no diff" "^$" diff -f "$changed"
@@ -112,7 +161,9 @@ _kubectl_kind() {
     try "$plural: get sorted" "thing" get "$plural" --sort-by .metadata.name
     try "$plural: get everywhere" "thing" get "$plural" -A
     try "$plural: get by file" "thing" get -f "$file"
-    [[ $known == no ]] || try "$plural: describe" "Name: +thing" describe "$one"
+    # It asks for versions of these that Kubernetes has withdrawn.
+    [[ $known == no || ($_kubectl_minor -lt 21 && $plural =~ ^(endpointslices|poddisruptionbudgets)$) ]] ||
+        try "$plural: describe" "Name: +thing" describe "$one"
     ((_kubectl_minor < 23)) || try "$plural: wait" "condition met" wait "$one" '--for=jsonpath={.metadata.name}=thing' --timeout=10s
     try "$plural: explain" "KIND:" explain "$plural"
     try "$plural: explain a field" "annotations" explain "$plural.metadata"
@@ -129,7 +180,8 @@ _kubectl_kind() {
     refused "$plural: delete again" "NotFound" delete "$one"
     try "$plural: delete again, if there" "^$" delete "$one" --ignore-not-found
     try "$plural: server-side create" "serverside-applied" apply --server-side -f "$file"
-    try "$plural: delete by label" "deleted" delete "$plural" -l app=thing --timeout=60s
+    try "$plural: delete by label" "deleted" delete "$plural" -l app=thing --now --timeout=60s
+    _kubectl_endings "$plural" "$file"
 }
 
 _kubectl_workloads() {

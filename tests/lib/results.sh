@@ -23,8 +23,8 @@ results_add() {
     [[ $1 == passed ]] || results_failed_here=1
 }
 
-# results_run NAME COMMAND...: one test; the end of its output is shown only if it fails. COMMAND may be a function, and the
-# first command of it that fails ends it.
+# results_run NAME COMMAND...: one test; the end of its output is shown only if it fails, what it says by results_figures in any
+# case. COMMAND may be a function, and the first command of it that fails ends it.
 results_run() {
     local name=$1 log=$results_dir/log
     local -i start_us status
@@ -40,6 +40,7 @@ results_run() {
     if ((status == 0)); then
         results_add passed 1 "$name"
         printf '%sok%s %s (%s s)\n' "$tone_good" "$tone_off" "$name" "$(elapsed "$start_us")"
+        grep '^figures: ' -- "$log" || true
     else
         results_add failed 1 "$name"
         printf '%snot ok%s %s (%s s, exit %d)\n' "$tone_bad" "$tone_off" "$name" "$(elapsed "$start_us")" "$status"
@@ -47,6 +48,9 @@ results_run() {
     fi
     return 0
 }
+
+# results_figures TEXT...: what the test has measured, in one line.
+results_figures() { printf 'figures: %s\n' "$*"; }
 
 # results_meson FOLDER LOGNAME: adds what `meson test` left in FOLDER/meson-logs/LOGNAME.json; a test that was skipped or
 # never ran is a failure.

@@ -167,6 +167,15 @@ void __wrap_podnet_gateway(const struct podnet *podnet, struct address *ret_gate
     *ret_gateway = (struct address){.port = 0};
 }
 
+bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES]);
+
+bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES])
+{
+    (void)podnet;
+    (void)ret_key;
+    return false;
+}
+
 /* Nor do Services lead anywhere, or names, and nothing is metered. */
 void __wrap_services_open(struct agent *agent);
 void __wrap_edge_open(struct agent *agent);
@@ -218,6 +227,13 @@ void pods_stop(struct agent *agent, const struct effect *effect)
     agent_log(agent, "load: asked to stop a pod: %s", (const char *)effect->text.data);
     memcpy(pod->pod_uid, effect->pod_uid, sizeof(pod->pod_uid));
     pod->state = WIRE_CLAIM_STATE_RELEASED;
+}
+
+/* Nothing runs that could run for too long. */
+void pods_limit(struct agent *agent, const struct effect *effect)
+{
+    (void)agent;
+    (void)effect;
 }
 
 void pods_try_waiting(struct agent *agent)

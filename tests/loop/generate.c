@@ -101,6 +101,7 @@ static json_t *formatted_text(struct prng *prng, enum spec_format format)
     case SPEC_FORMAT_FILE_PATH:
         return PICK(prng, file_paths);
     case SPEC_FORMAT_BASE64:
+    case SPEC_FORMAT_AMOUNT:
     case SPEC_FORMAT_RESOURCE:
     case SPEC_FORMAT_ANY:
     case SPEC_FORMAT_PATH_SEGMENT:
@@ -138,6 +139,11 @@ static json_t *special_text(struct prng *prng, const char *type, const char *fie
         return PICK(prng, expressions);
     if (strcmp(type, "Sysctl") == 0 && strcmp(field, "name") == 0)
         return json_string("net.ipv4.tcp_keepalive_time");
+    static const char *const servers[] = {"files.example", "192.0.2.1", "2001:db8::1"};
+    if (strcmp(type, "NFSVolumeSource") == 0 && strcmp(field, "server") == 0)
+        return PICK(prng, servers);
+    if (strcmp(field, "kind") == 0 && strstr(type, "ObjectReference") != NULL)
+        return json_string("PersistentVolumeClaim");
     if (strcmp(type, "OwnerReference") == 0 && strcmp(field, "uid") == 0)
         return json_string("01234567-89ab-cdef-0123-456789abcdef");
     if (strcmp(type, "EmptyDirVolumeSource") == 0 && strcmp(field, "medium") == 0)
@@ -301,8 +307,27 @@ static void settle_container(struct prng *prng, json_t *container, const json_t 
     }
 }
 
-static const char *const volume_sources[] = {"hostPath",    "emptyDir",  "configMap", "secret",
-                                             "downwardAPI", "projected", NULL};
+static const char *const volume_sources[] = {
+    "hostPath",    "emptyDir",  "configMap", "secret",
+    "downwardAPI", "projected", "ephemeral", "persistentVolumeClaim",
+    "nfs",         "image",     NULL};
+
+/* What every claim must say. */
+static void settle_ephemeral(json_t *volume)
+{
+    json_t *template = json_object_get(json_object_get(volume, "ephemeral"), "volumeClaimTemplate");
+    json_t *spec = json_object_get(template, "spec");
+    if (!json_is_object(template))
+        return;
+    if (!json_is_object(spec)) {
+        spec = json_object();
+        json_object_set_new(template, "spec", spec);
+    }
+    (void)json_object_del(spec, "dataSource");
+    (void)json_object_del(spec, "dataSourceRef");
+    json_object_set_new(spec, "accessModes", json_pack("[s]", "ReadWriteOnce"));
+    json_object_set_new(spec, "resources", json_pack("{s:{s:s}}", "requests", "storage", "1Gi"));
+}
 
 static void settle_pod(struct prng *prng, json_t *spec)
 {
@@ -315,6 +340,7 @@ static void settle_pod(struct prng *prng, json_t *spec)
         json_t *volume = json_array_get(volumes, i);
         json_object_set_new(volume, "name", json_sprintf("v%zu", i));
         keep_one(prng, volume, volume_sources);
+        settle_ephemeral(volume);
     }
     int index = 0;
     for (size_t l = 0; l < 2; l++) {

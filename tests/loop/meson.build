@@ -6,4 +6,4 @@ test('loop/accepted', executable('test_loop_accepted', 'test_accepted.c', 'gener
 test('loop/ranking', executable('test_loop_ranking', 'test_ranking.c',
   include_directories: loop_test_inc, dependencies: loop_test_deps), suite: 'unit', timeout: 60)
 test('loop/edge', executable('test_loop_edge', 'test_edge.c',
-  include_directories: loop_test_inc, dependencies: [loop_test_deps, edge_dep, dns_dep, service_values_dep]), suite: 'unit', timeout: 60)
+  include_directories: loop_test_inc, dependencies: [loop_test_deps, api_dep, edge_dep, dns_dep, service_values_dep]), suite: 'unit', timeout: 60)

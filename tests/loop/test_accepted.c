@@ -12,7 +12,7 @@
 #include "podspec.h"
 #include "spec/schema.h"
 
-#define DOCUMENTS_COUNT 500
+#define DOCUMENTS_COUNT 800
 #define MENDS_MAX       30
 
 /* As the store has it; freed with the podspec. */
@@ -70,6 +70,17 @@ static void check_runs(const struct spec_object *object)
     size_t count = podspec->spec.init_containers_count + podspec->spec.containers_count;
     while (podspec->images_count < count)
         podspec->images[podspec->images_count++] = make_image();
+    podspec->claims = json_object();
+    podspec->servers = json_object();
+    for (size_t i = 0; i < podspec->spec.volumes_count; i++)
+        if (podspec->spec.volumes[i].kind == SPEC_VOLUME_CLAIM)
+            json_object_set_new(podspec->claims, podspec->spec.volumes[i].claim,
+                                json_string("/var/lib/shoal/volumes/v/data"));
+        else if (podspec->spec.volumes[i].kind == SPEC_VOLUME_NFS)
+            json_object_set_new(podspec->servers, podspec->spec.volumes[i].server,
+                                json_string("192.0.2.1"));
+        else if (podspec->spec.volumes[i].kind == SPEC_VOLUME_IMAGE)
+            podspec->volume_images[i] = make_image();
     int result = podspec_translate(podspec, &place, &error);
     ck_assert_msg(result == 0, "not translated: %s\n%.3000s", error.message, object->canonical);
     result = runtime_pod_validate(&podspec->pod, &error);
@@ -117,6 +128,8 @@ static void check_all_seen(const struct spec_schema_object *schema, const json_t
         snprintf(name, sizeof(name), "%s.%s", schema->name, field->name);
         if (field->support != SPEC_SUPPORTED || stays_empty(field->object))
             continue;
+        if (strncmp(field->name, "dataSource", strlen("dataSource")) == 0)
+            continue; /* of claims alone, not of volumes that end with a pod */
         ck_assert_msg(json_object_get(seen, name) != NULL, "no accepted document had %s", name);
         if (field->object != NULL)
             check_all_seen(field->object, seen);

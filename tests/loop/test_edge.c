@@ -5,6 +5,7 @@
 
 #include "dns/zone.h"
 #include "edge/feed.h"
+#include "edge_counts.h"
 #include "edge_entries.h"
 #include "edge_mirror.h"
 #include "resolver.h"
@@ -185,6 +186,60 @@ START_TEST(mirror_tells_changes_and_repeats_all)
 }
 END_TEST
 
+/* ---- counts of requests */
+
+static void tell_counts(struct edge_counts *counts, uint64_t good_count, uint64_t failed_count)
+{
+    static const char key[] = "default/canary * / default/web:80";
+    struct buf value = BUF_INIT, frame = BUF_INIT;
+    for (size_t i = 0; i < EDGE_CODES_COUNT; i++)
+        edge_put_u64(&value, i == 2 ? good_count : i == 5 ? failed_count : 0);
+    for (size_t i = 0; i < EDGE_BUCKETS_COUNT + 2; i++)
+        edge_put_u64(&value, 0);
+    edge_put(&frame, EDGE_COUNTS, (struct bytes){(const uint8_t *)key, strlen(key)},
+             (struct bytes){value.data, value.size_bytes});
+    ck_assert(edge_counts_take(counts, frame.data, frame.size_bytes));
+    buf_fini(&value);
+    buf_fini(&frame);
+}
+
+struct judgement {
+    uint64_t requests_count, failed_count;
+    bool too_many;
+};
+
+static bool judge(void *user, const char *ingress, uint64_t requests_count, uint64_t failed_count)
+{
+    struct judgement *judgement = user;
+    ck_assert_str_eq(ingress, "default/canary");
+    judgement->requests_count = requests_count;
+    judgement->failed_count = failed_count;
+    return judgement->too_many;
+}
+
+START_TEST(judges_the_last_requests)
+{
+    static const struct {
+        uint64_t good_count, failed_count; /* since the process began */
+        bool too_many;
+        uint64_t asked_count, asked_failed_count; /* 0: nobody is asked */
+    } steps[] = {
+        {1000, 900, false, 0, 0}, /* nobody knows since when */
+        {1050, 900, false, 0, 0}, {1060, 902, false, 62, 2}, {1100, 903, false, 103, 3},
+        {1110, 904, true, 11, 1}, {1120, 905, false, 11, 1},
+    };
+    struct edge_counts *counts = edge_counts_new();
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        struct judgement judgement = {.too_many = steps[i].too_many};
+        tell_counts(counts, steps[i].good_count, steps[i].failed_count);
+        edge_counts_judge(counts, judge, &judgement);
+        ck_assert_uint_eq(judgement.requests_count, steps[i].asked_count);
+        ck_assert_uint_eq(judgement.failed_count, steps[i].asked_failed_count);
+    }
+    edge_counts_free(counts);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("edge");
@@ -194,6 +249,7 @@ int main(void)
     tcase_add_test(cases, names_pods_of_a_headless_service);
     tcase_add_test(cases, names_the_address_of_a_service);
     tcase_add_test(cases, mirror_tells_changes_and_repeats_all);
+    tcase_add_test(cases, judges_the_last_requests);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

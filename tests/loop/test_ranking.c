@@ -44,11 +44,36 @@ START_TEST(turns_are_stable)
 }
 END_TEST
 
+START_TEST(only_members_that_can_run_it_are_asked)
+{
+    static const struct {
+        const char *wanted, *label;
+        bool fits;
+    } cases[] = {
+        {NULL, "arm64", true},     {"", "arm64", true},     {"amd64", "amd64", true},
+        {"amd64", "arm64", false}, {"amd64", "amd", false}, {"amd64", NULL, true},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct ranking ranking = {.architecture = cases[i].wanted};
+        const char *label = cases[i].label != NULL ? cases[i].label : "linux";
+        struct wire_pair labels[] = {
+            {.name = {(const uint8_t *)"disk", 4}, .value = {(const uint8_t *)"ssd", 3}},
+            {.name = {(const uint8_t *)"kubernetes.io/arch", 18},
+             .value = {(const uint8_t *)label, strlen(label)}},
+        };
+        const struct wire_member record = {.labels = labels,
+                                           .labels_count = cases[i].label != NULL ? 2 : 1};
+        ck_assert_msg(ranking_fits(&ranking, &record) == cases[i].fits, "case %zu", i);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("loop ranking");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, turns_are_stable);
+    tcase_add_test(tcase, only_members_that_can_run_it_are_asked);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -111,6 +111,17 @@ START_TEST(what_the_node_forbids_is_refused_but_kept_when_it_runs)
 }
 END_TEST
 
+START_TEST(users_of_its_own_are_refused_with_the_reason)
+{
+    const struct spec_workload own = {.own_users = true};
+    ck_assert(admit(1, &own, false));
+    (void)snprintf(ledger.no_own_users, sizeof(ledger.no_own_users), "Linux 5.10 is older");
+    ck_assert(!admit(2, &own, false));
+    ck_assert_str_eq(reason, "no hostUsers: false here: Linux 5.10 is older");
+    ck_assert(admit(3, &(struct spec_workload){.own_users = false}, false));
+}
+END_TEST
+
 START_TEST(pods_are_counted)
 {
     struct spec_workload nothing = {.node_name = ""};
@@ -365,6 +376,7 @@ int main(void)
     tcase_add_loop_test(tcase, each_dimension_is_counted, 0,
                         (int)(sizeof(dimensions) / sizeof(dimensions[0])));
     tcase_add_test(tcase, what_the_node_forbids_is_refused_but_kept_when_it_runs);
+    tcase_add_test(tcase, users_of_its_own_are_refused_with_the_reason);
     tcase_add_test(tcase, pods_are_counted);
     tcase_add_test(tcase, a_device_the_node_has_not);
     tcase_add_test(tcase, huge_requests_do_not_wrap);

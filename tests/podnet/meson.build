@@ -6,6 +6,8 @@ test('podnet_rules', executable('podnet_rules', 'test_rules.c', 'place.c', c_arg
   suite: 'integration', timeout: 120)
 test('podnet_watch', executable('podnet_watch', 'test_watch.c', 'place.c', c_args: gnu_source, dependencies: [podnet_dep, check_dep]),
   suite: 'integration', timeout: 120)
+test('podnet_fences', executable('podnet_fences', 'test_fences.c', 'place.c', c_args: gnu_source, dependencies: [podnet_dep, check_dep]),
+  suite: 'integration', timeout: 120)
 test('podnet_frontends', executable('podnet_frontends', 'test_frontends.c', 'place.c', c_args: gnu_source, dependencies: [podnet_dep, check_dep]),
   suite: 'integration', timeout: 120)
 test('podnet_tunnel', executable('podnet_tunnel', 'test_tunnel.c', 'place.c', c_args: gnu_source, dependencies: [podnet_dep, check_dep]),

@@ -190,6 +190,36 @@ START_TEST(a_port_of_the_machine)
 }
 END_TEST
 
+/* The world asks at a port of the node for somebody who is in the world as well. */
+START_TEST(who_is_no_pod_answers_by_the_way_the_question_came)
+{
+    struct scene scene;
+    struct address server, peer;
+    set_up(&scene, SOCK_STREAM);
+    int place = place_new();
+    place_enter(scene.world);
+    place_attach(scene.world_network, place, 9, NULL, 0, &server);
+    int listener = place_listen(place, &server, SOCK_STREAM, 80);
+    const struct podnet_backend backend = {.ip = number_of(&server), .port = 80};
+    struct podnet_frontend frontend = virtual_port(&scene, 0);
+    frontend.ip = 0;
+    frontend.backends = &backend;
+    frontend.backends_count = 1;
+    set(&scene, 1, &frontend);
+    ck_assert(place_is_cut_off(scene.world, &scene.node_address, 8000));
+    frontend.masqueraded = true;
+    set(&scene, 1, &frontend);
+    ck_assert_int_eq(place_connect(scene.world, &scene.node_address, 8000), 0);
+    place_accept(listener, &peer);
+    ck_assert_uint_eq(number_of(&peer), number_of(&scene.node_address));
+    frontend.ip = VIRTUAL_IP;
+    set(&scene, 1, &frontend);
+    ck_assert_int_eq(place_connect(scene.node, &scene.virtual_address, 8000), 0);
+    ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), 0);
+    tear_down(&scene);
+}
+END_TEST
+
 START_TEST(an_address_goes_from_one_owner_to_another)
 {
     struct scene scene;
@@ -281,6 +311,7 @@ int main(void)
     tcase_add_test(tcase, a_client_can_keep_its_backend);
     tcase_add_test(tcase, nobody_behind_an_address_is_told_at_once);
     tcase_add_test(tcase, a_port_of_the_machine);
+    tcase_add_test(tcase, who_is_no_pod_answers_by_the_way_the_question_came);
     tcase_add_test(tcase, an_address_goes_from_one_owner_to_another);
     tcase_add_test(tcase, the_table_of_an_earlier_agent_stands_until_the_new_one_knows);
     tcase_add_test(tcase, what_is_removed_is_made_again);

@@ -196,6 +196,30 @@ START_TEST(routes_are_set_replaced_and_removed)
 }
 END_TEST
 
+/* Connections go on while an agent restarts. */
+START_TEST(routes_of_an_earlier_agent_stay_until_the_network_is_settled)
+{
+    struct address one, two;
+    struct error error = ERROR_INIT;
+    enter_new();
+    struct podnet *podnet = place_network("10.77.3.0/24");
+    attach(podnet, place_new(), 1, &one);
+    attach(podnet, place_new(), 2, &two);
+    const struct podnet_node nodes[] = {make_node(&one, "10.77.4.0/24"),
+                                        make_node(&two, "10.77.5.0/24")};
+    ck_assert_msg(podnet_set_nodes(podnet, nodes, 2, &error) == 0, "%s", error.message);
+    podnet_close(podnet);
+    podnet = place_network("10.77.3.0/24");
+    ck_assert_uint_eq(count_routes("00044D0A\t02034D0A"), 1);
+    ck_assert_uint_eq(count_routes("00054D0A\t03034D0A"), 1);
+    ck_assert_msg(podnet_set_nodes(podnet, nodes, 1, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_settle(podnet, &error) == 0, "%s", error.message);
+    ck_assert_uint_eq(count_routes("00044D0A\t02034D0A"), 1);
+    ck_assert_uint_eq(count_routes("00054D0A"), 0);
+    podnet_close(podnet);
+}
+END_TEST
+
 START_TEST(of_two_with_one_subnet_the_first_counts)
 {
     struct address one, two;
@@ -264,6 +288,34 @@ START_TEST(nodes_reach_each_others_pods)
 }
 END_TEST
 
+static int forwards(void)
+{
+    FILE *file = fopen("/proc/sys/net/ipv4/ip_forward", "re");
+    ck_assert_ptr_nonnull(file);
+    int digit = fgetc(file);
+    (void)fclose(file);
+    return digit - '0';
+}
+
+START_TEST(forwarding_is_left_as_it_was)
+{
+    struct error error = ERROR_INIT;
+    place_enter(place_new());
+    ck_assert_int_eq(system("echo 0 >/proc/sys/net/ipv4/ip_forward"), 0);
+    podnet_close(place_network("10.77.2.0/24")); /* killed */
+    ck_assert_int_eq(forwards(), 1);
+    struct podnet *network = place_network("10.77.2.0/24");
+    ck_assert_int_eq(podnet_destroy(network, &error), 0);
+    podnet_close(network);
+    ck_assert_int_eq(forwards(), 0);
+    network = place_network("10.77.2.0/24");
+    ck_assert_int_eq(system("ip link add docker0 type bridge"), 0);
+    ck_assert_int_eq(podnet_destroy(network, &error), 0);
+    podnet_close(network);
+    ck_assert_int_eq(forwards(), 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("podnet");
@@ -276,9 +328,11 @@ int main(void)
     tcase_add_test(tcase, the_bridge_is_adopted);
     tcase_add_test(tcase, what_is_no_bridge_is_left_alone);
     tcase_add_test(tcase, routes_are_set_replaced_and_removed);
+    tcase_add_test(tcase, routes_of_an_earlier_agent_stay_until_the_network_is_settled);
     tcase_add_test(tcase, of_two_with_one_subnet_the_first_counts);
     tcase_add_test(tcase, an_empty_network_moves);
     tcase_add_test(tcase, nodes_reach_each_others_pods);
+    tcase_add_test(tcase, forwarding_is_left_as_it_was);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -57,6 +57,19 @@ START_TEST(the_world_sees_the_node)
 }
 END_TEST
 
+/* The table drops answers to them. */
+START_TEST(nothing_leaves_from_a_port_of_the_cluster)
+{
+    struct scene scene;
+    set_up(&scene, NULL, 0);
+    ck_assert_int_eq(
+        system("nft list chain ip shoal0 postrouting | grep -c 'masquerade to :7603-65535 "
+               "fully-random' | grep -qx 2"),
+        0);
+    tear_down(&scene);
+}
+END_TEST
+
 START_TEST(pods_see_each_other_as_they_are)
 {
     struct scene scene;
@@ -262,6 +275,7 @@ int main(void)
     TCase *tcase = tcase_create("rules");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, the_world_sees_the_node);
+    tcase_add_test(tcase, nothing_leaves_from_a_port_of_the_cluster);
     tcase_add_test(tcase, pods_see_each_other_as_they_are);
     tcase_add_test(tcase, a_neighbour_does_not_reach_pods);
     tcase_add_test(tcase, pods_do_not_reach_the_agents_of_other_nodes);

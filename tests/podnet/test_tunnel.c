@@ -1,14 +1,18 @@
 /*
- * Two nodes with a router between them: their pods reach each other by VXLAN. To the router both
- * nodes hang as pods do.
+ * Two nodes with a router between them: their pods reach each other by VXLAN, or by WireGuard where
+ * the kernel has it: `podnet_tunnel wireguard` (tests/vm/test). To the router both nodes hang as
+ * pods do.
  */
 #include <check.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include <net/if.h>
 #include <netinet/in.h>
+#include <netlink/route/link.h>
+#include <netlink/route/link/veth.h>
 #include <sys/socket.h>
 
 #include "place.h"
@@ -42,6 +46,13 @@ static void set_up(int between, struct podnet *router, unsigned number, const ch
     ck_assert_msg(podnet_settle(side->network, &error) == 0, "%s", error.message);
     side->pod = place_new();
     place_attach(side->network, side->pod, 10 + number, NULL, 0, &side->pod_address);
+}
+
+static void tear_down(struct podnet *router, struct side *one, struct side *two)
+{
+    podnet_close(one->network);
+    podnet_close(two->network);
+    podnet_close(router);
 }
 
 static void transfer(const struct side *from, const struct side *to)
@@ -81,7 +92,7 @@ START_TEST(pods_behind_a_router_reach_each_other)
     ck_assert(podnet_way(one.network, &two.machine, &way) && way == PODNET_WAY_NONE);
     to_one.may_tunnel = to_two.may_tunnel = true;
     ck_assert_msg(podnet_set_nodes(one.network, &to_two, 1, &error) == 0, "%s", error.message);
-    ck_assert(podnet_way(one.network, &two.machine, &way) && way == PODNET_WAY_TUNNEL);
+    ck_assert(podnet_way(one.network, &two.machine, &way) && way == PODNET_WAY_VXLAN);
     place_enter(two.place);
     ck_assert_msg(podnet_set_nodes(two.network, &to_one, 1, &error) == 0, "%s", error.message);
     transfer(&one, &two);
@@ -89,17 +100,151 @@ START_TEST(pods_behind_a_router_reach_each_other)
     ck_assert_uint_ne(if_nametoindex("vxshoal0"), 0);
     ck_assert_int_eq(podnet_destroy(two.network, &error), 0);
     ck_assert_uint_eq(if_nametoindex("vxshoal0"), 0);
-    podnet_close(one.network);
-    podnet_close(two.network);
-    podnet_close(router);
+    tear_down(router, &one, &two);
 }
 END_TEST
 
-int main(void)
+static void tell(const struct side *side, const struct side *other, const char *cidr)
+{
+    struct podnet_node node = node_of(other, cidr, true);
+    struct error error = ERROR_INIT;
+    enum podnet_way way;
+    place_enter(other->place);
+    ck_assert(podnet_key(other->network, node.key));
+    place_enter(side->place);
+    ck_assert_msg(podnet_set_nodes(side->network, &node, 1, &error) == 0, "%s", error.message);
+    ck_assert(podnet_way(side->network, &other->machine, &way) && way == PODNET_WAY_WIREGUARD);
+}
+
+static void restart(struct side *side, const char *cidr)
+{
+    struct error error = ERROR_INIT;
+    const struct podnet_pod pod = {.id = "pod"};
+    place_enter(side->place);
+    podnet_close(side->network);
+    side->network = place_network(cidr);
+    podnet_adopt(side->network, &pod, &side->pod_address);
+    ck_assert_msg(podnet_settle(side->network, &error) == 0, "%s", error.message);
+}
+
+START_TEST(wireguard_outlives_agents_devices_and_keys)
+{
+    static const char cidr_one[] = "10.77.1.0/24", cidr_two[] = "10.77.2.0/24";
+    uint8_t key[PODNET_KEY_BYTES], again[PODNET_KEY_BYTES];
+    struct side one, two;
+    struct error error = ERROR_INIT;
+    struct podnet_news news;
+    int between = place_new();
+    place_enter(between);
+    struct podnet *router = place_network("10.77.9.0/24");
+    ck_assert_msg(podnet_settle(router, &error) == 0, "%s", error.message);
+    set_up(between, router, 1, cidr_one, &one);
+    set_up(between, router, 2, cidr_two, &two);
+    tell(&one, &two, cidr_two);
+    tell(&two, &one, cidr_one);
+    transfer(&one, &two);
+    transfer(&two, &one);
+    ck_assert_uint_eq(if_nametoindex("vxshoal0"), 0);
+
+    /* The next agent has the same key: nobody has to be told. */
+    ck_assert(podnet_key(one.network, key));
+    restart(&one, cidr_one);
+    ck_assert(podnet_key(one.network, again) && memcmp(key, again, sizeof(key)) == 0);
+    tell(&one, &two, cidr_two);
+    transfer(&one, &two);
+
+    /* So has a device that is made in place of one that somebody removed. */
+    place_enter(one.place);
+    ck_assert_int_eq(podnet_attend(one.network, &news, &error), 0);
+    ck_assert_int_eq(system("ip link delete wgshoal0"), 0);
+    ck_assert_msg(podnet_attend(one.network, &news, &error) == 0, "%s", error.message);
+    transfer(&one, &two);
+    transfer(&two, &one);
+
+    /* A machine that was started again has another key. */
+    place_enter(one.place);
+    ck_assert_int_eq(system("ip link delete wgshoal0"), 0);
+    restart(&one, cidr_one);
+    ck_assert(podnet_key(one.network, again) && memcmp(key, again, sizeof(key)) != 0);
+    tell(&one, &two, cidr_two);
+    tell(&two, &one, cidr_one);
+    transfer(&two, &one);
+    transfer(&one, &two);
+    place_enter(two.place);
+    ck_assert_int_eq(podnet_destroy(two.network, &error), 0);
+    ck_assert_uint_eq(if_nametoindex("wgshoal0"), 0);
+    tear_down(router, &one, &two);
+}
+END_TEST
+
+/* A link between both, without a router. */
+static void connect_directly(struct side *one, struct side *two)
+{
+    struct error error = ERROR_INIT;
+    struct nl_sock *socket = nl_socket_alloc();
+    struct rtnl_link *link = rtnl_link_veth_alloc();
+    struct rtnl_link *peer = rtnl_link_veth_get_peer(link);
+    place_enter(one->place);
+    rtnl_link_set_name(link, "cable0");
+    rtnl_link_set_name(peer, "cable0");
+    rtnl_link_set_ns_fd(peer, two->place);
+    ck_assert_int_eq(nl_connect(socket, NETLINK_ROUTE), 0);
+    ck_assert_int_eq(rtnl_link_add(socket, link, NLM_F_CREATE | NLM_F_EXCL), 0);
+    rtnl_link_put(peer);
+    rtnl_link_put(link);
+    nl_socket_free(socket);
+    ck_assert_int_eq(system("ip address add 10.99.0.1/30 dev cable0; ip link set cable0 up"), 0);
+    place_enter(two->place);
+    ck_assert_int_eq(system("ip address add 10.99.0.2/30 dev cable0; ip link set cable0 up"), 0);
+    ck_assert_int_eq(address_parse("10.99.0.1", 0, &one->machine, &error), 0);
+    ck_assert_int_eq(address_parse("10.99.0.2", 0, &two->machine, &error), 0);
+}
+
+static enum podnet_way way_with(const struct side *side, const struct side *other, const char *cidr,
+                                bool encrypts, bool has_key)
+{
+    struct podnet_node node = node_of(other, cidr, true);
+    struct error error = ERROR_INIT;
+    enum podnet_way way;
+    node.encrypts = encrypts;
+    place_enter(side->place);
+    ck_assert(!has_key || podnet_key(other->network, node.key));
+    ck_assert_msg(podnet_set_nodes(side->network, &node, 1, &error) == 0, "%s", error.message);
+    ck_assert(podnet_way(side->network, &other->machine, &way));
+    return way;
+}
+
+START_TEST(who_asks_for_encryption_gets_it_on_one_link)
+{
+    static const char cidr_one[] = "10.77.1.0/24", cidr_two[] = "10.77.2.0/24";
+    struct side one, two;
+    struct error error = ERROR_INIT;
+    int between = place_new();
+    place_enter(between);
+    struct podnet *router = place_network("10.77.9.0/24");
+    ck_assert_msg(podnet_settle(router, &error) == 0, "%s", error.message);
+    set_up(between, router, 1, cidr_one, &one);
+    set_up(between, router, 2, cidr_two, &two);
+    connect_directly(&one, &two);
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, false, true), PODNET_WAY_LINK);
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, true, false), PODNET_WAY_NONE);
+    ck_assert_int_eq(way_with(&one, &two, cidr_two, true, true), PODNET_WAY_WIREGUARD);
+    ck_assert_int_eq(way_with(&two, &one, cidr_one, true, true), PODNET_WAY_WIREGUARD);
+    transfer(&one, &two);
+    transfer(&two, &one);
+    tear_down(router, &one, &two);
+}
+END_TEST
+
+int main(int count, char **arguments)
 {
     Suite *suite = suite_create("podnet_tunnel");
     TCase *tcase = tcase_create("tunnel");
     tcase_set_timeout(tcase, 60);
+    if (count > 1 && strcmp(arguments[1], "wireguard") == 0) {
+        tcase_add_test(tcase, wireguard_outlives_agents_devices_and_keys);
+        tcase_add_test(tcase, who_asks_for_encryption_gets_it_on_one_link);
+    }
     tcase_add_test(tcase, pods_behind_a_router_reach_each_other);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

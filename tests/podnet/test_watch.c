@@ -87,6 +87,35 @@ START_TEST(what_is_removed_is_made_again)
 }
 END_TEST
 
+/* The kernel tells thousands of elements, more than a socket holds. */
+START_TEST(a_large_table_is_made_again_once)
+{
+    enum { FRONTENDS_COUNT = 50, BACKENDS_COUNT = 10 };
+    static struct podnet_backend backends[BACKENDS_COUNT];
+    static struct podnet_frontend frontends[FRONTENDS_COUNT];
+    const struct podnet_owner owner = {
+        .id = {1}, .frontends = frontends, .frontends_count = FRONTENDS_COUNT};
+    struct error error = ERROR_INIT;
+    place_enter(place_new());
+    struct podnet *network = place_network("10.77.2.0/24");
+    ck_assert_int_eq(podnet_settle(network, &error), 0);
+    ck_assert_int_eq(podnet_settle_frontends(network, &error), 0);
+    for (uint32_t i = 0; i < BACKENDS_COUNT; i++)
+        backends[i] = (struct podnet_backend){.ip = 0x0a4d0202 + i, .port = 80};
+    for (uint32_t i = 0; i < FRONTENDS_COUNT; i++)
+        frontends[i] = (struct podnet_frontend){.ip = 0x0a600001 + i,
+                                                .protocol = 6,
+                                                .port = 80,
+                                                .backends = backends,
+                                                .backends_count = BACKENDS_COUNT};
+    ck_assert_int_eq(podnet_set_frontends(network, &owner, 1, &error), 0);
+    ck_assert_msg(!attend(network), "what it does itself is no damage");
+    ck_assert_int_eq(system("nft delete table ip shoal0-services"), 0);
+    ck_assert(attend(network));
+    podnet_close(network);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("podnet_watch");
@@ -94,6 +123,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, what_is_removed_is_made_again, 0,
                         (int)(sizeof(blows) / sizeof(blows[0])));
+    tcase_add_test(tcase, a_large_table_is_made_again_once);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

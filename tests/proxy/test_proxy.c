@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proxy/balance.h"
+#include "proxy/canary.h"
 #include "proxy/forward.h"
 #include "proxy/framing.h"
 #include "proxy/routes.h"
@@ -115,6 +116,27 @@ START_TEST(finds_the_end_of_chunks)
             total = http_framing_take(&framing, data, &taken) ? total + (int)taken : -1;
         }
         ck_assert_int_eq(total < 0 || framing.done ? total : -2, chunked[_i].size_bytes);
+    }
+}
+END_TEST
+
+/* gRPC ends with trailers. */
+START_TEST(takes_chunks_apart)
+{
+    static const char text[] = "5\r\nhello\r\n1\r\n!\r\n0\r\ngrpc-status: 0\r\na: b\r\n\r\nnext";
+    const struct http_head head = {.body = HTTP_BODY_CHUNKED};
+    for (size_t piece = sizeof(text) - 1; piece > 0; piece = piece == 1 ? 0 : 1) {
+        struct http_framing framing;
+        struct buf body = BUF_INIT, trailers = BUF_INIT;
+        http_framing_init(&framing, &head);
+        for (size_t at = 0, taken; !framing.done; at += taken)
+            ck_assert(http_framing_decode(&framing,
+                                          (struct bytes){(const uint8_t *)text + at, piece}, &body,
+                                          &trailers, &taken));
+        ck_assert_str_eq(buf_text(&body), "hello!");
+        ck_assert_str_eq(buf_text(&trailers), "grpc-status: 0\r\na: b\r\n");
+        buf_fini(&body);
+        buf_fini(&trailers);
     }
 }
 END_TEST
@@ -271,20 +293,112 @@ static const struct {
 
 START_TEST(finds_routes)
 {
+    static const struct canary rules = {"", "", "", 1, 100, false};
     struct route routes[] = {
-        {"", "/any/", false, 7, NULL},
-        {"shop.example", "/twice", false, 5, NULL},
-        {"shop.example", "/", false, 1, NULL},
-        {"shop.example", "/cart", false, 2, NULL},
-        {"*.wild.example", "/", false, 6, NULL},
-        {"shop.example", "/exact", true, 3, NULL},
-        {"shop.example", "/twice", false, 4, NULL},
+        {"", "/any/", false, 7, NULL, "me", NULL, NULL},
+        {"shop.example", "/twice", false, 5, NULL, "me", NULL, NULL},
+        {"shop.example", "/", false, 1, NULL, "me", NULL, NULL},
+        {"shop.example", "/cart", false, 2, NULL, "me", NULL, NULL},
+        {"*.wild.example", "/", false, 6, NULL, "me", NULL, NULL},
+        {"shop.example", "/exact", true, 3, NULL, "me", NULL, NULL},
+        {"shop.example", "/twice", false, 4, NULL, "me", NULL, NULL},
+        {"shop.example", "/cart/3", false, 0, NULL, "me", &rules, NULL}, /* a canary of nothing */
     };
-    size_t count = sizeof(routes) / sizeof(routes[0]);
-    routes_sort(routes, count);
+    size_t count = routes_sort(routes, sizeof(routes) / sizeof(routes[0]));
     const struct route *route =
         routes_find(routes, count, bytes_of(wanted[_i].host), bytes_of(wanted[_i].target));
     ck_assert_int_eq(route != NULL ? (int)route->order : -1, wanted[_i].order);
+}
+END_TEST
+
+START_TEST(gives_routes_their_canaries)
+{
+    static const struct canary rules = {"", "", "", 1, 100, false};
+    struct route routes[] = {
+        {"a.example", "/", false, 1, NULL, "me", &rules, NULL},
+        {"b.example", "/x", false, 3, NULL, "me", &rules, NULL},
+        {"b.example", "/x", false, 1, NULL, "another", &rules, NULL},
+        {"b.example", "/x", false, 2, NULL, "me", &rules, NULL},
+        {"b.example", "/x", false, 5, NULL, "me", NULL, NULL},
+        {"b.example", "/x", true, 6, NULL, "me", NULL, NULL},
+        {"b.example", "/", false, 7, NULL, "me", NULL, NULL},
+        {"c.example", "/", false, 8, NULL, "me", &rules, NULL},
+        {"c.example", "/", false, 9, NULL, "me", NULL, NULL},
+    };
+    static const uint64_t orders[] = {6, 5, 7, 9}, canaries[] = {0, 2, 0, 8};
+    ck_assert_uint_eq(routes_sort(routes, COUNT(routes)), COUNT(orders));
+    for (size_t i = 0; i < COUNT(orders); i++) {
+        const struct route *canary = routes[i].canary;
+        ck_assert_uint_eq(routes[i].order, orders[i]);
+        ck_assert_uint_eq(canary != NULL ? canary->order : 0, canaries[i]);
+    }
+}
+END_TEST
+
+/* ---- canaries */
+
+static const struct {
+    struct canary canary;
+    const char *fields;
+    int draw;
+    bool taken;
+} canary_cases[] = {
+    {{"", "", "", 20, 100, false}, "", 119, true},
+    {{"", "", "", 20, 100, false}, "", 120, false},
+    {{"", "", "", 0, 100, false}, "", 0, false},
+    {{"", "", "", 100, 100, false}, "", 99, true},
+    {{"", "", "", 1, 1000, false}, "", 1, false},
+    {{"X-New", "", "v", 0, 100, false}, "x-new: always\r\nCookie: v=never\r\n", 0, true},
+    {{"X-New", "", "v", 100, 100, false}, "X-New: never\r\nCookie: v=always\r\n", 0, false},
+    {{"X-New", "", "v", 0, 100, false}, "X-New: other\r\nCookie: v=always\r\n", 0, true},
+    {{"X-New", "", "v", 20, 100, false}, "X-New: Always\r\n", 20, false},
+    {{"X-New", "beta", "", 0, 100, false}, "X-New: beta\r\n", 0, true},
+    {{"X-New", "beta", "", 0, 100, false}, "X-New: always\r\n", 0, false},
+    {{"X-New", "beta", "", 100, 100, false}, "X-New: never\r\n", 0, true},
+    {{"", "", "v", 0, 100, false}, "Cookie: xv=never; vv=never; v=always\r\n", 0, true},
+    {{"", "", "v", 0, 100, false}, "Cookie: a=1\r\nCookie: v=always\r\n", 0, true},
+    {{"", "", "v", 0, 100, false}, "Cookie: a=v=always\r\n", 0, false},
+    {{"", "", "v", 100, 100, false}, "Cookie: v=never;a=1\r\n", 0, false},
+    {{"", "", "v", 50, 100, false}, "Cookie: v\r\n", 50, false},
+};
+
+static struct http_head head_with(const char *fields, char text[static 256])
+{
+    struct http_head head;
+    unsigned status;
+    (void)snprintf(text, 256, "GET / HTTP/1.1\r\nHost: a\r\n%s\r\n", fields);
+    ck_assert_int_eq(http_read_request(bytes_of(text), &head, &status), HTTP_COMPLETE);
+    return head;
+}
+
+START_TEST(chooses_a_version)
+{
+    char text[256];
+    struct http_head head = head_with(canary_cases[_i].fields, text);
+    ck_assert_int_eq(canary_takes(&canary_cases[_i].canary, &head, (uint64_t)canary_cases[_i].draw),
+                     canary_cases[_i].taken);
+}
+END_TEST
+
+/* Whatever is drawn for a request, the cookie decides, and a user who has the canary keeps it when
+ * its weight grows. */
+START_TEST(keeps_users_with_their_version)
+{
+    struct canary canary = {"", "", "user", 20, 100, false};
+    int users_count = 0;
+    for (int user = 0; user < 1000; user++) {
+        char text[256], cookie[64];
+        (void)snprintf(cookie, sizeof(cookie), "Cookie: user=%d\r\n", user);
+        struct http_head head = head_with(cookie, text);
+        canary.weight = 20;
+        bool taken = canary_takes(&canary, &head, 0);
+        ck_assert_int_eq(canary_takes(&canary, &head, 99), taken);
+        canary.weight = 40;
+        ck_assert(!taken || canary_takes(&canary, &head, 99));
+        users_count += taken;
+    }
+    ck_assert_int_gt(users_count, 150);
+    ck_assert_int_lt(users_count, 250);
 }
 END_TEST
 
@@ -310,6 +424,7 @@ int main(void)
     TCase *tcase = tcase_create("proxy");
     tcase_add_loop_test(tcase, reads_requests, 0, COUNT(requests));
     tcase_add_loop_test(tcase, finds_the_end_of_chunks, 0, COUNT(chunked));
+    tcase_add_test(tcase, takes_chunks_apart);
     tcase_add_loop_test(tcase, reads_responses, 0, COUNT(responses));
     tcase_add_loop_test(tcase, finds_routes, 0, COUNT(wanted));
     tcase_add_test(tcase, refuses_endless_heads);
@@ -318,6 +433,9 @@ int main(void)
     tcase_add_test(tcase, upgrades_to_no_http2);
     tcase_add_test(tcase, redirects_to_https);
     tcase_add_loop_test(tcase, rewrites_paths, 0, COUNT(rewrites));
+    tcase_add_test(tcase, gives_routes_their_canaries);
+    tcase_add_loop_test(tcase, chooses_a_version, 0, COUNT(canary_cases));
+    tcase_add_test(tcase, keeps_users_with_their_version);
     tcase_add_test(tcase, chooses_the_idlest_pod);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

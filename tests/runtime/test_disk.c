@@ -53,8 +53,9 @@ static const struct runtime_volume volumes[] = {
      .kind = RUNTIME_VOLUME_HOST_PATH,
      .host_path = "/x",
      .host_path_kind = RUNTIME_HOST_PATH_SOCKET}};
-static const struct runtime_mount mounts[] = {{"disk", "/d", NULL, false},
-                                              {"host", "/h", "a/b", true}};
+static const struct runtime_mount mounts[] = {
+    {.volume = "disk", .target = "/d"},
+    {.volume = "host", .target = "/h", .sub_path = "a/b", .read_only = true}};
 static const uint8_t tag[] = {0, 255, 1};
 
 static void fill(struct runtime_pod *pod, struct runtime_container *container)
@@ -216,9 +217,13 @@ END_TEST
 
 START_TEST(a_record_survives_its_encoding)
 {
-    struct pod_record record = {
-        .started_wall_ms = 5, .stopping = true, .stop_grace_ms = 6, .containers_count = 2};
-    struct pod_record copy;
+    struct container_record written[2] = {0}, read[3] = {0};
+    struct pod_record record = {.started_wall_ms = 5,
+                                .stopping = true,
+                                .stop_grace_ms = 6,
+                                .containers = written,
+                                .containers_count = 2};
+    struct pod_record copy = {.containers = read, .containers_count = 2};
     struct buf bytes = BUF_INIT;
     struct error error = ERROR_INIT;
     snprintf(record.stop_reason, sizeof(record.stop_reason), "Because");
@@ -236,7 +241,7 @@ START_TEST(a_record_survives_its_encoding)
                                                              .started_wall_ms = 1,
                                                              .finished_wall_ms = 2};
     record_encode(&record, &bytes);
-    ck_assert_msg(record_decode(bytes.data, bytes.size_bytes, 2, &copy, &error) == 0, "%s",
+    ck_assert_msg(record_decode(bytes.data, bytes.size_bytes, &copy, &error) == 0, "%s",
                   error.message);
     ck_assert_int_eq(memcmp(&record.ip.ip, &copy.ip.ip, 16), 0);
     ck_assert_str_eq(copy.stop_reason, "Because");
@@ -244,7 +249,12 @@ START_TEST(a_record_survives_its_encoding)
     ck_assert_int_eq(copy.containers[1].last.exit_code, -3);
     ck_assert_str_eq(copy.containers[1].last.reason, "Error");
     ck_assert(!copy.containers[0].has_last);
-    ck_assert_int_eq(record_decode(bytes.data, bytes.size_bytes, 3, &copy, &error), -1);
+    /* A container was added to the pod since. */
+    copy.containers_count = 3;
+    ck_assert_int_eq(record_decode(bytes.data, bytes.size_bytes, &copy, &error), 0);
+    ck_assert(!copy.containers[2].begun);
+    copy.containers_count = 1;
+    ck_assert_int_eq(record_decode(bytes.data, bytes.size_bytes, &copy, &error), -1);
     ck_assert_int_eq(error.code, ERROR_CORRUPT);
     buf_fini(&bytes);
 }
@@ -253,7 +263,8 @@ END_TEST
 START_TEST(a_launch_survives_its_encoding)
 {
     static const char *const v1[] = {"/cg/a", "/cg/b"};
-    static const struct launch_bind binds[] = {{"/s", NULL, "/t", true, false}};
+    static const struct launch_bind binds[] = {
+        {"/s", NULL, "/t", true, false, true, RUNTIME_SHARING_NONE}};
     static const struct launch_cgroup_mount cgroup_mounts[] = {{"cpu", "cpu"}};
     static const uint8_t bpf[16] = {1};
     struct runtime_pod pod;

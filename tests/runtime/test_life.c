@@ -306,6 +306,45 @@ START_TEST(an_end_without_an_agent_is_not_lost)
 }
 END_TEST
 
+static boot_ms_t boot_now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_BOOTTIME, &now);
+    return (boot_ms_t)now.tv_sec * 1000 + (boot_ms_t)now.tv_nsec / 1000000;
+}
+
+#define LIMIT_MS 1500
+
+static void start_limited(void)
+{
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "echo up; sleep 77");
+    spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
+    rig_start(&rig, &spec);
+    rig_wait_log(&rig, 1, "up");
+    runtime_limit_pod(rig.runtime, rig_id(1), boot_now_ms() + LIMIT_MS);
+    for (int i = 0; i < 20; i++)
+        uv_run(&rig.loop, UV_RUN_NOWAIT), uv_sleep(5);
+}
+
+/* The keeper kills the pod. The agent that came back just before, and was not told the limit, must
+ * not start it again before there is a later one: another node may run a pod of its name. */
+START_TEST(an_adopted_pod_does_not_outlive_its_time)
+{
+    in_doomed_agent(start_limited, "1");
+    pid_t pid = find_pid(1);
+    boot_ms_t from_boot_ms = boot_now_ms();
+    rig_open(&rig);
+    ck_assert_int_eq(rig_pod(&rig, 1)->containers[0].pid, pid);
+    while (boot_now_ms() < from_boot_ms + LIMIT_MS + 1500)
+        uv_run(&rig.loop, UV_RUN_NOWAIT), uv_sleep(5);
+    ck_assert(!rig_has_processes(&rig));
+    runtime_limit_pod(rig.runtime, rig_id(1), boot_now_ms() + 600000);
+    rig_wait_running(&rig, 1);
+    ck_assert_int_ne(find_pid(1), pid);
+}
+END_TEST
+
 static void start_and_stop(void)
 {
     struct rig_spec spec;
@@ -528,6 +567,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_stop_at_any_moment_leaves_nothing);
     tcase_add_test(c, pre_stop_runs_before_the_signal);
     tcase_add_test(c, a_killed_agents_pods_are_adopted);
+    tcase_add_test(c, an_adopted_pod_does_not_outlive_its_time);
     tcase_add_test(c, an_end_without_an_agent_is_not_lost);
     tcase_add_test(c, a_stop_goes_on_under_the_next_agent);
     tcase_add_loop_test(c, an_agent_killed_during_a_start, 0, 16);

@@ -100,14 +100,19 @@ static void make_probe(struct runtime_probe *probe, enum runtime_action_kind kin
                                     .failure_threshold = 3};
 }
 
+/* The second time it has users of its own, to which its network belongs. */
 START_TEST(a_pod_is_reached_from_its_node)
 {
     struct rig_spec spec;
+    struct error error = ERROR_INIT;
     static const struct runtime_env env[] = {{"POD_IP", RUNTIME_ENV_POD_IP}};
     rig_script(&rig, &spec, 1, "echo $POD_IP; grep $POD_IP /etc/hosts; " SERVER);
     spec.containers[0].env = env;
     spec.containers[0].env_count = 1;
     make_probe(&spec.containers[0].readiness_probe, RUNTIME_ACTION_TCP);
+    if (_i == 1)
+        ck_assert_int_eq(
+            runtime_choose_users(rig.runtime, spec.pod.id, &spec.pod.users_base, &error), 0);
     rig_start(&rig, &spec);
     wait_ready(1);
     ck_assert(can_connect(&rig_pod(&rig, 1)->status.ip, 8080));
@@ -349,12 +354,14 @@ static const struct {
     enum runtime_action_kind kind;
     uint16_t port;
     const char *message;
+    bool tls;
 } broken[] = {
-    {"/missing", RUNTIME_ACTION_HTTP, 8080, "HTTP status 404"},
-    {"/", RUNTIME_ACTION_HTTP, 9999, "connection refused"},
-    {NULL, RUNTIME_ACTION_TCP, 9999, "connection refused"},
-    {NULL, RUNTIME_ACTION_HTTP, 7777, "not HTTP"},
-    {NULL, RUNTIME_ACTION_HTTP, 7778, "no answer within 300 ms"},
+    {"/missing", RUNTIME_ACTION_HTTP, 8080, "HTTP status 404", false},
+    {"/", RUNTIME_ACTION_HTTP, 9999, "connection refused", false},
+    {NULL, RUNTIME_ACTION_TCP, 9999, "connection refused", false},
+    {NULL, RUNTIME_ACTION_HTTP, 7777, "not HTTP", false},
+    {NULL, RUNTIME_ACTION_HTTP, 7778, "no answer within 300 ms", false},
+    {NULL, RUNTIME_ACTION_HTTP, 7777, "not TLS", true},
 };
 
 START_TEST(why_a_probe_failed)
@@ -368,12 +375,13 @@ START_TEST(why_a_probe_failed)
         spec.argv[2] = "mkfifo /f 2>/dev/null; /bin/busybox mkfifo /f; sleep 77 > /f & nc -l -p "
                        "7778 < /f & " SERVER;
     spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
-    spec.containers[0].liveness_probe = (struct runtime_probe){
-        .action = {.kind = broken[_i].kind, .path = broken[_i].path, .port = broken[_i].port},
-
-        .period_ms = 50,
-        .timeout_ms = 300,
-        .failure_threshold = 1};
+    spec.containers[0].liveness_probe = (struct runtime_probe){.action = {.kind = broken[_i].kind,
+                                                                          .path = broken[_i].path,
+                                                                          .port = broken[_i].port,
+                                                                          .tls = broken[_i].tls},
+                                                               .period_ms = 50,
+                                                               .timeout_ms = 300,
+                                                               .failure_threshold = 1};
     /* Not before the server listens. */
     make_probe(&spec.containers[0].startup_probe, RUNTIME_ACTION_TCP);
     spec.containers[0].startup_probe.failure_threshold = 1000000;
@@ -560,7 +568,7 @@ static Suite *suite(void)
     TCase *c = tcase_create("network");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_test(c, a_pod_is_reached_from_its_node);
+    tcase_add_loop_test(c, a_pod_is_reached_from_its_node, 0, 2);
     tcase_add_test(c, an_adopted_pod_keeps_its_address);
     tcase_add_test(c, a_lost_pod_gets_its_address_again);
     tcase_add_test(c, host_network_pods_share_the_nodes);
@@ -581,7 +589,7 @@ static Suite *suite(void)
     c = tcase_create("cgroup v1");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up_v1, tear_down);
-    tcase_add_test(c, a_pod_is_reached_from_its_node);
+    tcase_add_loop_test(c, a_pod_is_reached_from_its_node, 0, 2);
     tcase_add_test(c, a_hanging_exec_probe_is_ended);
     suite_add_tcase(s, c);
     return s;

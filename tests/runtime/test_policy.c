@@ -12,6 +12,8 @@
 #include "policy/caps.h"
 #include "policy/decide.h"
 #include "policy/evict.h"
+#include "policy/hour.h"
+#include "policy/id_ranges.h"
 #include "policy/log_lines.h"
 #include "policy/meter.h"
 #include "policy/passwd.h"
@@ -577,6 +579,82 @@ START_TEST(use_is_metered)
 }
 END_TEST
 
+/* --- the last hour
+ * -----------------------------------------------------------------------------------------------
+ */
+
+START_TEST(an_hour_is_remembered)
+{
+    struct usage_point points[USAGE_POINTS_MAX];
+    struct hour hour = {.points = NULL};
+    ck_assert_uint_eq(hour_copy(&hour, 0, points), 0);
+    for (uint32_t i = 1; i <= USAGE_POINTS_MAX + 10; i++) {
+        const struct hour_reading reading = {.cpu_milli = i,
+                                             .memory_kib = UINT64_MAX,
+                                             .received_bytes = (uint64_t)i * 30000,
+                                             .sent_bytes = i == 7 ? 0 : 100};
+        hour_add(&hour, (uint64_t)i * 15000, &reading);
+        if (i == 3) {
+            ck_assert_uint_eq(hour_copy(&hour, 0, points), 3);
+            ck_assert_uint_eq(points[0].received, 0); /* since when is not known */
+            ck_assert_uint_eq(points[1].received, 2000);
+        }
+    }
+    ck_assert_uint_eq(hour_copy(&hour, 0, points), USAGE_POINTS_MAX);
+    ck_assert_uint_eq(points[0].cpu_milli, 11);
+    ck_assert_uint_eq(points[USAGE_POINTS_MAX - 1].cpu_milli, USAGE_POINTS_MAX + 10);
+    ck_assert_uint_eq(points[0].memory_kib, UINT32_MAX);
+    ck_assert_uint_eq(hour_copy(&hour, points[USAGE_POINTS_MAX - 3].at_s, points), 2);
+    ck_assert_uint_eq(points[0].cpu_milli, USAGE_POINTS_MAX + 9);
+    hour_fini(&hour);
+}
+END_TEST
+
+/* --- ids for pods with users of their own
+ * --------------------------------------------------------------- */
+
+static const struct {
+    void (*take)(struct id_ranges *ranges, const char *text);
+    const char *text;
+    const char *taken; /* the numbers of the ranges */
+} accounts[] = {
+    {id_ranges_take_delegated, "", ""},
+    {id_ranges_take_delegated, "me:100000:65536\nyou:165536:65536\n", ""},
+    {id_ranges_take_delegated, "me:1879048192:65536\n", "0 "},
+    {id_ranges_take_delegated, "me:1879048191:65538", "0 1 "},
+    {id_ranges_take_delegated, "a:1:1\nme:1879179264:1\n:1:\nnonsense\n", "2 "},
+    {id_ranges_take_delegated, "me:0:1879048193\n", "0 "},
+    {id_ranges_take_delegated, "me:18446744073709551615:9\n", ""},
+    {id_ranges_take_named, "root:x:0:0:root:/root:/bin/sh\nx:x:1879113728:1:::\n", "1 "},
+    {id_ranges_take_named, "wheel::1879048200:\nnobody:x:65534:\n", "0 "},
+};
+
+START_TEST(ids_of_others_are_left_alone)
+{
+    struct id_ranges ranges = {.taken = {false}};
+    char taken[256] = "";
+    accounts[_i].take(&ranges, accounts[_i].text);
+    for (unsigned i = 0; i < ID_RANGES_MAX; i++)
+        if (ranges.taken[i] && strlen(taken) < 200)
+            snprintf(taken + strlen(taken), 16, "%u ", i);
+    ck_assert_str_eq(taken, accounts[_i].taken);
+}
+END_TEST
+
+START_TEST(there_are_so_many_ranges)
+{
+    struct id_ranges ranges = {.taken = {false}};
+    for (unsigned i = 0; i < ID_RANGES_MAX; i++) {
+        uint32_t base = id_ranges_choose(&ranges, i % 2 == 0 ? 7 : UINT64_MAX);
+        ck_assert_uint_ge(base, ID_RANGES_FIRST);
+        ck_assert_uint_eq((base - ID_RANGES_FIRST) % RUNTIME_USERS_COUNT, 0);
+        ck_assert(!ranges.taken[(base - ID_RANGES_FIRST) / RUNTIME_USERS_COUNT]);
+        id_ranges_take(&ranges, base, RUNTIME_USERS_COUNT);
+    }
+    ck_assert_uint_eq(id_ranges_choose(&ranges, 7), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("runtime_policy");
@@ -600,6 +678,9 @@ int main(void)
     tcase_add_test(tcase, records_survive_a_round_trip);
     tcase_add_loop_test(tcase, probe_results_are_counted, 0, COUNT(probes));
     tcase_add_test(tcase, use_is_metered);
+    tcase_add_loop_test(tcase, ids_of_others_are_left_alone, 0, COUNT(accounts));
+    tcase_add_test(tcase, there_are_so_many_ranges);
+    tcase_add_test(tcase, an_hour_is_remembered);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -391,6 +391,30 @@ START_TEST(usage_is_read)
 }
 END_TEST
 
+static bool has_hour(struct rig *of, void *user)
+{
+    struct usage_point *points = user;
+    return runtime_usage_hour(of->runtime, "default", "pod", 0, points) >= 3 &&
+           points[2].memory_kib > 0;
+}
+
+START_TEST(the_last_hour_is_kept)
+{
+    static struct usage_point points[USAGE_POINTS_MAX];
+    struct rig_spec spec;
+    rig_close(&rig);
+    rig.config.usage_look_ms = 50;
+    rig_open(&rig);
+    rig_script(&rig, &spec, 1, "sleep 77");
+    rig_start(&rig, &spec);
+    rig_wait(&rig, has_hour, points, "three readings");
+    ck_assert_uint_gt(points[0].at_s, 0);
+    ck_assert_uint_eq(runtime_usage_hour(rig.runtime, "other", "pod", 0, points), 0);
+    ck_assert_uint_eq(runtime_usage_hour(rig.runtime, "default", "pod", UINT32_MAX, points), 0);
+    ck_assert_uint_ge(runtime_usage_hour(rig.runtime, NULL, NULL, 0, points), 1);
+}
+END_TEST
+
 START_TEST(read_only_root_and_volumes)
 {
     static const struct runtime_volume volumes[] = {{.name = "disk"}};
@@ -453,6 +477,7 @@ static Suite *suite(void)
     tcase_add_test(c, all_pods_together_are_limited);
     tcase_add_test(c, a_volume_beyond_its_limit_evicts_the_pod);
     tcase_add_test(c, usage_is_read);
+    tcase_add_test(c, the_last_hour_is_kept);
     tcase_add_test(c, read_only_root_and_volumes);
     tcase_add_test(c, the_image_stays_as_it_is);
     suite_add_tcase(s, c);

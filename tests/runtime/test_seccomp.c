@@ -1,5 +1,4 @@
-/* The default profile, run as the kernel runs it: a small interpreter of its BPF program says what
- * a system call would get. So calls of 32-bit programs are tried on kernels without them, too. */
+/* The default profile: what a system call would get. */
 #include <check.h>
 #include <errno.h>
 #include <stdint.h>
@@ -12,6 +11,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
+#include "bpf.h"
 #include "seccomp/profile.h"
 
 #if defined(__x86_64__)
@@ -19,46 +19,6 @@
 #else
 #define NATIVE AUDIT_ARCH_AARCH64
 #endif
-
-static bool jumps(uint16_t code, uint32_t accumulator, uint32_t value)
-{
-    switch (BPF_OP(code)) {
-    case BPF_JEQ:
-        return accumulator == value;
-    case BPF_JGT:
-        return accumulator > value;
-    case BPF_JGE:
-        return accumulator >= value;
-    case BPF_JSET:
-        return (accumulator & value) != 0;
-    default:
-        ck_abort_msg("jump %x", code);
-    }
-}
-
-/* What the program returns (seccomp(2)). */
-static uint32_t run(const struct sock_filter *program, size_t count,
-                    const struct seccomp_data *data)
-{
-    uint32_t accumulator = 0;
-    for (size_t at = 0; at < count; at++) {
-        const struct sock_filter *step = &program[at];
-        if (step->code == (BPF_LD | BPF_W | BPF_ABS)) {
-            ck_assert_uint_le(step->k, sizeof(*data) - sizeof(accumulator));
-            memcpy(&accumulator, (const char *)data + step->k, sizeof(accumulator));
-        } else if (step->code == (BPF_ALU | BPF_AND | BPF_K)) {
-            accumulator &= step->k;
-        } else if (step->code == (BPF_RET | BPF_K)) {
-            return step->k;
-        } else if (step->code == (BPF_JMP | BPF_JA)) {
-            at += step->k;
-        } else {
-            ck_assert_uint_eq(BPF_CLASS(step->code), BPF_JMP);
-            at += jumps(step->code, accumulator, step->k) ? step->jt : step->jf;
-        }
-    }
-    ck_abort_msg("ran off its end");
-}
 
 #define UPPER_BIT (UINT64_C(1) << 32) /* of a register; the kernel's int does not have it */
 #define SYS_ADMIN (UINT64_C(1) << CAP_SYS_ADMIN)
@@ -123,7 +83,7 @@ START_TEST(calls_are_filtered)
         calls[_i].errnum == 0 ? SECCOMP_RET_ALLOW : SECCOMP_RET_ERRNO | (uint32_t)calls[_i].errnum;
     ck_assert_int_eq(seccomp_profile_compile(calls[_i].caps, &program, &error), 0);
     const struct sock_filter *filter = (const struct sock_filter *)(const void *)program.data;
-    ck_assert_uint_eq(run(filter, program.size_bytes / sizeof(*filter), &data), wanted);
+    ck_assert_uint_eq(bpf_run(filter, program.size_bytes / sizeof(*filter), &data), wanted);
     buf_fini(&program);
 }
 END_TEST

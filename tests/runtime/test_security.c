@@ -92,6 +92,11 @@ static const struct {
     {PLAIN, "mknod /dev/null2 c 1 3 && ! true 2>/dev/null > /dev/null2 && echo ok"},
     {PLAIN, "for d in null zero full random urandom; do test -c /dev/$d || exit 1; done; test "
             "\"$(head -c 3 /dev/zero | wc -c)\" = 3 && echo ok"},
+    /* nor by who can mount what allows devices; null shows that the mount does */
+    {SYS_ADMIN, "mount -t tmpfs none /tmp && mknod /tmp/null c 1 3 && echo > /tmp/null && "
+                "mknod /tmp/kmsg c 1 11 && ! true 2>/dev/null < /tmp/kmsg && echo ok"},
+    {PRIVILEGED, "mount -t tmpfs none /tmp && mknod /tmp/kmsg c 1 11 && true < /tmp/kmsg && "
+                 "echo ok"},
     {PRIVILEGED, "test -c /dev/kmsg && echo ok"},
     {PLAIN, "test ! -e /dev/kmsg && test ! -e /dev/vda && echo ok"},
     {PLAIN, "chmod 000 /dev/null && echo ok"},

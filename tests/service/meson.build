@@ -1,2 +1,4 @@
-test('service/services', executable('test_service_services', 'test_services.c',
-    dependencies: [store_test_dep, service_dep]), suite: 'unit', timeout: 60)
+foreach name : ['policies', 'services']
+  test('service/' + name, executable('test_service_' + name, 'test_' + name + '.c',
+      dependencies: [store_test_dep, service_dep]), suite: 'unit', timeout: 60)
+endforeach

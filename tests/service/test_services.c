@@ -35,7 +35,8 @@ static struct bytes claim_body(void *context, const struct wire_claim *claim)
 
 static const struct services *look(struct world *world)
 {
-    const struct services_source source = {.store = world->store, .claim_body = claim_body};
+    const struct services_source source = {
+        .store = world->store, .claim_body = claim_body, .ingress_ports = {80, 443}};
     while (!services_refresh(world->services, &source, 1)) {
     }
     services_validate(world->services);
@@ -67,7 +68,7 @@ static void put_service(struct world *world, const char *name, uint8_t uid, uint
         *c = *c == '\'' ? '"' : *c;
     struct wire_object object = make_object(key, ms, 1, 0, uid, body);
     object.created_wall_ms = WALL_0 + ms;
-    ck_verdict(put_object(world->store, &object), STORE_NEW);
+    (void)put_object(world->store, &object);
     services_object_changed(world->services, key);
 }
 
@@ -224,6 +225,72 @@ START_TEST(older_service_keeps_address_and_port)
 }
 END_TEST
 
+#define INGRESS_KEY "ingresses.networking.k8s.io/default/a"
+
+static void put_ingress(struct world *world, uint64_t ms, const char *class_name)
+{
+    char body[300];
+    (void)snprintf(
+        body, sizeof(body),
+        "{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"Ingress\",\"metadata\":{"
+        "\"name\":\"a\",\"namespace\":\"default\"},\"spec\":{\"ingressClassName\":\"%s\"}}",
+        class_name);
+    struct wire_object object = make_object(INGRESS_KEY, ms, 1, 0, 9, body);
+    object.created_wall_ms = WALL_0 + ms;
+    (void)put_object(world->store, &object);
+    services_object_changed(world->services, INGRESS_KEY);
+}
+
+static const char *taken(struct world *world, const char *name)
+{
+    static char text[200];
+    struct buf taken = BUF_INIT;
+    const struct services *services = look(world);
+    if (name != NULL)
+        service_ports_taken(services, services_find(services, "default", name), &taken);
+    else
+        services_ingress_ports_taken(services, &taken);
+    (void)snprintf(text, sizeof(text), "%s", buf_text(&taken));
+    buf_fini(&taken);
+    return text;
+}
+
+START_TEST(ingresses_and_older_services_keep_their_ports)
+{
+    static const char balancer[] = "'type':'LoadBalancer','ports':[{'port':80}]";
+    struct world world = begin();
+    put_ingress(&world, 20, "nginx");
+    put_service(&world, "young", 1, 30, balancer);
+    ck_assert_str_eq(taken(&world, "young"), "port 80 of the machines leads to the Ingresses");
+    ck_assert_str_eq(taken(&world, NULL), "");
+    ck_assert_ptr_null(services_at_port(world.services, SPEC_PROTOCOL_TCP, 80));
+    put_service(&world, "old", 2, 10, balancer);
+    ck_assert_str_eq(taken(&world, "old"), "");
+    ck_assert_str_eq(taken(&world, "young"),
+                     "port 80 of the machines leads to Service default/old");
+    ck_assert_str_eq(taken(&world, NULL), "port 80 of the machines leads to Service default/old");
+    remove_service(&world, "services/default/old", 2, 40);
+    remove_service(&world, INGRESS_KEY, 9, 50);
+    ck_assert_str_eq(taken(&world, "young"), "");
+    ck_assert_uint_eq(services_find(world.services, "default", "young")->balancer_ports[0], 80);
+    end(&world);
+}
+END_TEST
+
+/* Nobody of this cluster listens for it. */
+START_TEST(an_ingress_of_another_controller_has_no_port)
+{
+    struct world world = begin();
+    struct wire_object class = make_object("ingressclasses.networking.k8s.io//other", 5, 1, 0, 8,
+                                           "{\"spec\":{\"controller\":\"example.com/other\"}}");
+    (void)put_object(world.store, &class);
+    put_ingress(&world, 20, "other");
+    put_service(&world, "web", 1, 30, "'type':'LoadBalancer','ports':[{'port':80}]");
+    ck_assert_str_eq(taken(&world, "web"), "");
+    end(&world);
+}
+END_TEST
+
 START_TEST(free_addresses_are_the_same_for_a_name)
 {
     struct world world = begin();
@@ -286,6 +353,73 @@ START_TEST(it_says_why_nobody_answers)
 }
 END_TEST
 
+/* `body` with ' for "; NULL: it is deleted. */
+static void put_written(struct world *world, const char *key, uint8_t uid, uint64_t ms,
+                        const char *body)
+{
+    char text[1000];
+    (void)snprintf(text, sizeof(text), "%s", body != NULL ? body : "");
+    for (char *c = text; *c != '\0'; c++)
+        *c = *c == '\'' ? '"' : *c;
+    struct wire_object object =
+        body != NULL ? make_object(key, ms, 1, 0, uid, text) : make_tombstone(key, ms, 1, 1, uid);
+    (void)put_object(world->store, &object);
+    services_object_changed(world->services, key);
+}
+
+START_TEST(addresses_that_users_wrote)
+{
+    static const char endpoints[] = "endpoints/default/db";
+    static const char slice[] = "endpointslices.discovery.k8s.io/default/x";
+    struct world world = begin();
+    put_written(
+        &world, endpoints, 2, 1,
+        "{'apiVersion':'v1','kind':'Endpoints','metadata':{'name':'db','namespace':"
+        "'default'},'subsets':[{'addresses':[{'ip':'192.0.2.7'}],'notReadyAddresses':[{'ip':"
+        "'192.0.2.8'}],'ports':[{'name':'sql','port':5432,'protocol':'TCP'}]}]}");
+    put_service(&world, "db", 1, 1, "'ports':[{'name':'sql','port':5432}]");
+    ck_assert_str_eq(tell_of(&world, "db"), "7:5432 ready serving, 8:5432");
+    ck_assert(services_find(world.services, "default", "db")->makes_slices);
+    put_written(&world, slice, 3, 1,
+                "{'addressType':'IPv4','apiVersion':'discovery.k8s.io/v1','endpoints':[{'addresses'"
+                ":['192.0.2.7']},{'addresses':['192.0.2.9'],'conditions':{'ready':false},"
+                "'hostname':'c'}],'kind':'EndpointSlice','metadata':{'labels':{"
+                "'kubernetes.io/service-name':'db'},'name':'x','namespace':'default'},'ports':[{"
+                "'name':'sql','port':5432,'protocol':'TCP'}]}");
+    put_written(&world, endpoints, 2, 2, NULL);
+    ck_assert_str_eq(tell_of(&world, "db"), "7:5432 ready serving, 9:5432 named");
+    ck_assert(!services_find(world.services, "default", "db")->makes_slices);
+    ck_assert_str_eq(why(&world, "db"), "");
+    put_service(&world, "db", 1, 2, "'ports':[{'name':'mysql','port':5432}]");
+    ck_assert_str_eq(why(&world, "db"), "the ports of its endpoints have other names than its own");
+    put_written(&world, slice, 3, 2, NULL);
+    ck_assert_str_eq(tell_of(&world, "db"), "");
+    ck_assert(strstr(why(&world, "db"), "it has no selector, and no EndpointSlice") != NULL);
+    end(&world);
+}
+END_TEST
+
+/* Endpoints of that name are its pods; slices stand beside them. */
+START_TEST(addresses_beside_pods)
+{
+    struct world world = begin();
+    put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RUNNING, true);
+    put_service(&world, "web", 1, 1, "'selector':{'app':'web'},'ports':[{'port':80}]");
+    put_written(&world, "endpoints/default/web", 2, 1,
+                "{'apiVersion':'v1','kind':'Endpoints','metadata':{'name':'web','namespace':"
+                "'default'},'subsets':[{'addresses':[{'ip':'192.0.2.7'}],'ports':[{'port':80}]}]}");
+    ck_assert_str_eq(tell_of(&world, "web"), "1:80 ready serving");
+    put_written(&world, "endpointslices.discovery.k8s.io/default/x", 3, 1,
+                "{'addressType':'IPv4','apiVersion':'discovery.k8s.io/v1','endpoints':[{'addresses'"
+                ":['192.0.2.9']}],'kind':'EndpointSlice','metadata':{'labels':{"
+                "'kubernetes.io/service-name':'web'},'name':'x','namespace':'default'},'ports':[{"
+                "'port':8080}]}");
+    ck_assert(strstr(tell_of(&world, "web"), "9:8080 ready") != NULL);
+    ck_assert(strstr(tell_of(&world, "web"), "1:80 ready") != NULL);
+    end(&world);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("services");
@@ -293,8 +427,12 @@ int main(void)
     tcase_add_test(tcase, endpoints_follow_pods);
     tcase_add_test(tcase, the_last_one_serves_until_it_is_gone);
     tcase_add_test(tcase, selectors_tell_versions_apart);
+    tcase_add_test(tcase, addresses_that_users_wrote);
+    tcase_add_test(tcase, addresses_beside_pods);
     tcase_add_test(tcase, changes_are_told_once);
     tcase_add_test(tcase, older_service_keeps_address_and_port);
+    tcase_add_test(tcase, ingresses_and_older_services_keep_their_ports);
+    tcase_add_test(tcase, an_ingress_of_another_controller_has_no_port);
     tcase_add_test(tcase, it_says_why_nobody_answers);
     tcase_add_test(tcase, free_addresses_are_the_same_for_a_name);
     suite_add_tcase(suite, tcase);

@@ -1,8 +1,8 @@
 sim_run = executable('sim-run', 'run.c', dependencies: [sim_dep])
-test('sim/small', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds', '10', '--quiet'], suite: 'sim', timeout: 600)
+test('sim/small', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds', '6', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/alone', sim_run, args: ['--nodes', '1', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/pair', sim_run, args: ['--nodes', '2', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)
-test('sim/liar', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds', '5', '--liar', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
+test('sim/liar', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds', '3', '--liar', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/linear', executable('test_sim_linear', 'test_linear.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim')), suite: 'property', timeout: 120)

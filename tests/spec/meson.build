@@ -6,11 +6,14 @@ spec_test_dep = declare_dependency(link_with: spec_test_lib, dependencies: [spec
     '-DEXAMPLES="' + meson.project_source_root() / 'examples' + '"',
     '-DFIELDS="' + meson.current_source_dir() / 'kubernetes-fields.tsv' + '"'])
 foreach name, suite : {
+    'budget': 'unit',
     'config': 'unit',
     'document': 'unit',
     'managed': 'unit',
+    'mlflow': 'unit',
     'manifests': 'golden',
     'patch': 'unit',
+    'pipeline': 'unit',
     'podsecurity': 'unit',
     'property': 'property',
     'protobuf': 'unit',

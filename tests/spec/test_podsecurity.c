@@ -54,7 +54,7 @@ static const struct row rows[] = {
      "spec.volumes[0].nfs"},
     {RESTRICTED, 0,
      "'volumes':[{'configMap':{}},{'csi':{}},{'downwardAPI':{}},{'emptyDir':{}},{'ephemeral':{}},"
-     "{'persistentVolumeClaim':{}},{'projected':{}},{'secret':{}}]",
+     "{'persistentVolumeClaim':{}},{'projected':{}},{'secret':{}},{'image':{}}]",
      NULL, NULL},
     /* ports and hosts */
     {BASELINE, 0, "'containers':[{'ports':[{'containerPort':80,'hostPort':80}]}]", "hostPort",

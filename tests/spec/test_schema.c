@@ -53,7 +53,7 @@ static void check_field(const struct spec_schema_object *object,
     ck_assert_msg(field->values == NULL || field->type == SPEC_TYPE_STRING, "%s.%s: values", type,
                   name);
     ck_assert_msg(field->harmless == NULL || !supported, "%s.%s: harmless", type, name);
-    if (supported && field->merge_key != NULL)
+    if (supported && field->merge_key != NULL && field->merge_key[0] != '\0')
         ck_assert_msg(spec_schema_find(field->object, field->merge_key) != NULL,
                       "%s.%s: merge key %s", type, name, field->merge_key);
 }
@@ -101,11 +101,13 @@ START_TEST(every_field_of_kubernetes_is_in_a_class)
     }
     mem_free(text);
     /* And the tables have nothing else, but for apiVersion and kind, which protobuf keeps
-     * elsewhere, and the second tables of ObjectMeta (templates) and Probe (liveness). */
+     * elsewhere, and the further tables of ObjectMeta (templates, of pods and of claims),
+     * PersistentVolumeClaim (templates), Probe (liveness), MetricTarget and
+     * CrossVersionObjectReference (of requests), and the metadata of Shoal's own two kinds. */
     for (size_t i = 0; i < objects_count; i++)
         for (size_t j = 0; j < objects[i]->fields_count; j++)
             rows_count += objects[i]->fields[j].number > 0;
-    ck_assert_uint_eq(rows_count, listed_count + 15 + 10);
+    ck_assert_uint_eq(rows_count, listed_count + 2 * 15 + 3 + 10 + 7 + 2);
 }
 END_TEST
 

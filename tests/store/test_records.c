@@ -189,6 +189,34 @@ START_TEST(packed_claims_are_what_came)
 }
 END_TEST
 
+/* A claim that was read when it was kept whole is read again after others have made a difference of
+ * it, and its old bytes are gone. */
+START_TEST(a_claim_that_was_read_can_be_packed)
+{
+    struct buf expected = BUF_INIT, out = BUF_INIT;
+    struct wire_claim first = make_claim(2, 5, 1, 1, 9, 0);
+    ck_verdict(put_claim(store, 0, &first), STORE_NEW);
+    wire_claim_encode(store_claim(store, 2, first.pod_uid), &expected);
+    for (uint32_t i = 1; i < 20000; i++) {
+        /* Every second one is the first of its workload, so kept whole, and as long as the one that
+         * is read: it comes into the place of the old bytes. */
+        bool alone = i % 2 == 0;
+        struct wire_claim claim =
+            alone ? make_claim(1000 + i, 5, 1, 1, 1, 0) : make_claim(2, 5, 1 + i, 1, 9, i);
+        memcpy(claim.pod_uid, &i, sizeof(i));
+        memcpy(claim.slot.workload_uid, &i, alone ? sizeof(i) : 0);
+        claim.pod_name = (struct bytes){(const uint8_t *)"?????", alone ? 3 : 5};
+        ck_verdict(put_claim(store, 0, &claim), STORE_NEW);
+        buf_clear(&out);
+        wire_claim_encode(store_claim(store, 2, first.pod_uid), &out);
+        ck_assert_uint_eq(out.size_bytes, expected.size_bytes);
+        ck_assert_mem_eq(out.data, expected.data, out.size_bytes);
+    }
+    buf_fini(&expected);
+    buf_fini(&out);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("store/records");
@@ -199,6 +227,7 @@ int main(void)
     tcase_add_test(tcase, claims_are_found_by_each_order);
     tcase_add_test(tcase, limits_have_a_verdict);
     tcase_add_test(tcase, packed_claims_are_what_came);
+    tcase_add_test(tcase, a_claim_that_was_read_can_be_packed);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

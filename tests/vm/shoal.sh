@@ -31,9 +31,21 @@ described() { shoal describe pod "$1" | grep -q "$2"; }
 [ -e /sys/fs/cgroup/cgroup.controllers ] || fail "this is not cgroup v2"
 say "kernel $(uname -r), $(wc -c </bin/shoal) bytes of shoal"
 
+# Memory cannot show the ids of other users before Linux 6.3, a disk can.
+dd if=/dev/zero of=/tmp/disk bs=1M count=0 seek=300 2>/dev/null
+losetup /dev/loop0 /tmp/disk
+mke2fs /dev/loop0 >/dev/null
+mount -t ext4 /dev/loop0 /var/lib || fail "no disk"
+
 shoal agent --name vm >/run/agent.log 2>&1 &
 agent=$!
 soon 30 "the agent answers" shoal status
+case $(uname -m) in
+x86_64) architecture=amd64 ;;
+aarch64) architecture=arm64 ;;
+esac
+node=$(shoal get node vm -o 'jsonpath={.status.nodeInfo.architecture} {.metadata.labels.kubernetes\.io/arch}')
+[ "$node" = "$architecture $architecture" ] || fail "the node says that it is '$node'"
 shoal image load /images/busybox-1.tar || fail "image load"
 shoal image load /images/web-1.tar || fail "image load"
 
@@ -71,6 +83,39 @@ spec:
       imagePullPolicy: Never
       command: [/bin/sh, -c, 'x=$(head -c 200000000 /dev/zero | tr "\0" x); echo not reached']
       resources: {limits: {memory: 16Mi}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: opener}
+spec:
+  restartPolicy: Never
+  containers:
+    - name: main
+      image: shoal.example/busybox:1
+      imagePullPolicy: Never
+      command:
+        - /bin/sh
+        - -ec
+        - |
+          mkdir /m && mount -t tmpfs none /m
+          mknod /m/null c 1 3 && echo x >/m/null
+          mknod /m/kmsg c 1 11
+          ! true </m/kmsg
+      securityContext: {capabilities: {add: [SYS_ADMIN]}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: own-users}
+spec:
+  hostUsers: false
+  terminationGracePeriodSeconds: 1
+  containers:
+    - name: main
+      image: shoal.example/busybox:1
+      imagePullPolicy: Never
+      command: [/bin/sh, -ec, 'test "$(id -u)" = 0; touch /data/file /file; exec sleep 3000']
+      volumeMounts: [{name: data, mountPath: /data}]
+  volumes: [{name: data, emptyDir: {}}]
 YAML
 shoal apply -f /run/pods.yaml || fail "apply"
 
@@ -89,6 +134,13 @@ soon 20 "its page is served" sh -c "wget -qO- http://$address:8080/ | grep -q 'v
 soon 60 "the pod above its limit has failed" phase_is eater Failed
 soon 10 "describe says OOMKilled" described eater OOMKilled
 
+soon 60 "a container opens null, but not the kernel's log, by nodes that it made" phase_is opener Succeeded
+grep -q "can open any" /run/agent.log && fail "the agent does not guard devices"
+soon 60 "a pod with users of its own runs" phase_is own-users Running
+uid=$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$(running 'sleep 3000')/status")
+[ "$uid" -ge 1879048192 ] || fail "its root is user $uid here"
+say "ok: its root is user $uid here"
+
 kill -9 "$agent"
 # The containers live on, and the next agent finds them.
 worker=$(running 'sleep 1000')
@@ -99,7 +151,7 @@ soon 20 "it has the pod" phase_is worker Running
 [ "$(running 'sleep 1000')" = "$worker" ] || fail "the container was restarted"
 say "ok: the container is the same process"
 
-for pod in worker web eater; do
+for pod in worker web eater opener own-users; do
     shoal delete pod "$pod" || fail "delete $pod"
 done
 soon 60 "no container is left" none_runs

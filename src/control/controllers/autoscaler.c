@@ -8,6 +8,7 @@
 
 #include "../autoscalers.h"
 #include "../control_internal.h"
+#include "../metrics.h"
 #include "../objects.h"
 #include "spec/quantity.h"
 #include "spec/scaling.h"
@@ -26,11 +27,10 @@ static json_t *parse(struct bytes body)
     return json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
 }
 
-/* The key of what it scales; false: there can be none. */
-static bool target_key(const struct store_object *autoscaler, const json_t *json,
-                       char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
+/* The key of what it names (`scaleTargetRef`, `describedObject`); false: there can be none. */
+static bool reference_key(const struct store_object *autoscaler, const json_t *reference,
+                          char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
 {
-    const json_t *reference = member(json, "spec", "scaleTargetRef");
     const char *version = json_string_value(json_object_get(reference, "apiVersion"));
     const struct spec_kind_info *info =
         spec_kind_find_api(version != NULL ? version : "apps/v1",
@@ -44,60 +44,92 @@ static bool target_key(const struct store_object *autoscaler, const json_t *json
     return true;
 }
 
-/* ---- telling what pods use */
+/* NULL: there is none. */
+static const struct store_object *
+referred(const struct store *store, const struct store_object *autoscaler, const json_t *reference)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    return reference_key(autoscaler, reference, key) ? store_object(store, key) : NULL;
+}
+
+/* ---- telling what pods use, and how many requests there are */
 
 struct telling {
     const struct scene *scene;
-    const struct wire_pod_use *uses;
-    size_t uses_count;
+    const struct wire_usage *usage;
 };
 
-static void tell(const struct telling *telling, uint64_t node, const struct wire_pod_use *uses,
-                 size_t uses_count)
+static void tell(const struct telling *telling, uint64_t node, const struct wire_usage *usage)
 {
     const struct scene *scene = telling->scene;
-    if (uses_count == 0)
+    if (usage->uses_count + usage->rates_count == 0)
         return;
     if (node == scene->control->config.node)
-        autoscalers_hear(&scene->control->autoscalers, uses, uses_count, scene->view->now.boot_ms);
+        autoscalers_hear(&scene->control->autoscalers, node, usage, scene->view->now.boot_ms);
     else
-        scene->output->send_usage(scene->output->context, node, uses, uses_count);
+        scene->output->send_usage(scene->output->context, node, usage);
+}
+
+static void tell_uses(const struct telling *telling, uint64_t node,
+                      const struct store_object *target)
+{
+    struct wire_pod_use part[WIRE_USAGE_USES_COUNT_MAX];
+    struct wire_usage usage = {.uses = part};
+    for (size_t i = 0; i < telling->usage->uses_count; i++) {
+        const struct wire_pod_use *use = &telling->usage->uses[i];
+        const struct control_pod *pod = pod_find(telling->scene->control, use->pod_uid);
+        if (pod == NULL || memcmp(pod->workload->uid, target->uid, sizeof(target->uid)) != 0)
+            continue;
+        part[usage.uses_count++] = *use;
+        if (usage.uses_count == WIRE_USAGE_USES_COUNT_MAX) {
+            tell(telling, node, &usage);
+            usage.uses_count = 0;
+        }
+    }
+    tell(telling, node, &usage);
+}
+
+static void tell_rates(const struct telling *telling, uint64_t node,
+                       const struct store_object *autoscaler, const json_t *metrics)
+{
+    struct wire_request_rate part[WIRE_USAGE_RATES_COUNT_MAX];
+    struct wire_usage usage = {.rates = part};
+    for (size_t i = 0; i < json_array_size(metrics) && i < WIRE_USAGE_RATES_COUNT_MAX; i++) {
+        const json_t *counted = member(json_array_get(metrics, i), "object", "describedObject");
+        const struct store_object *object =
+            counted != NULL ? referred(telling->scene->view->store, autoscaler, counted) : NULL;
+        for (size_t j = 0; j < telling->usage->rates_count && object != NULL; j++) {
+            const struct wire_request_rate *rate = &telling->usage->rates[j];
+            if (memcmp(rate->object_uid, object->uid, sizeof(object->uid)) != 0)
+                continue;
+            part[usage.rates_count++] = *rate;
+            break;
+        }
+    }
+    tell(telling, node, &usage);
 }
 
 static bool tell_autoscaler(void *context, const struct store_object *object)
 {
     const struct telling *telling = context;
     const struct scene *scene = telling->scene;
-    struct wire_pod_use part[WIRE_USAGE_USES_COUNT_MAX];
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    size_t count = 0;
     json_t *json = parse(object->body);
     const struct store_object *target =
-        target_key(object, json, key) ? store_object(scene->view->store, key) : NULL;
-    json_decref(json);
-    if (target == NULL)
-        return true;
-    uint64_t node = task_first_node(scene->view, object->uid);
-    for (size_t i = 0; i < telling->uses_count; i++) {
-        const struct control_pod *pod = pod_find(scene->control, telling->uses[i].pod_uid);
-        if (pod == NULL || memcmp(pod->workload->uid, target->uid, sizeof(target->uid)) != 0)
-            continue;
-        part[count++] = telling->uses[i];
-        if (count == WIRE_USAGE_USES_COUNT_MAX) {
-            tell(telling, node, part, count);
-            count = 0;
-        }
+        referred(scene->view->store, object, member(json, "spec", "scaleTargetRef"));
+    if (target != NULL) {
+        uint64_t node = task_first_node(scene->view, object);
+        tell_uses(telling, node, target);
+        tell_rates(telling, node, object, member(json, "spec", "metrics"));
     }
-    tell(telling, node, part, count);
+    json_decref(json);
     return true;
 }
 
 void control_metered(struct control *control, const struct control_view *view,
-                     const struct wire_pod_use *uses, size_t uses_count,
-                     const struct control_output *output)
+                     const struct wire_usage *usage, const struct control_output *output)
 {
     const struct scene scene = {.control = control, .view = view, .output = output};
-    struct telling telling = {.scene = &scene, .uses = uses, .uses_count = uses_count};
+    struct telling telling = {.scene = &scene, .usage = usage};
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
     autoscalers_tidy(&control->autoscalers, view->now.boot_ms);
     store_each_object(view->store,
@@ -105,10 +137,10 @@ void control_metered(struct control *control, const struct control_view *view,
                       tell_autoscaler, &telling);
 }
 
-void control_usage_heard(struct control *control, const struct wire_pod_use *uses,
-                         size_t uses_count, boot_ms_t now_boot_ms)
+void control_usage_heard(struct control *control, uint64_t node, const struct wire_usage *usage,
+                         boot_ms_t now_boot_ms)
 {
-    autoscalers_hear(&control->autoscalers, uses, uses_count, now_boot_ms);
+    autoscalers_hear(&control->autoscalers, node, usage, now_boot_ms);
 }
 
 /* ---- what the autoscaler's spec says */
@@ -171,71 +203,6 @@ static struct scaling_spec spec_of(const json_t *json)
     return scaling;
 }
 
-/* ---- what the pods use */
-
-struct counting {
-    const struct object_view *view;
-    bool is_memory;
-    struct scaling_load load;
-};
-
-static bool count_pod(void *context, const struct store_claim_brief *claim)
-{
-    struct counting *counting = context;
-    const struct held held = held_of(claim);
-    struct wire_pod_use use;
-    if (held_finished(&held) || claim->state == WIRE_CLAIM_STATE_STOPPING)
-        return true;
-    if (!claim->ready) {
-        counting->load.unready_count++;
-    } else if (!autoscalers_use_of(counting->view->autoscalers, claim->pod_uid,
-                                   counting->view->now.boot_ms, &use)) {
-        counting->load.missing_count++;
-    } else {
-        counting->load.measured_count++;
-        counting->load.used += counting->is_memory ? use.memory_kib : use.cpu_milli;
-    }
-    return true;
-}
-
-/* The target for one pod in thousandths of a core or in KiB; 0: what it is a share of is not
- * requested. */
-static uint64_t target_of(const json_t *target, bool is_memory, uint64_t requested)
-{
-    uint64_t amount = 0;
-    const char *value = json_string_value(json_object_get(target, "averageValue"));
-    if (value == NULL) {
-        amount = requested * number(target, "averageUtilization") / 100;
-        return amount > 0 || requested == 0 ? amount : 1;
-    }
-    if (is_memory) {
-        (void)spec_quantity_parse_whole(value, &amount);
-        amount >>= 10;
-    } else {
-        (void)spec_quantity_parse_milli(value, &amount);
-    }
-    return amount > 0 ? amount : 1;
-}
-
-/* As status.currentMetrics shows it. */
-static json_t *shown_metric(const char *name, const struct counting *counting, uint64_t requested)
-{
-    const struct scaling_load *load = &counting->load;
-    json_t *current = json_object();
-    char text[32];
-    if (load->measured_count > 0) {
-        uint64_t average = load->used / load->measured_count;
-        (void)snprintf(text, sizeof(text), "%" PRIu64 "%s", average,
-                       counting->is_memory ? "Ki" : "m");
-        (void)json_object_set_new(current, "averageValue", json_string(text));
-        if (requested > 0)
-            (void)json_object_set_new(current, "averageUtilization",
-                                      json_integer((json_int_t)(average * 100 / requested)));
-    }
-    return json_pack("{s:s, s:{s:s, s:o}}", "type", "Resource", "resource", "name", name, "current",
-                     current);
-}
-
 /* ---- deciding */
 
 struct decision {
@@ -250,26 +217,24 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
                         const struct scaling_spec *scaling, uint32_t current,
                         struct decision *decision)
 {
+    const struct metric_scene scene = {
+        .view = view, .target = target, .workload = workload, .replicas = current};
     uint32_t most = 0;
     for (size_t i = 0; i < json_array_size(metrics); i++) {
-        const json_t *resource = json_object_get(json_array_get(metrics, i), "resource");
-        const char *name = json_string_value(json_object_get(resource, "name"));
-        struct counting counting = {.view = view, .is_memory = strcmp(name, "memory") == 0};
-        uint64_t requested = counting.is_memory ? workload->requests.memory_bytes >> 10
-                                                : workload->requests.cpu_milli;
-        uint64_t wanted =
-            target_of(json_object_get(resource, "target"), counting.is_memory, requested);
-        store_each_claim_brief_of(view->store, target->uid, count_pod, &counting);
-        counting.load.target = wanted;
-        counting.load.assumed = wanted > requested ? wanted : requested;
+        const json_t *metric = json_array_get(metrics, i);
+        const json_t *counted = member(metric, "object", "describedObject");
+        struct metric_value value;
+        if (counted != NULL)
+            metric_of_requests(&scene, metric, referred(view->store, view->object, counted),
+                               &value);
+        else
+            metric_of_pods(&scene, metric, &value);
         uint32_t replicas =
-            wanted > 0 ? scaling_propose(&counting.load, current, scaling) : current;
-        if (wanted == 0)
-            decision->reason = "its containers request none of the resource that counts";
-        else if (counting.load.measured_count == 0)
-            decision->reason = "nothing is known yet of what its pods use";
+            value.load.target > 0 ? scaling_propose(&value.load, current, scaling) : current;
+        if (value.unknown != NULL)
+            decision->reason = value.unknown;
         most = replicas > most ? replicas : most;
-        (void)json_array_append_new(decision->metrics, shown_metric(name, &counting, requested));
+        (void)json_array_append_new(decision->metrics, value.shown);
     }
     return most;
 }
@@ -336,10 +301,9 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 {
     struct error error = ERROR_INIT;
     struct spec_workload workload;
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
     json_t *json = parse(view->object->body);
     const struct store_object *target =
-        target_key(view->object, json, key) ? store_object(view->store, key) : NULL;
+        referred(view->store, view->object, member(json, "spec", "scaleTargetRef"));
     if (target != NULL && spec_workload_decode(target->body, &workload, &error) == 0) {
         if (workload.replicas > 0)
             decide(view, writer, json, target, &workload);

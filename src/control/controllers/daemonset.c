@@ -15,32 +15,31 @@ static uint64_t unavailable_max(const struct workload_view *workload)
     return count > 0 ? count : 1;
 }
 
-/* All nodes count in the same order, so that few old pods stop at a time though each node decides
- * about its own alone. An old pod that serves nobody is replaced at once. */
+/* All nodes count in the same order, so that few old pods are replaced at a time though each node
+ * decides about its own alone. An old pod that serves nobody is replaced at once. */
 static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *wishes)
 {
-    uint64_t missing = 0;
+    /* If not 0, so many nodes may have the new pod beside the old one, and none may be without. */
+    const uint64_t surge =
+        spec_share_resolve(workload->spec->strategy.surge, workload->slots_count, true);
+    const uint64_t unavailable = surge > 0 ? 0 : unavailable_max(workload);
+    uint64_t missing = 0, place = 0; /* among the nodes that are not done */
     if (workload->spec->strategy.on_delete)
         return BOOT_MS_NEVER;
     for (uint32_t i = 0; i < workload->slots_count; i++)
         missing += !workload->slots[i].serves;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_claims *slot = &workload->slots[i];
+        uint64_t before = place;
+        place += !slot->done || slot->running > 1;
         if (slot->current)
             continue;
-        wishes[i].instead = !slot->serves || missing < unavailable_max(workload);
+        wishes[i].tidy = slot_has_failed(slot);
+        wishes[i].beside = slot->serves && before < surge;
+        wishes[i].instead = !slot->serves || missing < unavailable;
         missing += slot->serves; /* those before it stop first */
     }
     return BOOT_MS_NEVER;
-}
-
-/* node-monitor-x8k2p */
-static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
-                     const uint8_t uid[static 16], struct buf *name)
-{
-    (void)ordinal;
-    name_prefix(spec, NAME_SUFFIX_CHARS, name);
-    name_suffix(uid, name);
 }
 
 static void status(const struct workload_view *workload, json_t *status)
@@ -73,6 +72,6 @@ const struct controller controller_daemonset = {
     .everywhere = true,
     .slots = slots,
     .decide = decide,
-    .name_pod = name_pod,
+    .name_pod = name_from_workload,
     .status = status,
 };

@@ -12,8 +12,7 @@ static void status(const struct workload_view *workload, json_t *status)
     uint32_t replicas = workload->spec->replicas, surge, unavailable;
     spec_strategy_resolve(&workload->spec->strategy, replicas, &surge, &unavailable);
     bool enough = pods->available + unavailable >= replicas;
-    bool complete =
-        pods->available >= replicas && pods->updated == pods->active && pods->active == replicas;
+    bool complete = rollout_complete(workload);
     json_t *counts = json_pack(
         "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", (json_int_t)workload->generation,
         "replicas", (json_int_t)pods->active, "updatedReplicas", (json_int_t)pods->updated,

@@ -3,9 +3,13 @@
  * namespace that is not known here may still be on its way. A namespace that was deleted and made
  * again keeps what was made since.
  */
+#include <stdio.h>
 #include <string.h>
 
+#include "../control_internal.h"
 #include "../objects.h"
+#include "base/memory.h"
+#include "spec/deletion.h"
 #include "spec/owner.h"
 
 /* Long enough for the owner to come from a member that was cut off for a moment. */
@@ -43,9 +47,57 @@ static enum owners owners_of(const struct object_view *view)
     return deleted_count == count ? OWNERS_DELETED : OWNERS_UNKNOWN;
 }
 
+/* ---- deletion in the foreground: the object goes when nothing is left of what it owns */
+
+#define DEPENDENTS_MAX 64 /* that are deleted in one look */
+#define LOOK_AGAIN_MS  500
+
+struct dependents {
+    char keys[DEPENDENTS_MAX][SPEC_KEY_TEXT_BYTES_MAX];
+    size_t count;
+};
+
+static void note_dependent(void *context, const char *key)
+{
+    struct dependents *dependents = context;
+    if (dependents->count < DEPENDENTS_MAX)
+        (void)snprintf(dependents->keys[dependents->count++], SPEC_KEY_TEXT_BYTES_MAX, "%s", key);
+}
+
+static bool note_pod(void *context, const struct store_claim_brief *claim)
+{
+    const struct held held = held_of(claim);
+    *(bool *)context = !held_finished(&held);
+    return held_finished(&held);
+}
+
+static bool ends_in_foreground(const struct object_view *view)
+{
+    const struct spec_deletion deletion = spec_deletion_of(view->object->body);
+    return deletion.marked && deletion.foreground;
+}
+
+static boot_ms_t end_dependents(const struct object_view *view, const struct object_writer *writer)
+{
+    struct dependents *dependents = MEM_NEW(struct dependents);
+    bool has_pods = false;
+    store_each_claim_brief_of(view->store, view->object->uid, note_pod, &has_pods);
+    object_each_owned(writer, note_dependent, dependents);
+    for (size_t i = 0; i < dependents->count; i++)
+        object_delete(writer, dependents->keys[i]);
+    bool done = dependents->count == 0 && !has_pods;
+    if (done)
+        object_release(writer, SPEC_FINALIZER_FOREGROUND);
+    mem_free(dependents);
+    return done ? BOOT_MS_NEVER : view->now.boot_ms + LOOK_AGAIN_MS;
+}
+
+/* ---- the controller */
+
 static bool concerns(const struct object_view *view)
 {
-    return owners_of(view) >= OWNERS_UNKNOWN || has_lost_namespace(view);
+    return ends_in_foreground(view) || owners_of(view) >= OWNERS_UNKNOWN ||
+           has_lost_namespace(view);
 }
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
@@ -54,6 +106,8 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         object_delete(writer, view->object->key);
         return BOOT_MS_NEVER;
     }
+    if (ends_in_foreground(view))
+        return end_dependents(view, writer);
     if (view->now.wall_ms < view->object->created_wall_ms + UNKNOWN_OWNER_MS)
         return view->now.boot_ms + UNKNOWN_OWNER_MS;
     object_report(writer, "it stays although its owner is not known in this cluster");

@@ -12,6 +12,7 @@
 #include "../control_internal.h"
 #include "../objects.h"
 #include "../ranges.h"
+#include "base/hash.h"
 #include "spec/owner.h"
 #include "spec/when.h"
 
@@ -138,6 +139,76 @@ static const char *why_stop(const struct workload_view *workload, const struct s
     return too_many && settled ? "the Job runs fewer pods now" : NULL;
 }
 
+static bool is_over(const struct workload_view *workload)
+{
+    return run_of(workload).result != NULL;
+}
+
+/* ---- gangs */
+
+/*
+ * Pods of a gang start when all of them have a place, or are done. Until then each has its
+ * resources, and gives them back if others find none: two gangs that each took a part of the
+ * cluster would wait for each other for ever. All nodes know when, by the time at which the Job
+ * began.
+ */
+#define GANG_GATHER_MS         10000 /* places are taken */
+#define GANG_START_MS_MAX      13000 /* pods start */
+#define GANG_HOLD_MS           15000 /* places are given back */
+#define GANG_REST_MS           10000 /* at least; as much again for some, so that not all return at once */
+#define GANG_CYCLE_MS(rest_ms) (GANG_HOLD_MS + (rest_ms))
+
+struct gang {
+    bool begun;              /* a pod has started, or has done its part */
+    bool complete;           /* each pod has a place */
+    uint64_t at_ms, rest_ms; /* in the present try; of the pause behind it */
+};
+
+static struct gang gang_of(const struct workload_view *workload)
+{
+    const char *name = workload->spec->name;
+    wall_ms_t started = workload->progress.started_wall_ms;
+    struct gang gang = {.complete = true,
+                        .rest_ms = GANG_REST_MS + hash64(name, strlen(name), 0) % GANG_REST_MS};
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_claims *slot = &workload->slots[i];
+        bool runs = slot->best.present && slot->best.state != WIRE_CLAIM_STATE_INTENT;
+        gang.begun = gang.begun || runs || slot->outcome.succeeded;
+        gang.complete = gang.complete && (slot->best.present || slot->outcome.succeeded);
+    }
+    if (started > 0 && workload->now.wall_ms > started)
+        gang.at_ms = (workload->now.wall_ms - started) % GANG_CYCLE_MS(gang.rest_ms);
+    return gang;
+}
+
+static bool may_start(const struct workload_view *workload)
+{
+    if (!workload->spec->run.gang)
+        return true;
+    const struct gang gang = gang_of(workload);
+    return gang.complete && (gang.begun || gang.at_ms < GANG_START_MS_MAX);
+}
+
+/* Returns when that changes by itself. */
+static boot_ms_t gather(const struct workload_view *workload, struct slot_wish *wishes)
+{
+    const struct gang gang = gang_of(workload);
+    const uint64_t ends_ms[] = {GANG_GATHER_MS, GANG_START_MS_MAX, GANG_HOLD_MS,
+                                GANG_CYCLE_MS(gang.rest_ms)};
+    size_t phase = 0;
+    while (gang.at_ms >= ends_ms[phase])
+        phase++;
+    if (gang.begun)
+        return BOOT_MS_NEVER;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        if (phase > 0)
+            wishes[i].fill = SLOT_FILL_WAIT;
+        if (phase == 3 && wishes[i].stop == NULL && workload->slots[i].own.present)
+            wishes[i].stop = "not all pods of the gang have a place";
+    }
+    return workload->now.boot_ms + ends_ms[phase] - gang.at_ms;
+}
+
 static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *wishes)
 {
     const struct spec_run *spec = &workload->spec->run;
@@ -159,6 +230,8 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *
             next_boot_ms = earlier(next_boot_ms, workload->now.boot_ms + SURPLUS_MS);
         before += !over;
     }
+    if (spec->gang && !none)
+        next_boot_ms = earlier(next_boot_ms, gather(workload, wishes));
     return next_boot_ms;
 }
 
@@ -212,6 +285,8 @@ const struct controller controller_job = {
     .ends = true,
     .slots = slots,
     .decide = decide,
+    .is_over = is_over,
+    .may_start = may_start,
     .name_pod = name_pod,
     .status = status,
 };
@@ -262,6 +337,27 @@ static json_t *document_of(const struct workload_view *workload, const struct ru
     return document;
 }
 
+/* By which the pods of a gang find the first of them, also before they are Ready. */
+static json_t *service_of(const struct spec_workload *spec)
+{
+    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:b, s:{s:s}}}", "apiVersion", "v1", "kind",
+                     "Service", "metadata", "name", spec->name, "namespace", spec->namespace_name,
+                     "spec", "clusterIP", "None", "publishNotReadyAddresses", 1, "selector",
+                     "batch.kubernetes.io/job-name", spec->name);
+}
+
+json_t *job_progress(const struct store *store, const struct spec_key *job,
+                     const uint8_t uid[static 16])
+{
+    struct spec_key key = *job;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    spec_progress_key(&key, SPEC_KIND_JOBPROGRESS, uid);
+    const struct store_object *object = store_object(store, spec_key_format(&key, text));
+    return object == NULL
+               ? NULL
+               : json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+}
+
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     const struct workload_view *workload = view->workload;
@@ -274,10 +370,20 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         struct spec_key key;
         if (!spec_key_parse(view->object->key, &key))
             return BOOT_MS_NEVER;
+        const struct spec_key job = key;
         spec_progress_key(&key, SPEC_KIND_JOBPROGRESS, view->object->uid);
-        object_write(writer, document_of(workload, &run, key.name), false);
-        return run.result != NULL && ttl_seconds >= 0 ? view->now.boot_ms + RECORDED_MS
-                                                      : BOOT_MS_NEVER;
+        json_t *service = workload->spec->run.gang ? service_of(workload->spec) : NULL;
+        boot_ms_t now_boot_ms = view->now.boot_ms;
+        json_t *document = document_of(workload, &run, key.name);
+        if (run.result != NULL)
+            ending_write(view->store, view->object->uid, strcmp(run.result, RESULT_COMPLETE) == 0,
+                         document);
+        if (workload->spec->run.has_results)
+            endings_write(view->store, &job, view->object->uid, document);
+        object_write(writer, document, false);
+        if (service != NULL)
+            object_write(writer, service, false);
+        return run.result != NULL && ttl_seconds >= 0 ? now_boot_ms + RECORDED_MS : BOOT_MS_NEVER;
     }
     if (ttl_seconds < 0)
         return BOOT_MS_NEVER;

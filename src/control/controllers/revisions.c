@@ -1,7 +1,9 @@
 /*
- * The history of a Deployment: each new template becomes a small object, shown as a ReplicaSet,
- * that every member has. The one with the greatest revision is the current template; going back to
- * an older one gives that one a new revision, as in Kubernetes.
+ * The history of a workload: each new template becomes a small object that every member has. The
+ * one with the greatest revision is the current template; going back to an older one gives that one
+ * a new revision, as in Kubernetes. A kind gets all of it by spec_kind_info.revisions, which says
+ * as what clients see its versions: a Deployment's as ReplicaSets, all others as
+ * ControllerRevisions.
  */
 #include <stdio.h>
 #include <string.h>
@@ -9,6 +11,7 @@
 #include "../control_internal.h"
 #include "../objects.h"
 #include "base/memory.h"
+#include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/revision.h"
 
@@ -21,22 +24,24 @@
 
 struct revision {
     char key[SPEC_KEY_TEXT_BYTES_MAX];
-    char hash[TEMPLATE_TEXT_BYTES];
+    char hash[SPEC_REVISION_HASH_BYTES];
     long number;
 };
 
 struct revisions {
     const struct store *store;
+    const struct spec_kind_info *workload;
     const uint8_t *owner_uid;
     struct revision items[REVISIONS_MAX]; /* the newest first */
     size_t count;
 };
 
-static void copy_hash(const json_t *replica_set, char hash[static TEMPLATE_TEXT_BYTES])
+static void copy_hash(const struct spec_kind_info *workload, const json_t *revision,
+                      char hash[static SPEC_REVISION_HASH_BYTES])
 {
-    const json_t *labels = json_object_get(json_object_get(replica_set, "metadata"), "labels");
-    const char *text = json_string_value(json_object_get(labels, SPEC_LABEL_TEMPLATE_HASH));
-    (void)snprintf(hash, TEMPLATE_TEXT_BYTES, "%s", text != NULL ? text : "");
+    const json_t *labels = json_object_get(json_object_get(revision, "metadata"), "labels");
+    const char *text = json_string_value(json_object_get(labels, spec_revision_label(workload)));
+    (void)snprintf(hash, SPEC_REVISION_HASH_BYTES, "%s", text != NULL ? text : "");
 }
 
 static json_t *parse(struct bytes body)
@@ -44,7 +49,7 @@ static json_t *parse(struct bytes body)
     return json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
 }
 
-static bool owns(const uint8_t uid[static 16], const struct store_object *object)
+bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object)
 {
     struct spec_owner owners[SPEC_OWNERS_MAX];
     size_t count = spec_owners_of(object->body, owners);
@@ -55,13 +60,13 @@ static void note_revision(void *context, const char *key)
 {
     struct revisions *revisions = context;
     const struct store_object *object = store_object(revisions->store, key);
-    if (spec_key_kind(key) != &spec_kind_replicaset || object == NULL ||
-        !owns(revisions->owner_uid, object) || revisions->count == REVISIONS_MAX)
+    if (spec_key_kind(key) != revisions->workload->revisions || object == NULL ||
+        !revision_is_of(revisions->owner_uid, object) || revisions->count == REVISIONS_MAX)
         return;
     json_t *json = parse(object->body);
     struct revision revision = {.number = spec_revision_of(json)};
     (void)snprintf(revision.key, sizeof(revision.key), "%s", key);
-    copy_hash(json, revision.hash);
+    copy_hash(revisions->workload, json, revision.hash);
     json_decref(json);
     size_t at = revisions->count++;
     for (; at > 0 && revisions->items[at - 1].number < revision.number; at--)
@@ -97,76 +102,116 @@ static bool note_images(void *context, const struct wire_claim *claim)
     return true;
 }
 
+/* An annotation of the revision with that hash (new reference); NULL: it has none. */
+static json_t *annotation_of(const struct revisions *revisions, const char *hash, const char *name)
+{
+    json_t *found = NULL;
+    for (size_t i = 0; i < revisions->count && found == NULL; i++) {
+        if (strcmp(revisions->items[i].hash, hash) != 0)
+            continue;
+        json_t *before = parse(store_object(revisions->store, revisions->items[i].key)->body);
+        found = json_incref(json_object_get(field_at(before, "metadata.annotations"), name));
+        json_decref(before);
+    }
+    return found;
+}
+
 /* As they were found first, so that an undo brings the same bytes back. */
 static json_t *images_of(const struct revisions *revisions, const struct spec_workload *spec,
                          const char *hash)
 {
-    for (size_t i = 0; i < revisions->count; i++) {
-        if (strcmp(revisions->items[i].hash, hash) != 0)
-            continue;
-        json_t *before = parse(store_object(revisions->store, revisions->items[i].key)->body);
-        json_t *images =
-            json_object_get(json_object_get(json_object_get(before, "metadata"), "annotations"),
-                            SPEC_ANNOTATION_IMAGES);
-        json_incref(images);
-        json_decref(before);
-        if (images != NULL)
-            return images;
-    }
+    json_t *images = annotation_of(revisions, hash, SPEC_ANNOTATION_IMAGES);
+    if (images != NULL)
+        return images;
     struct images_search search = {.template_hash = spec->template_hash};
     store_each_claim_of(revisions->store, revisions->owner_uid, note_images, &search);
-    json_t *images = search.text.size_bytes > 0 ? json_string(buf_text(&search.text)) : NULL;
+    images = search.text.size_bytes > 0 ? json_string(buf_text(&search.text)) : NULL;
     buf_fini(&search.text);
     return images;
 }
 
 /* ---- the object */
 
-static json_t *with_hash(const json_t *labels, const char *hash)
+/* What is being written down. */
+struct subject {
+    const struct spec_kind_info *kind;
+    json_t *workload;
+    const char *hash;
+    long number;
+};
+
+static json_t *with_hash(const struct subject *subject, const json_t *labels)
 {
     json_t *copy = labels != NULL ? json_deep_copy(labels) : json_object();
-    (void)json_object_set_new(copy, SPEC_LABEL_TEMPLATE_HASH, json_string(hash));
+    (void)json_object_set_new(copy, spec_revision_label(subject->kind), json_string(subject->hash));
     return copy;
 }
 
-/* Those of the Deployment come along, since clients that go back to a revision take them from it.
- */
-static json_t *annotations_of(const json_t *deployment, long number, json_t *images)
+/* Those of the workload come along, since clients that go back to a revision take them from it. */
+static json_t *annotations_of(const struct subject *subject, json_t *images, json_t *rollout)
 {
-    const json_t *metadata = json_object_get(deployment, "metadata");
-    json_t *annotations = json_deep_copy(json_object_get(metadata, "annotations"));
-    char text[24];
+    static const char *const own[] = {SPEC_ANNOTATION_APPLIED, SPEC_ANNOTATION_UNDONE,
+                                      /* a client may copy these back */
+                                      SPEC_ANNOTATION_IMAGES, SPEC_ANNOTATION_ROLLOUT};
+    json_t *annotations = json_deep_copy(field_at(subject->workload, "metadata.annotations"));
     if (annotations == NULL)
         annotations = json_object();
-    (void)snprintf(text, sizeof(text), "%ld", number);
-    (void)json_object_del(annotations, SPEC_ANNOTATION_APPLIED);
-    (void)json_object_del(annotations, SPEC_ANNOTATION_IMAGES); /* a client may copy them back */
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+        (void)json_object_del(annotations, own[i]);
     if (images != NULL)
         (void)json_object_set_new(annotations, SPEC_ANNOTATION_IMAGES, images);
-    (void)json_object_set_new(annotations, SPEC_ANNOTATION_REVISION, json_string(text));
+    if (rollout != NULL)
+        (void)json_object_set_new(annotations, SPEC_ANNOTATION_ROLLOUT, rollout);
     return annotations;
 }
 
-/* Takes `images`. */
-static json_t *document_of(const json_t *deployment, const char *name, const char *hash,
-                           long number, json_t *images)
+/* A ReplicaSet: its pods have one label more, by which it selects them. */
+static void fill_replica_set(const struct subject *subject, json_t *document)
 {
-    const json_t *spec = json_object_get(deployment, "spec");
+    const json_t *spec = json_object_get(subject->workload, "spec");
     json_t *template = json_deep_copy(json_object_get(spec, "template"));
     json_t *selector = json_deep_copy(json_object_get(spec, "selector"));
     json_t *metadata = json_object_get(template, "metadata");
-    const json_t *labels = json_object_get(metadata, "labels");
-    json_t *document =
-        json_pack("{s:s, s:s, s:{s:s, s:o, s:o, s:O}, s:{s:I}}", "apiVersion", "apps/v1", "kind",
-                  "ReplicaSet", "metadata", "name", name, "labels", with_hash(labels, hash),
-                  "annotations", annotations_of(deployment, number, images), "namespace",
-                  json_object_get(json_object_get(deployment, "metadata"), "namespace"), "spec",
-                  "minReadySeconds", json_integer_value(json_object_get(spec, "minReadySeconds")));
-    (void)json_object_set_new(metadata, "labels", with_hash(labels, hash));
+    char number[24];
+    (void)snprintf(number, sizeof(number), "%ld", subject->number);
+    (void)json_object_set_new(field_at(document, "metadata.annotations"), SPEC_ANNOTATION_REVISION,
+                              json_string(number));
+    (void)json_object_set_new(metadata, "labels",
+                              with_hash(subject, json_object_get(metadata, "labels")));
     (void)json_object_set_new(selector, "matchLabels",
-                              with_hash(json_object_get(selector, "matchLabels"), hash));
-    (void)json_object_set_new(json_object_get(document, "spec"), "selector", selector);
-    (void)json_object_set_new(json_object_get(document, "spec"), "template", template);
+                              with_hash(subject, json_object_get(selector, "matchLabels")));
+    (void)json_object_set_new(
+        document, "spec",
+        json_pack("{s:I, s:o, s:o}", "minReadySeconds",
+                  json_integer_value(json_object_get(spec, "minReadySeconds")), "selector",
+                  selector, "template", template));
+}
+
+/* A ControllerRevision: `data` is the patch that brings the template back. */
+static void fill_controller_revision(const struct subject *subject, json_t *document)
+{
+    json_t *template = json_deep_copy(field_at(subject->workload, "spec.template"));
+    (void)json_object_set_new(template, "$patch", json_string("replace"));
+    (void)json_object_set_new(document, "data",
+                              json_pack("{s:{s:o}}", "spec", "template", template));
+    (void)json_object_set_new(document, "revision", json_integer(subject->number));
+}
+
+/* Takes `images` and `rollout`. */
+static json_t *document_of(const struct subject *subject, const char *name, json_t *images,
+                           json_t *rollout)
+{
+    const json_t *labels = field_at(subject->workload, "spec.template.metadata.labels");
+    const struct spec_kind_info *kind = subject->kind->revisions;
+    json_t *document =
+        json_pack("{s:s, s:s, s:{s:s, s:o, s:o, s:O}}", "apiVersion", kind->api_version, "kind",
+                  kind->name, "metadata", "name", name, "labels", with_hash(subject, labels),
+                  "annotations", annotations_of(subject, images, rollout), "namespace",
+                  field_at(subject->workload, "metadata.namespace"));
+    if (kind == &spec_kind_replicaset)
+        fill_replica_set(subject, document);
+    else
+        fill_controller_revision(subject, document);
     return document;
 }
 
@@ -174,10 +219,12 @@ static json_t *document_of(const json_t *deployment, const char *name, const cha
 
 static bool concerns(const struct object_view *view)
 {
-    return spec_key_kind(view->object->key) == &spec_kind_deployment;
+    const struct spec_kind_info *kind = spec_key_kind(view->object->key);
+    return kind != NULL && kind->revisions != NULL;
 }
 
 struct use {
+    const struct spec_kind_info *workload;
     const char *hash;
     bool found;
 };
@@ -185,8 +232,9 @@ struct use {
 static bool find_use(void *context, const struct store_claim_brief *claim)
 {
     struct use *use = context;
-    char hash[TEMPLATE_TEXT_BYTES];
-    use->found = strcmp(template_text(claim->template_hash, hash), use->hash) == 0;
+    char hash[SPEC_REVISION_HASH_BYTES];
+    use->found =
+        strcmp(spec_revision_hash(use->workload, claim->template_hash, hash), use->hash) == 0;
     return !use->found;
 }
 
@@ -198,7 +246,7 @@ static bool trim(const struct object_writer *writer, const struct revisions *rev
     uint32_t kept_count = 0;
     bool all_done = true;
     for (size_t i = 0; i < revisions->count; i++) {
-        struct use use = {.hash = revisions->items[i].hash};
+        struct use use = {.workload = revisions->workload, .hash = revisions->items[i].hash};
         if (strcmp(use.hash, current_hash) == 0 || kept_count++ < limit)
             continue;
         store_each_claim_brief_of(revisions->store, revisions->owner_uid, find_use, &use);
@@ -215,14 +263,17 @@ static void record(const struct object_view *view, const struct object_writer *w
 {
     long newest = revisions->count > 0 ? revisions->items[0].number : 0;
     bool is_newest = revisions->count > 0 && strcmp(revisions->items[0].hash, hash) == 0;
+    struct subject subject = {.kind = revisions->workload,
+                              .workload = parse(view->object->body),
+                              .hash = hash,
+                              .number = is_newest ? newest : newest + 1};
     struct buf name = BUF_INIT;
-    name_with_template(spec, &name);
-    json_t *deployment = parse(view->object->body);
-    object_write(writer,
-                 document_of(deployment, buf_text(&name), hash, is_newest ? newest : newest + 1,
-                             images_of(revisions, spec, hash)),
-                 false);
-    json_decref(deployment);
+    spec_revision_name(subject.kind, spec->name, spec->template_hash, &name);
+    /* One that comes back has to work anew. */
+    json_t *rollout = is_newest ? annotation_of(revisions, hash, SPEC_ANNOTATION_ROLLOUT) : NULL;
+    json_t *images = images_of(revisions, spec, hash);
+    object_write(writer, document_of(&subject, buf_text(&name), images, rollout), false);
+    json_decref(subject.workload);
     buf_fini(&name);
 }
 
@@ -230,16 +281,17 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 {
     struct error error = ERROR_INIT;
     struct spec_workload spec;
-    char hash[TEMPLATE_TEXT_BYTES];
+    char hash[SPEC_REVISION_HASH_BYTES];
     uint8_t uid[16];
     if (spec_workload_decode(view->object->body, &spec, &error) < 0)
         return BOOT_MS_NEVER;
     struct revisions *revisions = MEM_NEW(struct revisions);
     memcpy(uid, view->object->uid, sizeof(uid)); /* the object is valid until the first write */
     revisions->store = view->store;
+    revisions->workload = spec_kind_info(spec.kind);
     revisions->owner_uid = uid;
     object_each_owned(writer, note_revision, revisions);
-    (void)template_text(spec.template_hash, hash);
+    (void)spec_revision_hash(revisions->workload, spec.template_hash, hash);
     record(view, writer, &spec, revisions, hash);
     uint32_t limit = spec.revision_history_limit;
     bool done =
@@ -255,7 +307,8 @@ const struct object_controller object_controller_revisions = {.concerns = concer
 /* ---- status */
 
 struct revision_use {
-    char hash[TEMPLATE_TEXT_BYTES];
+    const struct spec_kind_info *workload;
+    char hash[SPEC_REVISION_HASH_BYTES];
     uint32_t min_ready_seconds;
     wall_ms_t now_wall_ms;
     json_int_t all, ready, available;
@@ -265,10 +318,10 @@ static bool count_pod(void *context, const struct store_claim_brief *claim)
 {
     struct revision_use *use = context;
     const struct held held = held_of(claim);
-    char hash[TEMPLATE_TEXT_BYTES];
+    char hash[SPEC_REVISION_HASH_BYTES];
     uint64_t in_ms;
-    if (strcmp(template_text(claim->template_hash, hash), use->hash) != 0 || held_finished(&held) ||
-        held.state == WIRE_CLAIM_STATE_STOPPING)
+    if (strcmp(spec_revision_hash(use->workload, claim->template_hash, hash), use->hash) != 0 ||
+        held_finished(&held) || held.state == WIRE_CLAIM_STATE_STOPPING)
         return true;
     use->all++;
     use->ready += held.ready;
@@ -276,18 +329,20 @@ static bool count_pod(void *context, const struct store_claim_brief *claim)
     return true;
 }
 
-void revision_status(const struct control_view *view, const struct store_object *object,
+bool revision_status(const struct control_view *view, const struct store_object *object,
                      json_t *status)
 {
     struct spec_owner owners[SPEC_OWNERS_MAX];
-    if (object == NULL || spec_key_kind(object->key) != &spec_kind_replicaset ||
-        spec_owners_of(object->body, owners) == 0)
-        return;
+    if (object == NULL || !spec_is_revision(object->key, object->body))
+        return false;
+    (void)spec_owners_of(object->body, owners);
+    const struct spec_kind_info *workload = spec_key_kind(owners[0].key);
     json_t *json = parse(object->body);
-    struct revision_use use = {.now_wall_ms = view->now.wall_ms,
+    struct revision_use use = {.workload = workload,
+                               .now_wall_ms = view->now.wall_ms,
                                .min_ready_seconds = (uint32_t)json_integer_value(json_object_get(
                                    json_object_get(json, "spec"), "minReadySeconds"))};
-    copy_hash(json, use.hash);
+    copy_hash(workload, json, use.hash);
     json_decref(json);
     store_each_claim_brief_of(view->store, owners[0].uid, count_pod, &use);
     json_t *counts = json_pack("{s:I, s:I, s:I, s:I}", "replicas", use.all, "readyReplicas",
@@ -295,21 +350,19 @@ void revision_status(const struct control_view *view, const struct store_object 
                                (json_int_t)object->generation);
     (void)json_object_update(status, counts);
     json_decref(counts);
+    return true;
 }
 
-void revision_number(const struct control_view *view, const struct spec_workload *spec,
-                     const uint8_t workload_uid[static 16], json_t *status)
+void revision_number(const struct control_view *view, const struct control_workload *workload,
+                     json_t *status)
 {
-    struct spec_key key;
+    struct spec_key key, revision;
     char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct buf name = BUF_INIT;
-    name_with_template(spec, &name);
-    const struct store_object *object =
-        spec_key_set(&key, SPEC_KIND_REPLICASET, spec->namespace_name, buf_text(&name))
-            ? store_object(view->store, spec_key_format(&key, text))
-            : NULL;
-    buf_fini(&name);
-    if (object == NULL || !owns(workload_uid, object))
+    const struct store_object *object = NULL;
+    if (spec_key_parse(workload->key, &key) &&
+        spec_revision_key(&key, workload->template_hash, &revision))
+        object = store_object(view->store, spec_key_format(&revision, text));
+    if (object == NULL || !revision_is_of(workload->uid, object))
         return;
     json_t *json = parse(object->body);
     (void)json_object_set_new(status, "revision", json_integer(spec_revision_of(json)));

@@ -13,7 +13,6 @@
 #include "../common/fs.h"
 #include "base/assert.h"
 #include "groups_internal.h"
-#include "limits.h"
 
 int groups_library_error(struct error *error, int code, const char *name)
 {
@@ -61,9 +60,8 @@ static int make_by_hand(const struct groups *groups, const char *name, bool ever
     return 0;
 }
 
-/* Makes a group in the hierarchies that pods use (or in all of them), with values. */
-static int make_group(const struct groups *groups, const char *name, bool everywhere,
-                      const struct limit_value *values, size_t values_count, struct error *error)
+int groups_make(const struct groups *groups, const char *name, bool everywhere,
+                const struct limit_value *values, size_t values_count, struct error *error)
 {
     struct cgroup *group = cgroup_new_cgroup(name);
     int code = group == NULL ? ECGFAIL : 0;
@@ -234,7 +232,7 @@ static int limit_pods(const struct groups *groups, const char *controller, const
 
 static int make_pods(const struct groups *groups, struct error *error)
 {
-    return make_group(groups, groups->pods, false, NULL, 0, error) < 0 ||
+    return groups_make(groups, groups->pods, false, NULL, 0, error) < 0 ||
                    limit_pods(groups, "memory", "memory.limit_in_bytes", "memory.max",
                               groups->limits.memory_bytes, error) < 0 ||
                    limit_pods(groups, "pids", "pids.max", "pids.max", groups->limits.pids_count,
@@ -251,7 +249,7 @@ int groups_open(struct groups *groups, struct error *error)
     groups->hierarchies_count = 0;
     groups->unified[0] = '\0';
     if (groups_discover(groups, error) < 0 || enable_controllers(groups, error) < 0 ||
-        make_group(groups, groups->parent, true, NULL, 0, error) < 0)
+        groups_make(groups, groups->parent, true, NULL, 0, error) < 0)
         return -1;
     for (unsigned i = 0; i < groups->hierarchies_count; i++)
         if (!groups->hierarchies[i].v2 &&
@@ -260,8 +258,11 @@ int groups_open(struct groups *groups, struct error *error)
             return -1;
     groups_keeper_name(groups, name);
     groups->is_open =
-        make_pods(groups, error) == 0 && make_group(groups, name, true, NULL, 0, error) == 0;
-    return groups->is_open ? 0 : -1;
+        make_pods(groups, error) == 0 && groups_make(groups, name, true, NULL, 0, error) == 0;
+    if (!groups->is_open)
+        return -1;
+    groups_try_device_filter(groups);
+    return 0;
 }
 
 void groups_leaf_name(char *text, size_t size_bytes, const char *container, uint32_t attempt)
@@ -276,60 +277,7 @@ int groups_make_pod(const struct groups *groups, const char *pod_id, struct erro
         return error_set(error, ERROR_UNAVAILABLE,
                          "its cgroups are not made yet; it is tried again");
     groups_name(groups, pod_id, "_pause", name);
-    return make_group(groups, name, false, NULL, 0, error);
-}
-
-static bool has_controller(const struct groups *groups, const char *controller)
-{
-    for (unsigned i = 0; i < groups->hierarchies_count; i++)
-        if (strcmp(groups->hierarchies[i].controller, controller) == 0)
-            return true;
-    return false;
-}
-
-/* A value for a file that this kernel does not have is left out. */
-static bool is_offered(const struct groups *groups, const char *pod_id,
-                       const struct limit_value *value)
-{
-    char path[GROUPS_NAME_BYTES_MAX + 600];
-    bool v2;
-    if (!value->is_optional)
-        return true;
-    if (!groups_directory(groups, value->controller, pod_id, "_pause", path, sizeof(path), &v2))
-        return false;
-    size_t used = strlen(path);
-    snprintf(path + used, sizeof(path) - used, "/%s", value->file);
-    return access(path, F_OK) == 0;
-}
-
-int groups_make_container(const struct groups *groups, const char *pod_id, const char *leaf,
-                          const struct runtime_container *container, struct error *error)
-{
-    struct limit_value values[2 * LIMIT_VALUES_MAX];
-    size_t kept = 0;
-    for (int version = 1; version <= 2; version++) {
-        struct limit_value candidates[LIMIT_VALUES_MAX];
-        size_t count =
-            version == 1 ? limits_v1(container, candidates) : limits_v2(container, candidates);
-        for (size_t i = 0; i < count; i++) {
-            char path[GROUPS_NAME_BYTES_MAX + 600];
-            bool v2;
-            if (!has_controller(groups, candidates[i].controller)) {
-                if (candidates[i].is_limit)
-                    return error_set(error, ERROR_UNSUPPORTED,
-                                     "container %s has a limit, but this node has no %s controller",
-                                     container->name, candidates[i].controller);
-                continue;
-            }
-            groups_directory(groups, candidates[i].controller, pod_id, leaf, path, sizeof(path),
-                             &v2);
-            if (v2 == (version == 2) && is_offered(groups, pod_id, &candidates[i]))
-                values[kept++] = candidates[i];
-        }
-    }
-    char name[GROUPS_NAME_BYTES_MAX];
-    groups_name(groups, pod_id, leaf, name);
-    return make_group(groups, name, false, values, kept, error);
+    return groups_make(groups, name, false, NULL, 0, error);
 }
 
 bool groups_directory(const struct groups *groups, const char *controller, const char *pod_id,

@@ -45,6 +45,10 @@ struct groups {
     struct groups_limits limits;
     char unified[512]; /* mount of the v2 hierarchy; "" when there is none */
     bool unified_only; /* there are no v1 hierarchies */
+    /* Without the v1 `devices` controller BPF programs keep containers from devices; with a code:
+     * why they cannot, which is no reason to start none. */
+    bool filters_devices;
+    struct error no_device_filter;
     struct group_hierarchy hierarchies[GROUPS_HIERARCHIES_MAX];
     unsigned hierarchies_count;
 };
@@ -64,7 +68,8 @@ int groups_close_down(struct groups *groups);
 
 /* The group of a pod and the leaf of its pause process. Fine when they exist. */
 int groups_make_pod(const struct groups *groups, const char *pod_id, struct error *error);
-/* A fresh leaf with limits. ERROR_UNSUPPORTED: a limit whose controller this node does not have. */
+/* A fresh leaf with limits and the devices it may use. ERROR_UNSUPPORTED: a limit whose controller
+ * this node does not have. */
 int groups_make_container(const struct groups *groups, const char *pod_id, const char *leaf,
                           const struct runtime_container *container, struct error *error);
 

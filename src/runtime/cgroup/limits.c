@@ -3,19 +3,16 @@
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
+#include "device_rules.h"
 
 #define PERIOD_US      100000 /* the kernel's default cpu period */
 #define QUOTA_US_MIN   1000   /* the kernel refuses less */
 #define SHARES_PER_CPU 1024
 #define SHARES_MIN     2
 #define SHARES_MAX     262144
-
-/* Docker's list: make any node, but only use the harmless ones, terminals, and /dev/ptmx. */
-static const char devices_allowed[] =
-    "c *:* m\nb *:* m\nc 1:3 rwm\nc 1:5 rwm\nc 1:7 rwm\nc 1:8 rwm\n"
-    "c 1:9 rwm\nc 5:0 rwm\nc 5:2 rwm\nc 136:* rwm";
 
 struct list {
     struct limit_value *values;
@@ -58,6 +55,21 @@ static uint32_t pids_of(const struct runtime_resources *resources)
     return resources->pids_max ? resources->pids_max : RUNTIME_PIDS_MAX_DEFAULT;
 }
 
+static void allow_devices(const struct runtime_container *container, struct limit_value *value)
+{
+    struct device_rule rules[DEVICE_RULES_MAX];
+    size_t rules_count = device_rules_of(container, rules);
+    size_t size_bytes = 0;
+    for (size_t i = 0; i < rules_count; i++) {
+        char text[DEVICE_RULE_TEXT_BYTES];
+        device_rule_text(&rules[i], text);
+        int chars = snprintf(value->text + size_bytes, sizeof(value->text) - size_bytes, "%s%s",
+                             i > 0 ? "\n" : "", text);
+        ASSERT(chars > 0 && (size_t)chars < sizeof(value->text) - size_bytes);
+        size_bytes += (size_t)chars;
+    }
+}
+
 size_t limits_v1(const struct runtime_container *container, struct limit_value *ret_values)
 {
     const struct runtime_resources *resources = &container->resources;
@@ -75,7 +87,7 @@ size_t limits_v1(const struct runtime_container *container, struct limit_value *
     add(&list, "pids", "pids.max", "%u", pids_of(resources));
     if (!container->privileged) {
         add(&list, "devices", "devices.deny", "a");
-        add(&list, "devices", "devices.allow", "%s", devices_allowed);
+        allow_devices(container, add(&list, "devices", "devices.allow", "%s", ""));
     }
     return list.count;
 }

@@ -8,7 +8,7 @@
 #include "runtime/pod.h"
 
 #define LIMIT_VALUES_MAX     8
-#define LIMIT_TEXT_BYTES_MAX 512
+#define LIMIT_TEXT_BYTES_MAX (512 + RUNTIME_DEVICES_MAX * 32) /* a line a device */
 
 struct limit_value {
     const char *controller;

@@ -9,12 +9,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
 #include "setup.h"
 #include "sys.h"
+#include "users.h"
 
 static _Noreturn void give_up(int error_fd, const struct step_failure *failure)
 {
@@ -47,54 +49,118 @@ static int set_stdio(const struct child_fds *fds, struct step_failure *failure)
     return 0;
 }
 
-/* Programs open the terminal again by its name. */
-static int own_terminal(uint32_t uid, struct step_failure *failure)
+/* Of a container to which people can attach. The first process of it is the leader of its session
+ * already, unless one of ours is (child/pause.c). */
+static int set_streams(const struct runtime_container *container, const struct child_fds *fds,
+                       struct step_failure *failure)
 {
-    if (isatty(STDIN_FILENO) && fchown(STDIN_FILENO, uid, (gid_t)-1) < 0)
-        return step_fail(failure, STEP_USER, errno, "give the terminal to user %u", uid);
+    const struct launch_streams streams = {.wanted = true, .terminal = container->terminal};
+    if (setup_streams(fds->channel_fd, &streams, failure) < 0)
+        return -1;
+    if (container->terminal && !container->init_process && ioctl(STDIN_FILENO, TIOCSCTTY, 0) < 0)
+        return step_fail(failure, STEP_EXEC, errno, "take the terminal");
     return 0;
 }
 
-/* The common end: from "inside the container's mounts" to exec. Only returns on failure. */
-static int finish(const struct runtime_container *container, const char *pod_id,
-                  const char *hostname, uint64_t caps_mask, const uint8_t *bpf, size_t bpf_bytes,
-                  const struct child_fds *fds, bool with_init, struct step_failure *failure)
+/* Programs open the terminal again by its name, and their log as /dev/stdout. `uid`: on the node.
+ */
+static int own_streams(uint32_t uid, struct step_failure *failure)
+{
+    if (isatty(STDIN_FILENO) && fchown(STDIN_FILENO, uid, (gid_t)-1) < 0)
+        return step_fail(failure, STEP_USER, errno, "give the terminal to user %u", uid);
+    (void)fchown(STDOUT_FILENO, uid, (gid_t)-1);
+    (void)fchown(STDERR_FILENO, uid, (gid_t)-1);
+    return 0;
+}
+
+/* What a process is confined by, beside what its container says. */
+struct bounds {
+    const char *pod_id;
+    uint32_t users_base;
+    bool makes_mounts; /* the container's first process, whose mounts they are */
+    uint64_t caps_mask;
+    const uint8_t *bpf;
+    size_t bpf_bytes;
+    bool bpf_last; /* by setup_exec */
+};
+
+/* From here on the process is one of the pod's users, root at first. The container's mounts are to
+ * belong to them, too: root may change them by CAP_SYS_ADMIN, but for those of before, which are
+ * locked (mount_namespaces(7)). */
+static int enter_users(const struct bounds *bounds, int users_fd, struct step_failure *failure)
+{
+    if (users_fd < 0)
+        return 0;
+    if (setns(users_fd, CLONE_NEWUSER) < 0 || (bounds->makes_mounts && unshare(CLONE_NEWNS) < 0))
+        return step_fail(failure, STEP_IDENTITY, errno, "enter the pod's users");
+    return 0;
+}
+
+/* The common end: from "inside the container's mounts" to what its programs may do. */
+static int confine(const struct runtime_container *container, const struct bounds *bounds,
+                   const struct child_fds *fds, struct passwd_identity *ret_identity,
+                   struct step_failure *failure)
 {
     struct passwd_identity identity;
-    if (setup_user(container, &identity, failure) < 0 || own_terminal(identity.uid, failure) < 0 ||
-        setup_limits(failure) < 0 || setup_keyring(pod_id, failure) < 0 ||
-        setup_cwd(container->cwd, failure) < 0)
+    if (setup_user(container, &identity, failure) < 0 ||
+        own_streams(bounds->users_base + identity.uid, failure) < 0 || setup_limits(failure) < 0 ||
+        setup_keyring(bounds->pod_id, failure) < 0 || setup_cwd(container->cwd, failure) < 0 ||
+        enter_users(bounds, fds->users_fd, failure) < 0)
         return -1;
     /* Needs CAP_SYS_ADMIN unless no_new_privs is set, so it comes before the capabilities go; the
      * calls that follow are on the profile's list. */
-    if (setup_seccomp(bpf, bpf_bytes, failure) < 0 ||
-        setup_identity(&identity, caps_mask, container->no_new_privs, failure) < 0)
+    if ((!bounds->bpf_last && setup_seccomp(bounds->bpf, bounds->bpf_bytes, failure) < 0) ||
+        setup_identity(&identity, bounds->caps_mask, container->no_new_privs, failure) < 0)
         return -1;
     if (write(fds->error_fd, &(char){CHILD_READY}, 1) != 1)
         return step_fail(failure, STEP_EXEC, errno, "report");
-    return setup_exec(container, hostname, identity.home, with_init, fds, failure);
+    *ret_identity = identity;
+    return 0;
 }
 
-static int enter_pod(int pidfd, struct step_failure *failure)
+/* Only returns on failure. */
+static void run_program(const struct runtime_container *container, const struct bounds *bounds,
+                        struct setup_program *how, const struct child_fds *fds,
+                        struct step_failure *failure)
 {
+    if (bounds->bpf_last) {
+        how->bpf = bounds->bpf;
+        how->bpf_bytes = bounds->bpf_bytes;
+    }
+    (void)setup_exec(container, how, fds, failure);
+}
+
+static int enter_pod(const struct launch_container *launch, int pidfd, struct setup_binds *binds,
+                     struct step_failure *failure)
+{
+    if (setup_open_binds(launch, RUNTIME_SHARING_NODE, -1, binds, failure) < 0)
+        return -1;
     if (setns(pidfd, CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET) < 0)
         return step_fail(failure, STEP_NAMESPACES, errno, "enter the pod's namespaces");
+    if (setup_open_binds(launch, RUNTIME_SHARING_POD, -1, binds, failure) < 0)
+        return -1;
     if (unshare(CLONE_NEWNS | CLONE_NEWCGROUP) < 0)
         return step_fail(failure, STEP_NAMESPACES, errno, "new mount and cgroup namespaces");
-    /* What is unmounted on the node goes away here too; nothing from here reaches the node. */
+    /* What is unmounted on the node goes away here too; from here on nothing reaches the node but
+     * by the volumes that are open already. */
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
         return step_fail(failure, STEP_NAMESPACES, errno, "mount propagation");
     return 0;
 }
 
-static int make_root(const struct launch_container *launch, struct step_failure *failure)
+static int make_root(const struct launch_container *launch, int users_fd, struct setup_binds *binds,
+                     struct step_failure *failure)
 {
-    int tree_fds[LAUNCH_BINDS_MAX];
     int root_fd;
-    if (setup_open_binds(launch, tree_fds, failure) < 0 ||
-        setup_rootfs(launch, &root_fd, failure) < 0 || setup_proc(root_fd, failure) < 0 ||
-        setup_sys(launch, root_fd, failure) < 0 || setup_dev(launch, root_fd, failure) < 0 ||
-        setup_attach_binds(launch, root_fd, tree_fds, failure) < 0)
+    if (setup_open_binds(launch, RUNTIME_SHARING_NONE, users_fd, binds, failure) < 0 ||
+        setup_rootfs(launch, users_fd, &root_fd, failure) < 0)
+        return -1;
+    /* All that is made in the root from here on. */
+    if (users_make_files_of(launch->users_base) < 0)
+        return step_fail(failure, STEP_IDENTITY, errno, "files of the pod's users");
+    if (setup_proc(root_fd, failure) < 0 || setup_sys(launch, root_fd, failure) < 0 ||
+        setup_dev(launch, root_fd, failure) < 0 ||
+        setup_attach_binds(launch, root_fd, binds, failure) < 0)
         return -1;
     if (setup_pivot(root_fd, failure) < 0)
         return -1;
@@ -113,19 +179,42 @@ static int freeze_root(bool read_only, struct step_failure *failure)
 void child_container(const struct launch_container *launch, const struct child_fds *fds)
 {
     struct step_failure failure;
+    struct setup_binds binds;
     const struct runtime_container *container = &launch->container;
+    const struct bounds bounds = {.pod_id = launch->pod_id,
+                                  .users_base = launch->users_base,
+                                  .makes_mounts = true,
+                                  .caps_mask = launch->caps_mask,
+                                  .bpf = launch->bpf,
+                                  .bpf_bytes = launch->bpf_bytes,
+                                  .bpf_last = launch->bpf_last};
+    struct passwd_identity identity;
     if (begin(&launch->cgroups, fds, &failure) == 0 &&
         setup_oom_score(container->oom_score_adj, &failure) == 0 &&
-        enter_pod(fds->target_pidfd, &failure) == 0 && make_root(launch, &failure) == 0 &&
-        freeze_root(container->read_only_rootfs, &failure) == 0 && set_stdio(fds, &failure) == 0)
-        finish(container, launch->pod_id, launch->hostname, launch->caps_mask, launch->bpf,
-               launch->bpf_bytes, fds, container->init_process, &failure);
+        enter_pod(launch, fds->target_pidfd, &binds, &failure) == 0 &&
+        make_root(launch, fds->users_fd, &binds, &failure) == 0 &&
+        freeze_root(container->read_only_rootfs, &failure) == 0 &&
+        (fds->channel_fd >= 0 ? set_streams(container, fds, &failure) : set_stdio(fds, &failure)) ==
+            0 &&
+        confine(container, &bounds, fds, &identity, &failure) == 0)
+        run_program(container, &bounds,
+                    &(struct setup_program){.hostname = launch->hostname,
+                                            .home = identity.home,
+                                            .with_init = container->init_process},
+                    fds, &failure);
     give_up(fds->error_fd, &failure);
 }
 
 void child_exec(const struct launch_exec *launch, const struct child_fds *fds)
 {
     struct step_failure failure;
+    const struct bounds bounds = {.pod_id = launch->pod_id,
+                                  .users_base = launch->users_base,
+                                  .caps_mask = launch->caps_mask,
+                                  .bpf = launch->bpf,
+                                  .bpf_bytes = launch->bpf_bytes,
+                                  .bpf_last = launch->bpf_last};
+    struct passwd_identity identity;
     /* The pid namespace becomes that of children only (setns(2)). */
     const int namespaces =
         CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET | CLONE_NEWCGROUP | CLONE_NEWPID;
@@ -136,10 +225,20 @@ void child_exec(const struct launch_exec *launch, const struct child_fds *fds)
         step_fail(&failure, STEP_NAMESPACES, errno, "enter the container");
         give_up(fds->error_fd, &failure);
     }
+    if (users_make_files_of(launch->users_base) < 0) {
+        step_fail(&failure, STEP_IDENTITY, errno, "files of the pod's users");
+        give_up(fds->error_fd, &failure);
+    }
     if ((launch->streams.wanted ? setup_streams(fds->channel_fd, &launch->streams, &failure)
                                 : set_stdio(fds, &failure)) < 0)
         give_up(fds->error_fd, &failure);
-    finish(&launch->container, launch->pod_id, launch->hostname, launch->caps_mask, launch->bpf,
-           launch->bpf_bytes, fds, true, &failure);
+    if (confine(&launch->container, &bounds, fds, &identity, &failure) < 0)
+        give_up(fds->error_fd, &failure);
+    if (launch->copy_out != NULL || launch->copy_in != NULL)
+        child_copy(launch);
+    run_program(&launch->container, &bounds,
+                &(struct setup_program){
+                    .hostname = launch->hostname, .home = identity.home, .with_init = true},
+                fds, &failure);
     give_up(fds->error_fd, &failure);
 }

@@ -17,7 +17,9 @@ struct child_fds {
     int target_pidfd; /* the pause process, or the container to enter; -1 for the pause process
                          itself */
     int pause_image_fd;
-    int channel_fd; /* an exec's with streams: to the agent; else -1 */
+    int node_net_fd; /* the machine's network, for a pod with NFS volumes and one of its own; -1 */
+    int channel_fd;  /* takes the other ends of the standard streams; -1: they are pipes already */
+    int users_fd;    /* the pod's user namespace; -1: it has the node's, or is being made */
 };
 
 #define CHILD_READY '+'

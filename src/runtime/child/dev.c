@@ -21,16 +21,26 @@
 
 #define DEV_NODES_MAX 4096 /* of a privileged container */
 #define DEV_DEPTH_MAX 3
+/* "tty", by convention everywhere. */
+#define TERMINALS_GROUP 5
 
-static const struct {
-    const char *name;
-    unsigned minor;
-    unsigned major;
-} nodes[] = {
-    {"null", 3, 1},   {"zero", 5, 1},    {"full", 7, 1},
-    {"random", 8, 1}, {"urandom", 9, 1}, {"tty", 0, 5},
+/* What every container has. */
+static const struct runtime_device common[] = {
+    {.path = "/dev/null", .major = 1, .minor = 3, .mode = 0666},
+    {.path = "/dev/zero", .major = 1, .minor = 5, .mode = 0666},
+    {.path = "/dev/full", .major = 1, .minor = 7, .mode = 0666},
+    {.path = "/dev/random", .major = 1, .minor = 8, .mode = 0666},
+    {.path = "/dev/urandom", .major = 1, .minor = 9, .mode = 0666},
+    {.path = "/dev/tty", .major = 5, .minor = 0, .mode = 0666},
 };
-#define NODES_COUNT (sizeof(nodes) / sizeof(nodes[0]))
+#define COMMON_COUNT (sizeof(common) / sizeof(common[0]))
+#define NODES_MAX    (COMMON_COUNT + RUNTIME_DEVICES_MAX)
+
+struct nodes {
+    const struct runtime_device *items[NODES_MAX];
+    size_t count;
+    int tree_fds[NODES_MAX];
+};
 
 static const struct {
     const char *name;
@@ -57,57 +67,86 @@ static int mount_dev(int root_fd, unsigned long flags, struct step_failure *fail
     return root_open(root_fd, "/dev", true);
 }
 
-static int make_nodes(int dev_fd, struct step_failure *failure)
+static void list_nodes(const struct runtime_container *container, struct nodes *ret_nodes)
 {
-    for (size_t i = 0; i < NODES_COUNT; i++) {
-        if (mknodat(dev_fd, nodes[i].name, S_IFCHR | 0666,
-                    makedev(nodes[i].major, nodes[i].minor)) < 0)
-            return step_fail(failure, STEP_DEV, errno, "mknod /dev/%s", nodes[i].name);
+    ret_nodes->count = 0;
+    for (size_t i = 0; i < COMMON_COUNT; i++)
+        ret_nodes->items[ret_nodes->count++] = &common[i];
+    for (size_t i = 0; i < container->devices_count && ret_nodes->count < NODES_MAX; i++)
+        ret_nodes->items[ret_nodes->count++] = &container->devices[i];
+}
+
+/* Within /dev; the folders above it are made: "dri/card0". */
+static const char *name_in(int dev_fd, const struct runtime_device *node)
+{
+    const char *name = node->path + strlen("/dev/");
+    char folder[256];
+    for (const char *slash = strchr(name, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        (void)snprintf(folder, sizeof(folder), "%.*s", (int)(slash - name), name);
+        (void)mkdirat(dev_fd, folder, 0755);
+    }
+    return name;
+}
+
+static int make_nodes(int dev_fd, const struct nodes *nodes, uint32_t users_base,
+                      struct step_failure *failure)
+{
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct runtime_device *node = nodes->items[i];
+        const char *name = name_in(dev_fd, node);
+        if (mknodat(dev_fd, name, (node->block ? S_IFBLK : S_IFCHR) | node->mode,
+                    makedev(node->major, node->minor)) < 0 ||
+            fchownat(dev_fd, name, users_base + node->uid, users_base + node->gid,
+                     AT_SYMLINK_NOFOLLOW) < 0)
+            return step_fail(failure, STEP_DEV, errno, "mknod %s", node->path);
     }
     return 0;
 }
 
 /* Copies of the nodes' mounts survive the tmpfs they were made in. */
-static int copy_nodes(int dev_fd, int tree_fds[static NODES_COUNT], struct step_failure *failure)
+static int copy_nodes(int dev_fd, struct nodes *nodes, struct step_failure *failure)
 {
-    for (size_t i = 0; i < NODES_COUNT; i++) {
-        int fd = openat(dev_fd, nodes[i].name, O_PATH | O_CLOEXEC | O_NOFOLLOW);
-        tree_fds[i] = fd < 0 ? -1 : tree_copy(fd, 0);
-        if (tree_fds[i] < 0)
-            return step_fail(failure, STEP_DEV, errno, "copy /dev/%s", nodes[i].name);
+    for (size_t i = 0; i < nodes->count; i++) {
+        const char *path = nodes->items[i]->path;
+        int fd = openat(dev_fd, path + strlen("/dev/"), O_PATH | O_CLOEXEC | O_NOFOLLOW);
+        nodes->tree_fds[i] = fd < 0 ? -1 : tree_copy(fd, 0);
+        if (nodes->tree_fds[i] < 0)
+            return step_fail(failure, STEP_DEV, errno, "copy %s", path);
         close(fd);
     }
     return 0;
 }
 
-static int attach_nodes(int dev_fd, const int tree_fds[static NODES_COUNT],
-                        struct step_failure *failure)
+static int attach_nodes(int dev_fd, const struct nodes *nodes, struct step_failure *failure)
 {
-    for (size_t i = 0; i < NODES_COUNT; i++) {
-        if (mknodat(dev_fd, nodes[i].name, S_IFREG | 0666, 0) < 0)
-            return step_fail(failure, STEP_DEV, errno, "/dev/%s", nodes[i].name);
-        int fd = openat(dev_fd, nodes[i].name, O_PATH | O_CLOEXEC | O_NOFOLLOW);
-        if (fd < 0 || tree_attach(tree_fds[i], fd, 0) < 0)
-            return step_fail(failure, STEP_DEV, errno, "mount /dev/%s", nodes[i].name);
+    for (size_t i = 0; i < nodes->count; i++) {
+        const char *name = name_in(dev_fd, nodes->items[i]);
+        if (mknodat(dev_fd, name, S_IFREG | 0666, 0) < 0)
+            return step_fail(failure, STEP_DEV, errno, "%s", nodes->items[i]->path);
+        int fd = openat(dev_fd, name, O_PATH | O_CLOEXEC | O_NOFOLLOW);
+        if (fd < 0 || tree_attach(nodes->tree_fds[i], fd, 0) < 0)
+            return step_fail(failure, STEP_DEV, errno, "mount %s", nodes->items[i]->path);
         close(fd);
-        close(tree_fds[i]);
+        close(nodes->tree_fds[i]);
     }
     return 0;
 }
 
-static int make_safe_nodes(int root_fd, int *ret_dev_fd, struct step_failure *failure)
+static int make_safe_nodes(const struct launch_container *launch, int root_fd, int *ret_dev_fd,
+                           struct step_failure *failure)
 {
-    int tree_fds[NODES_COUNT];
+    struct nodes nodes;
     char text[FD_PATH_BYTES_MAX];
+    list_nodes(&launch->container, &nodes);
     int first_fd = mount_dev(root_fd, 0, failure);
-    if (first_fd < 0 || make_nodes(first_fd, failure) < 0 ||
-        copy_nodes(first_fd, tree_fds, failure) < 0)
+    if (first_fd < 0 || make_nodes(first_fd, &nodes, launch->users_base, failure) < 0 ||
+        copy_nodes(first_fd, &nodes, failure) < 0)
         return -1;
     if (umount2(fd_path(first_fd, text), MNT_DETACH) < 0)
         return step_fail(failure, STEP_DEV, errno, "detach the first /dev");
     close(first_fd);
     *ret_dev_fd = mount_dev(root_fd, MS_NODEV, failure);
-    return *ret_dev_fd < 0 ? -1 : attach_nodes(*ret_dev_fd, tree_fds, failure);
+    return *ret_dev_fd < 0 ? -1 : attach_nodes(*ret_dev_fd, &nodes, failure);
 }
 
 /* Every device of the node, for a privileged container. Directories that get mounts of their own
@@ -129,8 +168,10 @@ static int copy_host_devices(int from_fd, int to_fd, int depth, unsigned *count,
         if (S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode)) {
             if (++*count > DEV_NODES_MAX)
                 break;
-            if (mknodat(to_fd, entry->d_name, status.st_mode, status.st_rdev) < 0 &&
-                errno != EEXIST)
+            /* They belong to the node's root, which that of a pod with users of its own is not. */
+            int made = mknodat(to_fd, entry->d_name, status.st_mode, status.st_rdev);
+            if (made < 0 ? errno != EEXIST
+                         : fchownat(to_fd, entry->d_name, 0, 0, AT_SYMLINK_NOFOLLOW) < 0)
                 result = step_fail(failure, STEP_DEV, errno, "mknod /dev/%s", entry->d_name);
         } else if (S_ISDIR(status.st_mode) && depth < DEV_DEPTH_MAX) {
             (void)mkdirat(to_fd, entry->d_name, 0755);
@@ -145,11 +186,14 @@ static int copy_host_devices(int from_fd, int to_fd, int depth, unsigned *count,
     return result;
 }
 
-static int make_all_nodes(int root_fd, int *ret_dev_fd, struct step_failure *failure)
+static int make_all_nodes(const struct launch_container *launch, int root_fd, int *ret_dev_fd,
+                          struct step_failure *failure)
 {
     unsigned count = 0;
+    struct nodes nodes;
+    list_nodes(&launch->container, &nodes);
     int dev_fd = mount_dev(root_fd, 0, failure);
-    if (dev_fd < 0 || make_nodes(dev_fd, failure) < 0)
+    if (dev_fd < 0 || make_nodes(dev_fd, &nodes, launch->users_base, failure) < 0)
         return -1;
     *ret_dev_fd = dev_fd;
     int host_fd = open("/dev", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -174,18 +218,20 @@ static int mount_below(int dev_fd, const char *name, const char *type, unsigned 
 
 int setup_dev(const struct launch_container *launch, int root_fd, struct step_failure *failure)
 {
+    char options[64];
     int dev_fd = -1;
     mode_t mask = umask(0);
-    int result = launch->container.privileged ? make_all_nodes(root_fd, &dev_fd, failure)
-                                              : make_safe_nodes(root_fd, &dev_fd, failure);
+    int result = launch->container.privileged ? make_all_nodes(launch, root_fd, &dev_fd, failure)
+                                              : make_safe_nodes(launch, root_fd, &dev_fd, failure);
     umask(mask);
     if (result < 0)
         return -1;
     for (size_t i = 0; i < sizeof(links) / sizeof(links[0]); i++)
         if (symlinkat(links[i].to, dev_fd, links[i].name) < 0 && errno != EEXIST)
             return step_fail(failure, STEP_DEV, errno, "/dev/%s", links[i].name);
-    if (mount_below(dev_fd, "pts", "devpts", MS_NOSUID | MS_NOEXEC,
-                    "newinstance,ptmxmode=0666,mode=0620,gid=5", failure) < 0 ||
+    (void)snprintf(options, sizeof(options), "newinstance,ptmxmode=0666,mode=0620,gid=%u",
+                   launch->users_base + TERMINALS_GROUP);
+    if (mount_below(dev_fd, "pts", "devpts", MS_NOSUID | MS_NOEXEC, options, failure) < 0 ||
         mount_below(dev_fd, "mqueue", "mqueue", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL, failure) <
             0)
         return -1;

@@ -43,8 +43,8 @@ int setup_oom_score(int32_t oom_score_adj, struct step_failure *failure)
 
 void setup_close_others(const struct child_fds *fds)
 {
-    int keep[6] = {fds->error_fd,     fds->stdout_fd,      fds->stderr_fd,
-                   fds->target_pidfd, fds->pause_image_fd, fds->channel_fd};
+    int keep[] = {fds->error_fd,       fds->stdout_fd,  fds->stderr_fd, fds->target_pidfd,
+                  fds->pause_image_fd, fds->channel_fd, fds->users_fd,  fds->node_net_fd};
     unsigned next = 3;
     for (;;) {
         /* The smallest kept descriptor that is not below `next`. */

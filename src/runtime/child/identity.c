@@ -192,9 +192,6 @@ int setup_identity(const struct passwd_identity *identity, uint64_t caps_mask, b
         return step_fail(failure, STEP_IDENTITY, errno, "capability bounding set");
     if (prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0) < 0)
         return step_fail(failure, STEP_IDENTITY, errno, "ambient capabilities");
-    /* So that a program may open /dev/stdout and write its log there, whoever it runs as. */
-    (void)fchown(STDOUT_FILENO, identity->uid, (gid_t)-1);
-    (void)fchown(STDERR_FILENO, identity->uid, (gid_t)-1);
     if (set_ids(identity) < 0)
         return step_fail(failure, STEP_IDENTITY, errno, "user %u group %u", identity->uid,
                          identity->gid);

@@ -3,11 +3,13 @@
  * kilobytes that is embedded in the executable, so that a pod costs two pages of memory and no file
  * on the node. By its arguments it is one of these:
  *
- *   pause                               PID 1 of a pod: holds its namespaces, reaps what is
- * orphaned into them, ends on SIGTERM. exec FD COUNT PATH... ARGUMENT...   Executes the first of
- * COUNT paths that can be, with the arguments; a failure is reported to FD (child/child.h). init FD
- * COUNT PATH... ARGUMENT...   The same in a child. Itself reaps, passes every signal on to the
- * child, and ends as it does.
+ * - pause: PID 1 of a pod. Holds its namespaces, reaps what is orphaned into them, ends on SIGTERM.
+ * - exec FD FILTER COUNT PATH... ARGUMENT...: executes the first of COUNT paths that can be, with
+ * the arguments; a failure is reported to FD (child/child.h). FILTER, unless it is 0, is the
+ * descriptor of a seccomp program, which is installed last of all: it need not allow what a start
+ * takes.
+ * - init FD FILTER COUNT PATH... ARGUMENT...: the same in a child. Itself reaps, passes every
+ * signal on to the child, and ends as it does.
  *
  * Every program of a container is started through `exec` or `init`, so that the memory of the
  * process holds nothing of the node any more when others may be able to read it.
@@ -31,9 +33,13 @@
 #define NO_ENTRY       2      /* errno(3) */
 #define NO_DIRECTORY   20
 #define BAD_LIBRARY    80
+#define FILTER_MODE    1     /* SECCOMP_SET_MODE_FILTER */
+#define FILTER_BYTES   32768 /* the most that the kernel takes */
+#define STEP_BYTES     8     /* of a filter's program */
 
 #if defined(__x86_64__)
 enum {
+    CALL_READ = 0,
     CALL_WRITE = 1,
     CALL_CLOSE = 3,
     CALL_SIGPROCMASK = 14,
@@ -48,6 +54,7 @@ enum {
     CALL_PRCTL = 157,
     CALL_EXIT = 231,
     CALL_FACCESSAT = 269,
+    CALL_SECCOMP = 317,
 };
 
 static long call4(long number, long a, long b, long c, long d)
@@ -69,6 +76,7 @@ enum {
     CALL_IOCTL = 29,
     CALL_FACCESSAT = 48,
     CALL_CLOSE = 57,
+    CALL_READ = 63,
     CALL_WRITE = 64,
     CALL_EXIT = 94,
     CALL_KILL = 129,
@@ -79,6 +87,7 @@ enum {
     CALL_CLONE = 220,
     CALL_EXECVE = 221,
     CALL_WAIT4 = 260,
+    CALL_SECCOMP = 277,
 };
 
 static long call4(long number, long a, long b, long c, long d)
@@ -100,10 +109,11 @@ __asm__(".globl _start\n_start:\n mov x0,sp\n bl pause_main\n");
 /* The kernel's layout at process start: argc, argv pointers, NULL, environment pointers, NULL. */
 __attribute__((noreturn, used)) void pause_main(const long *stack);
 
+/* A filter may forbid even that. */
 static _Noreturn void leave(long code)
 {
-    for (;;)
-        call4(CALL_EXIT, code, 0, 0, 0);
+    call4(CALL_EXIT, code, 0, 0, 0);
+    __builtin_trap();
 }
 
 static void set_signals(unsigned long blocked)
@@ -148,18 +158,37 @@ static long number_of(const char *digit)
 }
 
 /* The beginning of a struct step_failure; what does not come is zero. */
-static _Noreturn void fail(long error_fd, int errnum, const char *program)
+static _Noreturn void fail(long error_fd, uint32_t step, int errnum, const char *text)
 {
     struct {
         uint32_t step;
         int32_t errnum;
-    } head = {STEP_PROGRAM, errnum};
+    } head = {step, errnum};
     long length = 0;
-    while (length < STEP_TEXT_BYTES_MAX - 1 && program[length] != 0)
+    /* cppcheck-suppress arrayIndexOutOfBoundsCond ; a text ends before */
+    while (length < STEP_TEXT_BYTES_MAX - 1 && text[length] != 0)
         length++;
     call4(CALL_WRITE, error_fd, (long)&head, sizeof(head), 0);
-    call4(CALL_WRITE, error_fd, (long)program, length, 0);
+    call4(CALL_WRITE, error_fd, (long)text, length, 0);
     leave(128);
+}
+
+/* The filter's program is read into memory that no other process of ours ever touches. */
+static void confine(long error_fd, long filter_fd)
+{
+    static char steps[FILTER_BYTES];
+    long size_bytes = 0, count = 0;
+    while ((count = call4(CALL_READ, filter_fd, (long)steps + size_bytes, FILTER_BYTES - size_bytes,
+                          0)) > 0)
+        size_bytes += count;
+    call4(CALL_CLOSE, filter_fd, 0, 0, 0);
+    struct {
+        unsigned short count;
+        const char *steps;
+    } program = {(unsigned short)(size_bytes / STEP_BYTES), steps}; /* struct sock_fprog */
+    long result = call4(CALL_SECCOMP, FILTER_MODE, 0, (long)&program, 0);
+    if (result < 0)
+        fail(error_fd, STEP_SECCOMP, (int)-result, "the kernel does not take it");
 }
 
 /* Tells a file that is missing from one whose interpreter is. */
@@ -181,14 +210,15 @@ static _Noreturn void execute(long error_fd, long count, char *const *paths, cha
         if (errnum != NO_ENTRY && errnum != NO_DIRECTORY)
             best = errnum;
     }
-    fail(error_fd, best, arguments[0]);
+    fail(error_fd, STEP_PROGRAM, best, arguments[0]);
 }
 
 static _Noreturn void start(char *const *argv, char *const *environment, int with_child)
 {
     long error_fd = number_of(argv[1]);
-    long count = number_of(argv[2]);
-    char *const *paths = argv + 3;
+    long filter_fd = number_of(argv[2]);
+    long count = number_of(argv[3]);
+    char *const *paths = argv + 4;
     char *const *arguments = paths + count;
     long pid = 0;
     call4(CALL_FCNTL, error_fd, SET_FD_FLAGS, CLOSE_ON_EXEC, 0);
@@ -197,19 +227,23 @@ static _Noreturn void start(char *const *argv, char *const *environment, int wit
         pid = call4(CALL_CLONE, SIGNAL_CHILD, 0, 0, 0);
     }
     if (pid < 0)
-        fail(error_fd, (int)-pid, arguments[0]);
+        fail(error_fd, STEP_PROGRAM, (int)-pid, arguments[0]);
     if (pid == 0) {
         if (with_child) {
             call4(CALL_SETSID, 0, 0, 0, 0);
             call4(CALL_IOCTL, 0, SET_TERMINAL, 0, 0); /* nothing, if its input is none */
             set_signals(0);
         }
+        if (filter_fd != 0)
+            confine(error_fd, filter_fd);
         execute(error_fd, count, paths, arguments, environment);
     }
     static const char name[] = "init";
     call4(CALL_PRCTL, PR_NAME, (long)name, 0, 0);
     call4(CALL_PRCTL, PR_DUMPABLE, 1, 0, 0); /* programs write to /proc/1/fd/1 */
     call4(CALL_CLOSE, error_fd, 0, 0, 0);
+    if (filter_fd != 0)
+        call4(CALL_CLOSE, filter_fd, 0, 0, 0);
     serve(pid);
 }
 

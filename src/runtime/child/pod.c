@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,6 +18,7 @@
 #include "child.h"
 #include "setup.h"
 #include "sys.h"
+#include "users.h"
 
 #define NOBODY 65534
 
@@ -80,7 +82,8 @@ static int mount_shared(const struct launch_pod *launch, struct step_failure *fa
     for (size_t i = 0; i < launch->tmpfs_count; i++) {
         const struct launch_tmpfs *tmpfs = &launch->tmpfs[i];
         char options[64];
-        int chars = snprintf(options, sizeof(options), "mode=%o,gid=%u", tmpfs->mode, tmpfs->group);
+        int chars = snprintf(options, sizeof(options), "mode=%o,uid=%u,gid=%u", tmpfs->mode,
+                             launch->users_base, launch->users_base + tmpfs->group);
         if (tmpfs->size_bytes > 0)
             snprintf(options + chars, sizeof(options) - (size_t)chars, ",size=%llu",
                      (unsigned long long)tmpfs->size_bytes);
@@ -91,11 +94,26 @@ static int mount_shared(const struct launch_pod *launch, struct step_failure *fa
     return 0;
 }
 
+/* Each becomes a mount of the pod's own: what containers mount below it reaches the others, and
+ * goes with the pod. */
+static int share_volumes(const struct launch_pod *launch, struct step_failure *failure)
+{
+    for (size_t i = 0; i < launch->shared_count; i++) {
+        const char *path = launch->shared[i];
+        if (mount(path, path, NULL, MS_BIND | MS_REC, NULL) < 0 ||
+            mount(NULL, path, NULL, MS_SHARED | MS_REC, NULL) < 0)
+            return step_fail(failure, STEP_VOLUME, errno, "share %s in the pod", path);
+    }
+    return 0;
+}
+
 /* Its own root is empty and it is nobody; what it holds are namespaces. */
-static int drop_everything(const char *empty_dir, struct step_failure *failure)
+static int drop_everything(const char *empty_dir, int users_fd, struct step_failure *failure)
 {
     if (chdir(empty_dir) < 0 || chroot(".") < 0)
         return step_fail(failure, STEP_PIVOT, errno, "%s", empty_dir);
+    if (users_fd >= 0 && setns(users_fd, CLONE_NEWUSER) < 0)
+        return step_fail(failure, STEP_IDENTITY, errno, "enter the pod's users");
     if (setgroups(0, NULL) < 0 || setresgid(NOBODY, NOBODY, NOBODY) < 0 ||
         setresuid(NOBODY, NOBODY, NOBODY) < 0 || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)
         return step_fail(failure, STEP_IDENTITY, errno, "become nobody");
@@ -113,6 +131,12 @@ static int run_pause(const struct launch_pod *launch, const struct child_fds *fd
      * -998). */
     if (setup_cgroups(&launch->cgroups, failure) < 0 || setup_oom_score(-998, failure) < 0)
         return -1;
+    int users_fd = -1;
+    if (launch->users_base != 0) {
+        users_fd = users_make(launch->users_base, CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS);
+        if (users_fd < 0)
+            return step_fail(failure, STEP_NAMESPACES, errno, "users of its own");
+    }
     if (sethostname(launch->hostname, strlen(launch->hostname)) < 0)
         return step_fail(failure, STEP_HOSTNAME, errno, "%s", launch->hostname);
     if (!launch->host_network) {
@@ -122,7 +146,9 @@ static int run_pause(const struct launch_pod *launch, const struct child_fds *fd
     }
     if (set_sysctls(launch, failure) < 0)
         return -1;
-    if (mount_shared(launch, failure) < 0 || drop_everything(launch->empty_dir, failure) < 0)
+    if (mount_shared(launch, failure) < 0 || setup_images(launch, users_fd, failure) < 0 ||
+        setup_nfs(launch, fds->node_net_fd, failure) < 0 || share_volumes(launch, failure) < 0 ||
+        drop_everything(launch->empty_dir, users_fd, failure) < 0)
         return -1;
     sigset_t all;
     sigfillset(&all);

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <sys/mman.h>
+
 #include "base/memory.h"
 #include "setup.h"
 #include "sys.h"
@@ -115,20 +117,36 @@ void program_explain(struct step_failure *failure)
     failure->errnum = errnum == ELIBBAD ? ENOENT : errnum;
 }
 
-int setup_exec(const struct runtime_container *container, const char *hostname, const char *home,
-               bool with_init, const struct child_fds *fds, struct step_failure *failure)
+/* For pause.c, which reads it. 0: there is none. */
+static int write_filter(const struct setup_program *how)
 {
-    char error_fd[16];
-    char paths_count[16];
+    if (how->bpf == NULL)
+        return 0;
+    int fd = memfd_create("filter", 0); /* NOLINT: stays over exec */
+    if (fd < 0 || write(fd, how->bpf, how->bpf_bytes) != (ssize_t)how->bpf_bytes ||
+        lseek(fd, 0, SEEK_SET) < 0)
+        return -1;
+    return fd;
+}
+
+int setup_exec(const struct runtime_container *container, const struct setup_program *how,
+               const struct child_fds *fds, struct step_failure *failure)
+{
+    char error_fd[16], filter[16], paths_count[16];
     char *paths[PATHS_MAX];
-    char **environment = build_environment(container, hostname, home);
+    char **environment = build_environment(container, how->hostname, how->home);
     size_t count = list_paths(container, paths);
-    char **argv = MEM_NEW_ARRAY(char *, container->argv_count + count + 4);
+    char **argv = MEM_NEW_ARRAY(char *, container->argv_count + count + 5);
     size_t at = 0;
+    int filter_fd = write_filter(how);
+    if (filter_fd < 0)
+        return step_fail(failure, STEP_SECCOMP, errno, "pass on the filter");
+    snprintf(filter, sizeof(filter), "%d", filter_fd);
     snprintf(error_fd, sizeof(error_fd), "%d", fds->error_fd);
     snprintf(paths_count, sizeof(paths_count), "%zu", count);
-    argv[at++] = mem_strdup(with_init ? "init" : "exec");
+    argv[at++] = mem_strdup(how->with_init ? "init" : "exec");
     argv[at++] = error_fd;
+    argv[at++] = filter;
     argv[at++] = paths_count;
     for (size_t i = 0; i < count; i++)
         argv[at++] = paths[i];

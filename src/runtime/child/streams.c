@@ -2,32 +2,12 @@
  * that a terminal is one of the container's own; their other ends go to the agent. */
 #include <errno.h>
 #include <fcntl.h>
-#include <string.h>
 #include <unistd.h>
 
 #include <sys/ioctl.h>
-#include <sys/socket.h>
 
+#include "../common/unix_socket.h"
 #include "setup.h"
-
-static int hand_over(int channel_fd, const int *fds, size_t count)
-{
-    union {
-        struct cmsghdr header;
-        char space[CMSG_SPACE(3 * sizeof(int))];
-    } control = {.space = {0}};
-    struct iovec part = {&(char){'+'}, 1};
-    struct msghdr message = {.msg_iov = &part,
-                             .msg_iovlen = 1,
-                             .msg_control = &control,
-                             .msg_controllen = CMSG_SPACE(count * sizeof(int))};
-    struct cmsghdr *header = CMSG_FIRSTHDR(&message);
-    header->cmsg_level = SOL_SOCKET;
-    header->cmsg_type = SCM_RIGHTS;
-    header->cmsg_len = CMSG_LEN(count * sizeof(int));
-    memcpy(CMSG_DATA(header), fds, count * sizeof(int));
-    return sendmsg(channel_fd, &message, MSG_NOSIGNAL) == 1 ? 0 : -1;
-}
 
 static int take(const int fds[static 3])
 {
@@ -41,7 +21,7 @@ static int make_pipes(int channel_fd)
 {
     int in[2], out[2], err[2];
     if (pipe2(in, O_CLOEXEC) < 0 || pipe2(out, O_CLOEXEC) < 0 || pipe2(err, O_CLOEXEC) < 0 ||
-        hand_over(channel_fd, (const int[]){in[1], out[0], err[0]}, 3) < 0 ||
+        unix_socket_pass(channel_fd, (const int[]){in[1], out[0], err[0]}, 3) < 0 ||
         take((const int[]){in[0], out[1], err[1]}) < 0)
         return -1;
     /* The program's end of its input must be the only one that it has. */
@@ -60,7 +40,8 @@ static int make_terminal(int channel_fd, const struct launch_streams *streams)
         return -1;
     int slave = ioctl(master, TIOCGPTPEER, O_RDWR | O_NOCTTY | O_CLOEXEC);
     if (slave < 0 || (size.ws_row > 0 && ioctl(master, TIOCSWINSZ, &size) < 0) ||
-        hand_over(channel_fd, &master, 1) < 0 || take((const int[]){slave, slave, slave}) < 0)
+        unix_socket_pass(channel_fd, &master, 1) < 0 ||
+        take((const int[]){slave, slave, slave}) < 0)
         return -1;
     close(master);
     return 0;

@@ -26,8 +26,7 @@ void flood_charge(struct keeper *keeper, struct instance *instance, uint64_t siz
     instance->log_resume_ms =
         now_ms + (instance->log_debt_bytes - BURST_BYTES + PAUSE_BYTES) / BYTES_PER_MS;
     LIST_INSERT_HEAD(&keeper->flooding, instance, in_flooding);
-    watch_pause(keeper, &instance->output[LOG_STDOUT]);
-    watch_pause(keeper, &instance->output[LOG_STDERR]);
+    held_instance_tend(keeper, instance);
 }
 
 void flood_forget(struct instance *instance)
@@ -45,8 +44,7 @@ uint64_t flood_resume(struct keeper *keeper, uint64_t now_ms)
         struct instance *next = LIST_NEXT(instance, in_flooding);
         if (instance->log_resume_ms <= now_ms) {
             flood_forget(instance);
-            watch_resume(keeper, &instance->output[LOG_STDOUT]);
-            watch_resume(keeper, &instance->output[LOG_STDERR]);
+            held_instance_tend(keeper, instance);
         } else if (instance->log_resume_ms < next_ms) {
             next_ms = instance->log_resume_ms;
         }

@@ -71,9 +71,21 @@ void process_release(struct keeper *keeper, struct process *process)
     process->pidfd = -1;
 }
 
+void held_instance_tend(struct keeper *keeper, struct instance *instance)
+{
+    bool waits = instance->is_flooding || instance->is_held;
+    for (int i = 0; i < 2 && waits != instance->output_waits; i++)
+        if (waits)
+            watch_pause(keeper, &instance->output[i]);
+        else
+            watch_resume(keeper, &instance->output[i]);
+    instance->output_waits = waits;
+}
+
 void held_instance_free(struct keeper *keeper, struct instance *instance)
 {
     flood_forget(instance);
+    attach_leave(keeper, instance);
     process_release(keeper, &instance->process);
     watch_close(keeper, &instance->output[LOG_STDOUT]);
     watch_close(keeper, &instance->output[LOG_STDERR]);
@@ -122,11 +134,13 @@ void held_exec_free(struct keeper *keeper, struct exec *exec)
 
 static void instance_ended(struct keeper *keeper, struct instance *instance)
 {
+    attach_take_streams(keeper, instance);
     for (int i = 0; i < 2; i++)
         for (int reads = 0; instance->output[i].fd >= 0 && reads < DRAIN_READS_MAX; reads++)
             instance->output[i].ready(keeper, &instance->output[i]);
     watch_close(keeper, &instance->output[LOG_STDOUT]);
     watch_close(keeper, &instance->output[LOG_STDERR]);
+    attach_leave(keeper, instance);
     logger_close(&instance->logger);
     struct process *process = &instance->process;
     struct frame frame;

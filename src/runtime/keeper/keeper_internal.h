@@ -73,7 +73,15 @@ struct instance {
     char name[RUNTIME_NAME_CHARS_MAX + 1];
     uint32_t attempt;
     struct watch output[2]; /* by enum log_stream */
+    bool output_waits;      /* nobody reads it: it floods, or somebody who is attached is slow */
     struct logger logger;
+    /* keeper/attach.c */
+    struct watch channel; /* brings the streams of one that takes input or has a terminal */
+    int input_fd;         /* to its standard input, or its terminal; -1: none */
+    bool takes_input, input_once, has_terminal;
+    bool is_held;        /* somebody who is attached has not taken all of it yet */
+    bool keeps_early;    /* nobody has been attached yet */
+    struct buf early[2]; /* the newest of what it wrote until then, by enum log_stream */
     /* keeper/flood.c: what it has written lately; while it is in `flooding`, nobody reads its
      * output.
      */
@@ -91,6 +99,8 @@ struct pod {
     RB_ENTRY(pod) by_id;
     char id[RUNTIME_POD_ID_CHARS + 1];
     struct instance_list instances;
+    uint64_t until_ms; /* boot time: nothing of it may run then; UINT64_MAX: not limited */
+    bool is_late;      /* it was killed for that */
 };
 
 RB_HEAD(keeper_pods, pod);
@@ -111,6 +121,18 @@ struct exec {
 };
 
 LIST_HEAD(exec_list, exec);
+
+/* Somebody gets a copy of what a container writes, through pipes whose other ends the agent has. */
+struct attachment {
+    LIST_ENTRY(attachment) in_keeper;
+    struct instance *instance; /* NULL: it has ended; what is left still goes out */
+    uint64_t call_id;
+    struct watch output[2]; /* by enum log_stream */
+    struct buf left[2];     /* what the pipes had no room for */
+    uint64_t patience_ms;   /* boot time; then it is given up; UINT64_MAX: nothing is left */
+};
+
+LIST_HEAD(attachment_list, attachment);
 
 /* keeper/edge.c: the process that serves DNS and HTTP, and what it listens on. The sockets are held
  * here, too, so that clients wait, and are not refused, while another one takes its place. */
@@ -143,8 +165,11 @@ struct keeper {
     struct keeper_pods pods;
     unsigned pods_count;
     struct keeper_processes processes;
+    uint64_t limit_ms; /* no pod's until_ms is before this */
     struct exec_list execs;
     unsigned execs_count;
+    struct attachment_list attachments;
+    unsigned attachments_count;
     struct instance_list flooding;
     struct edge edge;
     uint64_t idle_since_ms;
@@ -160,6 +185,8 @@ void watch_close(struct keeper *keeper, struct watch *watch);
 /* Between them the descriptor stays open, and nothing is told of it. */
 void watch_pause(struct keeper *keeper, const struct watch *watch);
 void watch_resume(struct keeper *keeper, struct watch *watch);
+/* Of one to write to: whether to say when there is room. Its loss is always said. */
+void watch_room(struct keeper *keeper, struct watch *watch, bool wanted);
 uint64_t keeper_boot_ms(void);
 uint64_t keeper_wall_ns(void);
 
@@ -168,6 +195,8 @@ struct pod *keeper_find_pod(struct keeper *keeper, const char *id);
 struct instance *keeper_find_instance(struct pod *pod, const char *name);
 void held_pod_free(struct keeper *keeper, struct pod *pod);
 void held_instance_free(struct keeper *keeper, struct instance *instance);
+/* Reads its output or lets it wait, as its flags say. */
+void held_instance_tend(struct keeper *keeper, struct instance *instance);
 void held_exec_free(struct keeper *keeper, struct exec *exec);
 /* With all that it has started, also what has left its session (containerd#4594). */
 void held_exec_kill(const struct exec *exec);
@@ -181,6 +210,8 @@ void process_kill(const struct process *process, int signal);
 void keeper_start_pod(struct keeper *keeper, uint64_t call_id, const struct decoded *body);
 void keeper_start_container(struct keeper *keeper, uint64_t call_id, const struct decoded *body);
 void keeper_start_exec(struct keeper *keeper, uint64_t call_id, const struct decoded *body);
+/* From now on what comes there goes to its log; the second may be -1. */
+void keeper_read_output(struct keeper *keeper, struct instance *instance, const int fds[static 2]);
 /* Reads what is left of the error pipe; the process has ended. */
 void keeper_finish_start(struct keeper *keeper, struct process *process);
 /* Adds why a process that has ended never got to exec, in the child's words or from its death; else
@@ -193,19 +224,21 @@ void keeper_explain_start(const struct process *process, struct encoder *encoder
 struct spawn_fds {
     int error_fd;      /* to read from */
     int output_fds[2]; /* stdout, stderr; -1 without */
+    int channel_fd;    /* of a container that somebody may attach to: brings its streams; else -1 */
 };
 struct launch_pod;
 struct launch_container;
 struct launch_exec;
 int spawn_pod(struct keeper *keeper, const struct launch_pod *launch, struct process *process,
               struct spawn_fds *ret_fds, struct step_failure *failure);
-int spawn_container(struct keeper *keeper, const struct launch_container *launch, int pause_pidfd,
-                    struct process *process, struct spawn_fds *ret_fds,
-                    struct step_failure *failure);
+/* `target_pidfd`: the container whose processes it sees; -1: none. */
+int spawn_container(struct keeper *keeper, const struct launch_container *launch,
+                    const struct process *pause, int target_pidfd, struct process *process,
+                    struct spawn_fds *ret_fds, struct step_failure *failure);
 /* `channel_fd`: the other ends of its standard streams are sent there; -1: to `ret_fds`. */
-int spawn_exec(struct keeper *keeper, const struct launch_exec *launch, int target_pidfd,
-               int channel_fd, struct process *process, struct spawn_fds *ret_fds,
-               struct step_failure *failure);
+int spawn_exec(struct keeper *keeper, const struct launch_exec *launch,
+               const struct process *target, int channel_fd, struct process *process,
+               struct spawn_fds *ret_fds, struct step_failure *failure);
 
 /* keeper/logger.c */
 int logger_open(struct logger *logger, const char *path, uint64_t bytes_max, uint32_t files_max);
@@ -214,12 +247,36 @@ void logger_feed(struct logger *logger, enum log_stream stream, const char *data
 /* Output has ended: writes what is left and closes. Again: nothing. */
 void logger_close(struct logger *logger);
 
+/* keeper/limit.c */
+/* The pod is killed at `until_ms`, boot time, unless it is told a later one before. */
+void limit_pod(struct keeper *keeper, struct pod *pod, uint64_t until_ms);
+/* Kills those whose time is over. Returns when to come back at the latest; UINT64_MAX: no need. */
+uint64_t limit_enforce(struct keeper *keeper, uint64_t now_ms);
+
 /* keeper/flood.c */
 /* The instance has caused so many bytes of log. */
 void flood_charge(struct keeper *keeper, struct instance *instance, uint64_t size_bytes);
 /* Reads those again whose time has come. Returns when the next is due; UINT64_MAX: none. */
 uint64_t flood_resume(struct keeper *keeper, uint64_t now_ms);
 void flood_forget(struct instance *instance);
+
+/* keeper/attach.c */
+/* The container will hand over its streams through `channel_fd`, which is taken over. */
+void attach_expect(struct keeper *keeper, struct instance *instance, int channel_fd,
+                   const struct runtime_container *container);
+/* Takes them if they are there. */
+void attach_take_streams(struct keeper *keeper, struct instance *instance);
+/* KEEPER_ATTACH */
+void attach_begin(struct keeper *keeper, uint64_t call_id, const struct decoded *call);
+/* The container has written. */
+void attach_pass(struct keeper *keeper, struct instance *instance, enum log_stream stream,
+                 const char *data, size_t size_bytes);
+/* It has ended, and all that it wrote was passed. Again: nothing. */
+void attach_leave(struct keeper *keeper, struct instance *instance);
+/* Gives up whoever takes nothing for too long. Returns when the next may be due. */
+uint64_t attach_expire(struct keeper *keeper, uint64_t now_ms);
+/* The agent has gone, and all its ends with it. */
+void attach_forget_all(struct keeper *keeper);
 
 /* keeper/edge.c */
 void edge_init(struct edge *edge);

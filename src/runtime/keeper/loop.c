@@ -80,6 +80,13 @@ static void signals_ready(struct keeper *keeper, struct watch *watch)
     keeper_reap(keeper);
 }
 
+void watch_room(struct keeper *keeper, struct watch *watch, bool wanted)
+{
+    struct epoll_event event = {.events = wanted ? EPOLLOUT : 0, .data.ptr = watch};
+    if (watch->fd >= 0)
+        (void)epoll_ctl(keeper->epoll_fd, EPOLL_CTL_MOD, watch->fd, &event);
+}
+
 /* The embedded image as an executable that nobody can change (CVE-2019-5736). */
 static int make_pause_image(void)
 {
@@ -120,10 +127,12 @@ static void raise_limits(void)
 
 static int keeper_init(struct keeper *keeper, const struct keeper_args *args)
 {
-    *keeper = (struct keeper){.idle_max_ms = args->idle_ms, .connection.fd = -1, .passed_fd = -1};
+    *keeper = (struct keeper){
+        .idle_max_ms = args->idle_ms, .limit_ms = UINT64_MAX, .connection.fd = -1, .passed_fd = -1};
     RB_INIT(&keeper->pods);
     RB_INIT(&keeper->processes);
     LIST_INIT(&keeper->execs);
+    LIST_INIT(&keeper->attachments);
     LIST_INIT(&keeper->flooding);
     edge_init(&keeper->edge);
     buf_init(&keeper->input, 2 * KEEPER_FRAME_BYTES_MAX);
@@ -153,9 +162,15 @@ static int next_timeout_ms(struct keeper *keeper)
     uint64_t now_ms = keeper_boot_ms();
     uint64_t next_ms = flood_resume(keeper, now_ms);
     uint64_t edge_ms = edge_resume(keeper, now_ms);
+    uint64_t attach_ms = attach_expire(keeper, now_ms);
     struct exec *exec;
+    uint64_t limit_ms = limit_enforce(keeper, now_ms);
     if (edge_ms < next_ms)
         next_ms = edge_ms;
+    if (attach_ms < next_ms)
+        next_ms = attach_ms;
+    if (limit_ms < next_ms)
+        next_ms = limit_ms;
     LIST_FOREACH (exec, &keeper->execs, in_keeper) {
         if (exec->deadline_ms <= now_ms) {
             exec->timed_out = true;

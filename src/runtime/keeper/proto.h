@@ -27,6 +27,11 @@ enum keeper_message {
     KEEPER_FORGET,          /* POD, NAME, ATTEMPT: its end is known for good */
     KEEPER_QUIT,            /* refused while pods are held */
     KEEPER_EDGE,            /* BODY (launch_edge) -> PID; TEXT: what it could not listen on */
+    KEEPER_ATTACH,          /* POD, NAME, ATTEMPT, INPUT; comes with a socket for the streams' other
+                               ends; then EXEC_EXITED with CALL_ID = this id */
+    KEEPER_LIMIT,           /* POD, UNTIL: kills all of it then, unless told a later time before */
+    KEEPER_START_OWN_USERS, /* as START_POD, of one with users of its own: a keeper that cannot do
+                               that must not start it */
 
     KEEPER_REPLY = 100,
     KEEPER_EXITED,     /* POD, NAME, ATTEMPT, STATUS, WALL; with STEP, ERRNO, TEXT when exec was not
@@ -64,6 +69,8 @@ enum keeper_field {
     KEEPER_ERRNO,
     KEEPER_STEP,
     KEEPER_TEXT,
+    KEEPER_INPUT, /* it wants to write, too */
+    KEEPER_UNTIL, /* milliseconds of CLOCK_BOOTTIME; in a list: of a pod that is limited */
 };
 
 #endif

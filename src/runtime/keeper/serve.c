@@ -107,6 +107,8 @@ static void call_list(struct keeper *keeper, uint64_t id)
         encode_u64(&frame.encoder, KEEPER_PID, (uint64_t)pod->process.pid);
         encode_u64(&frame.encoder, KEEPER_WALL, pod->process.started_wall_ms);
         encode_bool(&frame.encoder, KEEPER_READY, pod->process.ready);
+        if (pod->until_ms != UINT64_MAX)
+            encode_u64(&frame.encoder, KEEPER_UNTIL, pod->until_ms);
         encode_array_begin(&frame.encoder, KEEPER_CONTAINERS);
         struct instance *instance;
         LIST_FOREACH (instance, &pod->instances, in_pod)
@@ -137,6 +139,14 @@ static void call_stop_pod(struct keeper *keeper, uint64_t id, const struct decod
     struct pod *pod = keeper_find_pod(keeper, decode_text(call, KEEPER_POD));
     if (pod != NULL)
         held_pod_free(keeper, pod);
+    reply_done(keeper, id);
+}
+
+static void call_limit(struct keeper *keeper, uint64_t id, const struct decoded *call)
+{
+    struct pod *pod = keeper_find_pod(keeper, decode_text(call, KEEPER_POD));
+    if (pod != NULL)
+        limit_pod(keeper, pod, decode_u64(call, KEEPER_UNTIL, UINT64_MAX));
     reply_done(keeper, id);
 }
 
@@ -174,6 +184,7 @@ static void dispatch(struct keeper *keeper, const struct decoded *call)
         call_list(keeper, id);
         return;
     case KEEPER_START_POD:
+    case KEEPER_START_OWN_USERS:
         keeper_start_pod(keeper, id, &body);
         return;
     case KEEPER_START_CONTAINER:
@@ -194,8 +205,14 @@ static void dispatch(struct keeper *keeper, const struct decoded *call)
     case KEEPER_QUIT:
         call_quit(keeper, id);
         return;
+    case KEEPER_ATTACH:
+        attach_begin(keeper, id, call);
+        return;
     case KEEPER_EDGE:
         edge_serve(keeper, id, &body);
+        return;
+    case KEEPER_LIMIT:
+        call_limit(keeper, id, call);
         return;
     default:
         reply_error(keeper, id, ERROR_UNSUPPORTED, "this keeper is older than that call");
@@ -315,6 +332,7 @@ void serve_disconnect(struct keeper *keeper)
     struct exec *exec;
     while ((exec = LIST_FIRST(&keeper->execs)) != NULL)
         held_exec_free(keeper, exec);
+    attach_forget_all(keeper);
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = &keeper->listener};
     (void)epoll_ctl(keeper->epoll_fd, EPOLL_CTL_MOD, keeper->listener.fd, &event);
 }

@@ -3,7 +3,10 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdio.h>
 #include <unistd.h>
+
+#include <sys/socket.h>
 
 #include "../child/child.h"
 #include "../child/sys.h"
@@ -12,11 +15,15 @@
 #include "keeper_internal.h"
 
 #define NAMESPACES_OF_POD (CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID)
+/* With users of its own the others must belong to these (child/pod.c). */
+#define NAMESPACES_OF_NODE (CLONE_NEWNS | CLONE_NEWPID)
 
 /* Both ends of each pipe; [0] is ours. */
 struct pipes {
     int error[2];
     int output[2][2];
+    int channel[2]; /* a socket, by which the child hands over its streams */
+    int users_fd;   /* the child's: the user namespace it ends up in; -1: ours */
 };
 
 static void close_end(struct pipes *pipes, int end)
@@ -25,14 +32,23 @@ static void close_end(struct pipes *pipes, int end)
     for (int i = 0; i < 2; i++)
         if (pipes->output[i][end] >= 0)
             close(pipes->output[i][end]);
+    if (pipes->channel[end] >= 0)
+        close(pipes->channel[end]);
+    if (end == 1 && pipes->users_fd >= 0)
+        close(pipes->users_fd);
 }
 
-static int open_pipes(struct pipes *pipes, bool with_output, struct step_failure *failure)
+enum output { OUTPUT_NONE, OUTPUT_PIPES, OUTPUT_CHANNEL };
+
+static int open_pipes(struct pipes *pipes, enum output output, struct step_failure *failure)
 {
-    *pipes = (struct pipes){{-1, -1}, {{-1, -1}, {-1, -1}}};
+    bool with_output = output == OUTPUT_PIPES;
+    *pipes = (struct pipes){{-1, -1}, {{-1, -1}, {-1, -1}}, {-1, -1}, -1};
     bool opened = pipe2(pipes->error, O_CLOEXEC) == 0;
     for (int i = 0; opened && with_output && i < 2; i++)
         opened = pipe2(pipes->output[i], O_CLOEXEC) == 0;
+    if (opened && output == OUTPUT_CHANNEL)
+        opened = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pipes->channel) == 0;
     if (!opened) {
         step_fail(failure, STEP_FORK, errno, "pipe");
         close_end(pipes, 0);
@@ -89,8 +105,24 @@ static int settle(pid_t pid, struct pipes *pipes, struct spawn_fds *ret_fds)
         close_end(pipes, 0);
         return -1;
     }
-    *ret_fds = (struct spawn_fds){pipes->error[0], {pipes->output[0][0], pipes->output[1][0]}};
+    *ret_fds = (struct spawn_fds){
+        pipes->error[0], {pipes->output[0][0], pipes->output[1][0]}, pipes->channel[0]};
     return 0;
+}
+
+/* The child ends up in the user namespace of this process, which we have not waited for yet. */
+static int open_users(const struct process *process, struct pipes *pipes,
+                      struct step_failure *failure)
+{
+    char path[64];
+    (void)snprintf(path, sizeof(path), "/proc/%d/ns/user", (int)process->pid);
+    pipes->users_fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (pipes->users_fd >= 0)
+        return 0;
+    step_fail(failure, STEP_NAMESPACES, errno, "the pod's users");
+    close_end(pipes, 0);
+    close_end(pipes, 1);
+    return -1;
 }
 
 static struct child_fds fds_for_child(const struct keeper *keeper, const struct pipes *pipes,
@@ -101,34 +133,44 @@ static struct child_fds fds_for_child(const struct keeper *keeper, const struct 
                               .stderr_fd = pipes->output[1][1],
                               .target_pidfd = target_pidfd,
                               .pause_image_fd = keeper->pause_image_fd,
-                              .channel_fd = -1};
+                              .node_net_fd = -1,
+                              .channel_fd = pipes->channel[1],
+                              .users_fd = pipes->users_fd};
 }
 
 int spawn_pod(struct keeper *keeper, const struct launch_pod *launch, struct process *process,
               struct spawn_fds *ret_fds, struct step_failure *failure)
 {
     struct pipes pipes;
-    if (open_pipes(&pipes, false, failure) < 0)
+    if (open_pipes(&pipes, OUTPUT_NONE, failure) < 0)
         return -1;
     uint64_t flags = NAMESPACES_OF_POD | (launch->host_network ? 0 : CLONE_NEWNET);
     if (launch->host_ipc)
         flags &= ~(uint64_t)CLONE_NEWIPC;
+    if (launch->users_base != 0)
+        flags = NAMESPACES_OF_NODE;
+    int node_net_fd = launch->nfs_count > 0 && !launch->host_network
+                          ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC)
+                          : -1;
     pid_t pid = clone_process(&launch->cgroups, flags, process, failure);
     if (pid == 0) {
         struct child_fds fds = fds_for_child(keeper, &pipes, -1);
+        fds.node_net_fd = node_net_fd;
         child_pod(launch, &fds);
     }
+    if (node_net_fd >= 0)
+        close(node_net_fd);
     return settle(pid, &pipes, ret_fds);
 }
 
-/* A container that sees its pod's processes is born among them: for so long the keeper's children
- * are, too (setns(2), CLONE_NEWPID). */
-static pid_t clone_in_pod(const struct launch_cgroups *cgroups, int pause_pidfd,
-                          struct process *process, struct step_failure *failure)
+/* A container that sees the processes of its pod, or of another container, is born among them: for
+ * so long the keeper's children are, too (setns(2), CLONE_NEWPID). */
+static pid_t clone_among(const struct launch_cgroups *cgroups, int pidfd, struct process *process,
+                         struct step_failure *failure)
 {
     int own_fd = open("/proc/self/ns/pid", O_RDONLY | O_CLOEXEC);
-    if (own_fd < 0 || setns(pause_pidfd, CLONE_NEWPID) < 0) {
-        step_fail(failure, STEP_NAMESPACES, errno, "enter the pod's process ids");
+    if (own_fd < 0 || setns(pidfd, CLONE_NEWPID) < 0) {
+        step_fail(failure, STEP_NAMESPACES, errno, "enter the process ids");
         close(own_fd);
         return -1;
     }
@@ -139,35 +181,41 @@ static pid_t clone_in_pod(const struct launch_cgroups *cgroups, int pause_pidfd,
     return pid;
 }
 
-int spawn_container(struct keeper *keeper, const struct launch_container *launch, int pause_pidfd,
-                    struct process *process, struct spawn_fds *ret_fds,
-                    struct step_failure *failure)
+int spawn_container(struct keeper *keeper, const struct launch_container *launch,
+                    const struct process *pause, int target_pidfd, struct process *process,
+                    struct spawn_fds *ret_fds, struct step_failure *failure)
 {
     struct pipes pipes;
-    if (open_pipes(&pipes, true, failure) < 0)
+    bool talks = launch->container.input || launch->container.terminal;
+    if (open_pipes(&pipes, talks ? OUTPUT_CHANNEL : OUTPUT_PIPES, failure) < 0 ||
+        (launch->users_base != 0 && open_users(pause, &pipes, failure) < 0))
         return -1;
     enum runtime_pids pids = launch->container.pids;
-    pid_t pid = pids == RUNTIME_PIDS_POD
-                    ? clone_in_pod(&launch->cgroups, pause_pidfd, process, failure)
+    int sees_pidfd = target_pidfd >= 0          ? target_pidfd
+                     : pids == RUNTIME_PIDS_POD ? pause->pidfd
+                                                : -1;
+    pid_t pid = sees_pidfd >= 0
+                    ? clone_among(&launch->cgroups, sees_pidfd, process, failure)
                     : clone_process(&launch->cgroups, pids == RUNTIME_PIDS_HOST ? 0 : CLONE_NEWPID,
                                     process, failure);
     if (pid == 0) {
-        struct child_fds fds = fds_for_child(keeper, &pipes, pause_pidfd);
+        struct child_fds fds = fds_for_child(keeper, &pipes, pause->pidfd);
         child_container(launch, &fds);
     }
     return settle(pid, &pipes, ret_fds);
 }
 
-int spawn_exec(struct keeper *keeper, const struct launch_exec *launch, int target_pidfd,
-               int channel_fd, struct process *process, struct spawn_fds *ret_fds,
-               struct step_failure *failure)
+int spawn_exec(struct keeper *keeper, const struct launch_exec *launch,
+               const struct process *target, int channel_fd, struct process *process,
+               struct spawn_fds *ret_fds, struct step_failure *failure)
 {
     struct pipes pipes;
-    if (open_pipes(&pipes, channel_fd < 0, failure) < 0)
+    if (open_pipes(&pipes, channel_fd < 0 ? OUTPUT_PIPES : OUTPUT_NONE, failure) < 0 ||
+        (launch->users_base != 0 && open_users(target, &pipes, failure) < 0))
         return -1;
     pid_t pid = clone_process(&launch->cgroups, 0, process, failure);
     if (pid == 0) {
-        struct child_fds fds = fds_for_child(keeper, &pipes, target_pidfd);
+        struct child_fds fds = fds_for_child(keeper, &pipes, target->pidfd);
         fds.channel_fd = channel_fd;
         child_exec(launch, &fds);
     }

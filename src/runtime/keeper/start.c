@@ -149,6 +149,7 @@ void keeper_start_pod(struct keeper *keeper, uint64_t call_id, const struct deco
     struct pod *pod = MEM_NEW(struct pod);
     process_init(&pod->process, PROCESS_POD);
     LIST_INIT(&pod->instances);
+    pod->until_ms = UINT64_MAX;
     strcpy(pod->id, launch.pod_id); /* NOLINT: length checked above */
     if (spawn_pod(keeper, &launch, &pod->process, &fds, &failure) < 0) {
         reply_failure(keeper, call_id, ERROR_IO, &failure);
@@ -171,6 +172,7 @@ static void read_log(struct keeper *keeper, struct watch *watch, enum log_stream
         written_bytes = instance->logger.written_bytes - written_bytes;
         flood_charge(keeper, instance,
                      written_bytes > (uint64_t)count ? written_bytes : (uint64_t)count);
+        attach_pass(keeper, instance, stream, read_buffer, (size_t)count);
     } else if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
         watch_close(keeper, watch);
     }
@@ -186,8 +188,15 @@ static void stderr_ready(struct keeper *keeper, struct watch *watch)
     read_log(keeper, watch, LOG_STDERR);
 }
 
+void keeper_read_output(struct keeper *keeper, struct instance *instance, const int fds[static 2])
+{
+    (void)watch_add(keeper, &instance->output[LOG_STDOUT], fds[0], stdout_ready);
+    if (fds[1] >= 0)
+        (void)watch_add(keeper, &instance->output[LOG_STDERR], fds[1], stderr_ready);
+}
+
 static void start_instance(struct keeper *keeper, uint64_t call_id, struct pod *pod,
-                           const struct launch_container *launch)
+                           const struct launch_container *launch, int target_pidfd)
 {
     struct step_failure failure;
     struct spawn_fds fds;
@@ -196,16 +205,19 @@ static void start_instance(struct keeper *keeper, uint64_t call_id, struct pod *
     instance->pod = pod;
     instance->attempt = launch->attempt;
     snprintf(instance->name, sizeof(instance->name), "%s", launch->container.name);
-    instance->output[0].fd = instance->output[1].fd = -1;
+    instance->output[0].fd = instance->output[1].fd = instance->channel.fd = -1;
+    instance->input_fd = -1;
     LIST_INSERT_HEAD(&pod->instances, instance, in_pod);
     if (logger_open(&instance->logger, launch->log_path, launch->log_bytes_max,
                     launch->log_files_max) < 0)
         step_fail(&failure, STEP_LOG, errno, "%s", launch->log_path);
-    else if (spawn_container(keeper, launch, pod->process.pidfd, &instance->process, &fds,
+    else if (spawn_container(keeper, launch, &pod->process, target_pidfd, &instance->process, &fds,
                              &failure) == 0) {
         process_begin(keeper, &instance->process, call_id, fds.error_fd);
-        (void)watch_add(keeper, &instance->output[LOG_STDOUT], fds.output_fds[0], stdout_ready);
-        (void)watch_add(keeper, &instance->output[LOG_STDERR], fds.output_fds[1], stderr_ready);
+        if (fds.channel_fd >= 0)
+            attach_expect(keeper, instance, fds.channel_fd, &launch->container);
+        else
+            keeper_read_output(keeper, instance, fds.output_fds);
         return;
     }
     reply_failure(keeper, call_id, ERROR_IO, &failure);
@@ -230,9 +242,16 @@ void keeper_start_container(struct keeper *keeper, uint64_t call_id, const struc
         reply_error(keeper, call_id, ERROR_EXISTS, "the container is running already");
         return;
     }
+    const char *target_name = launch.container.target;
+    const struct instance *target =
+        target_name != NULL ? keeper_find_instance(pod, target_name) : NULL;
+    if (target_name != NULL && (target == NULL || target->process.pid == 0)) {
+        reply_error(keeper, call_id, ERROR_NOT_FOUND, "the container to look into is not running");
+        return;
+    }
     if (old != NULL)
         held_instance_free(keeper, old);
-    start_instance(keeper, call_id, pod, &launch);
+    start_instance(keeper, call_id, pod, &launch, target != NULL ? target->process.pidfd : -1);
 }
 
 static void read_exec(struct keeper *keeper, struct watch *watch, int stream)
@@ -288,7 +307,7 @@ static void start_exec(struct keeper *keeper, uint64_t call_id, struct instance 
         (void)watch_add(keeper, &exec->channel, keeper->passed_fd, channel_ready);
         keeper->passed_fd = -1;
     }
-    if (spawn_exec(keeper, launch, instance->process.pidfd, exec->channel.fd, &exec->process, &fds,
+    if (spawn_exec(keeper, launch, &instance->process, exec->channel.fd, &exec->process, &fds,
                    &failure) < 0) {
         reply_failure(keeper, call_id, ERROR_IO, &failure);
         held_exec_free(keeper, exec);

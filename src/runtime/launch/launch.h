@@ -15,7 +15,7 @@
 
 #define LAUNCH_CGROUP_DIRS_MAX 16
 #define LAUNCH_TMPFS_MAX       (RUNTIME_VOLUMES_MAX + 1)
-#define LAUNCH_BINDS_MAX       (RUNTIME_MOUNTS_MAX + 8)
+#define LAUNCH_BINDS_MAX       (RUNTIME_MOUNTS_MAX + RUNTIME_FILES_MAX + 8)
 #define LAUNCH_BPF_BYTES_MAX   (4096 * 8)
 
 /* The cgroups to join. Paths are absolute directories. */
@@ -33,16 +33,36 @@ struct launch_tmpfs {
     bool no_exec;
 };
 
+struct launch_nfs {
+    const char *target; /* absolute; made */
+    struct runtime_nfs nfs;
+};
+
+/* An image's files as a volume. */
+struct launch_image {
+    const char *target;        /* absolute; made */
+    const char *const *layers; /* topmost first; at least one */
+    size_t layers_count;
+};
+
 struct launch_pod {
     const char *pod_id;
     const char *hostname;
     bool host_network, host_ipc;
+    uint32_t users_base; /* as in the pod's description */
     const struct runtime_env *sysctls;
     size_t sysctls_count;
     /* Mounted in the pod's own mount namespace, which containers start from, so that they share
      * them. */
     const struct launch_tmpfs *tmpfs;
     size_t tmpfs_count;
+    const struct launch_nfs *nfs;
+    size_t nfs_count;
+    const struct launch_image *images;
+    size_t images_count;
+    /* Volumes below which containers mount what the others see (RUNTIME_SHARING_POD). */
+    const char *const *shared;
+    size_t shared_count;
     const char *empty_dir; /* becomes the pause process's root */
     struct launch_cgroups cgroups;
 };
@@ -53,6 +73,10 @@ struct launch_bind {
     const char *target;   /* absolute, in the container */
     bool read_only;
     bool recursive; /* with the mounts below it */
+    /* Of a pod with users of its own: the files have the node's ids for them already, or it does
+     * not matter whose they are. */
+    bool has_node_ids;
+    enum runtime_sharing sharing;
 };
 
 /* A v1 hierarchy to show under /sys/fs/cgroup. */
@@ -64,6 +88,7 @@ struct launch_cgroup_mount {
 struct launch_container {
     const char *pod_id;
     uint32_t attempt;
+    uint32_t users_base;
     struct runtime_container container;
     const char *hostname; /* for $HOSTNAME */
     /* overlay */
@@ -79,6 +104,7 @@ struct launch_container {
     uint64_t caps_mask;
     const uint8_t *bpf; /* seccomp program; NULL: unconfined */
     size_t bpf_bytes;
+    bool bpf_last; /* installed right before the program, after all that a start takes */
     /* logs */
     const char *log_path;
     uint64_t log_bytes_max;
@@ -97,6 +123,7 @@ struct launch_exec {
     const char *pod_id;
     const char *container_name;
     uint32_t attempt;
+    uint32_t users_base;
     struct runtime_container container;
     const char *hostname;
     struct launch_cgroups cgroups;
@@ -106,9 +133,11 @@ struct launch_exec {
     uint64_t caps_mask;
     const uint8_t *bpf;
     size_t bpf_bytes;
-    uint32_t timeout_ms;           /* 0: none */
-    uint32_t output_bytes_max;     /* what is kept of stdout and stderr together */
-    struct launch_streams streams; /* wanted: with the call comes a socket for their other ends */
+    bool bpf_last;
+    const char *copy_out, *copy_in; /* a path to copy, instead of running argv; NULL: none */
+    uint32_t timeout_ms;            /* 0: none */
+    uint32_t output_bytes_max;      /* what is kept of stdout and stderr together */
+    struct launch_streams streams;  /* wanted: with the call comes a socket for their other ends */
 };
 
 /* The process that serves DNS and HTTP (edge/process.h), and where. */

@@ -24,12 +24,23 @@ enum {
     POD_HOST_IPC,
     POD_SYSCTLS,
     POD_ACTIVE_MAX,
+    POD_USERS,
 };
 
 enum { PORT_HOST_IP = 1, PORT_HOST_PORT, PORT_POD_PORT, PORT_PROTOCOL };
 
-enum { VOLUME_NAME = 1, VOLUME_KIND, VOLUME_SIZE, VOLUME_HOST_PATH, VOLUME_HOST_PATH_KIND };
-enum { MOUNT_VOLUME = 1, MOUNT_TARGET, MOUNT_SUB_PATH, MOUNT_READ_ONLY };
+enum {
+    VOLUME_NAME = 1,
+    VOLUME_KIND,
+    VOLUME_SIZE,
+    VOLUME_HOST_PATH,
+    VOLUME_HOST_PATH_KIND,
+    VOLUME_PERSISTENT,
+    VOLUME_NODE_IDS,
+    VOLUME_NFS,
+    VOLUME_LAYERS,
+};
+enum { MOUNT_VOLUME = 1, MOUNT_TARGET, MOUNT_SUB_PATH, MOUNT_READ_ONLY, MOUNT_SHARING };
 enum { PAIR_NAME = 1, PAIR_VALUE };
 enum {
     ACTION_KIND = 1,
@@ -38,7 +49,8 @@ enum {
     ACTION_PORT,
     ACTION_PATH,
     ACTION_HEADERS,
-    ACTION_SLEEP
+    ACTION_SLEEP,
+    ACTION_TLS
 };
 enum {
     PROBE_ACTION = 1,
@@ -89,6 +101,13 @@ enum {
     CONTAINER_SIDECAR,
     CONTAINER_PIDS,
     CONTAINER_MESSAGE_PATH,
+    CONTAINER_INPUT,
+    CONTAINER_INPUT_ONCE,
+    CONTAINER_TERMINAL,
+    CONTAINER_DEVICES,
+    CONTAINER_EPHEMERAL,
+    CONTAINER_TARGET,
+    CONTAINER_SECCOMP_PROFILE,
 };
 
 static void action_encode(struct encoder *encoder, uint32_t key,
@@ -113,6 +132,7 @@ static void action_encode(struct encoder *encoder, uint32_t key,
         encode_end(encoder);
     }
     encode_u64(encoder, ACTION_SLEEP, action->sleep_ms);
+    encode_bool(encoder, ACTION_TLS, action->tls);
     encode_end(encoder);
 }
 
@@ -137,6 +157,7 @@ static void action_decode(const struct decoded *from, uint32_t key,
     ret_action->headers = headers;
     ret_action->headers_count = count;
     ret_action->sleep_ms = (uint32_t)decode_u64(&map, ACTION_SLEEP, UINT32_MAX);
+    ret_action->tls = decode_bool(&map, ACTION_TLS);
 }
 
 static void probe_encode(struct encoder *encoder, uint32_t key, const struct runtime_probe *probe)
@@ -192,6 +213,7 @@ static void encode_mounts(const struct runtime_container *container, struct enco
         encode_text(encoder, MOUNT_TARGET, mount->target);
         encode_text(encoder, MOUNT_SUB_PATH, mount->sub_path);
         encode_bool(encoder, MOUNT_READ_ONLY, mount->read_only);
+        encode_u64(encoder, MOUNT_SHARING, mount->sharing);
         encode_end(encoder);
     }
     encode_end(encoder);
@@ -209,6 +231,7 @@ static void encode_security(const struct runtime_container *container, struct en
     encode_bool(encoder, CONTAINER_NO_NEW_PRIVS, container->no_new_privs);
     encode_bool(encoder, CONTAINER_INIT_PROCESS, container->init_process);
     encode_u64(encoder, CONTAINER_SECCOMP, container->seccomp);
+    encode_text(encoder, CONTAINER_SECCOMP_PROFILE, container->seccomp_profile);
     encode_texts(encoder, CONTAINER_CAPS_ADD, container->caps_add, container->caps_add_count);
     encode_texts(encoder, CONTAINER_CAPS_DROP, container->caps_drop, container->caps_drop_count);
 }
@@ -234,7 +257,13 @@ void container_encode(const struct runtime_container *container, struct encoder 
     encode_u64(encoder, RESOURCE_DISK, container->resources.disk_limit_bytes);
     encode_end(encoder);
     encode_i64(encoder, CONTAINER_OOM_SCORE_ADJ, container->oom_score_adj);
+    encode_bool(encoder, CONTAINER_INPUT, container->input);
+    encode_bool(encoder, CONTAINER_INPUT_ONCE, container->input_once);
+    encode_bool(encoder, CONTAINER_TERMINAL, container->terminal);
+    encode_text(encoder, CONTAINER_EPHEMERAL, container->ephemeral);
+    encode_text(encoder, CONTAINER_TARGET, container->target);
     encode_mounts(container, encoder);
+    devices_encode(container, CONTAINER_DEVICES, encoder);
     encode_u64(encoder, CONTAINER_STOP_SIGNAL, (uint64_t)container->stop_signal);
     probe_encode(encoder, CONTAINER_STARTUP, &container->startup_probe);
     probe_encode(encoder, CONTAINER_READINESS, &container->readiness_probe);
@@ -269,6 +298,8 @@ static void decode_mounts(const struct decoded *from, struct runtime_container *
         mounts[i].target = decode_text(&map, MOUNT_TARGET);
         mounts[i].sub_path = decode_text(&map, MOUNT_SUB_PATH);
         mounts[i].read_only = decode_bool(&map, MOUNT_READ_ONLY);
+        mounts[i].sharing =
+            (enum runtime_sharing)decode_u64(&map, MOUNT_SHARING, RUNTIME_SHARING_NODE);
         if (mounts[i].volume == NULL || mounts[i].target == NULL)
             from->decoder->bad = true;
     }
@@ -289,7 +320,8 @@ static void decode_security(const struct decoded *from, struct runtime_container
     container->no_new_privs = decode_bool(from, CONTAINER_NO_NEW_PRIVS);
     container->init_process = decode_bool(from, CONTAINER_INIT_PROCESS);
     container->seccomp =
-        (enum runtime_seccomp)decode_u64(from, CONTAINER_SECCOMP, RUNTIME_SECCOMP_UNCONFINED);
+        (enum runtime_seccomp)decode_u64(from, CONTAINER_SECCOMP, RUNTIME_SECCOMP_OWN);
+    container->seccomp_profile = decode_text(from, CONTAINER_SECCOMP_PROFILE);
     container->caps_add =
         decode_texts(from, CONTAINER_CAPS_ADD, RUNTIME_CAPS_MAX, &container->caps_add_count);
     container->caps_drop =
@@ -321,7 +353,13 @@ void container_decode(const struct decoded *from, struct runtime_container *ret_
     container->resources.pids_max = (uint32_t)decode_u64(&resources, RESOURCE_PIDS, UINT32_MAX);
     container->resources.disk_limit_bytes = decode_u64(&resources, RESOURCE_DISK, UINT64_MAX);
     container->oom_score_adj = (int32_t)decode_i64(from, CONTAINER_OOM_SCORE_ADJ, -1000, 1000);
+    container->input = decode_bool(from, CONTAINER_INPUT);
+    container->input_once = decode_bool(from, CONTAINER_INPUT_ONCE);
+    container->terminal = decode_bool(from, CONTAINER_TERMINAL);
+    container->ephemeral = decode_text(from, CONTAINER_EPHEMERAL);
+    container->target = decode_text(from, CONTAINER_TARGET);
     decode_mounts(from, container);
+    devices_decode(from, CONTAINER_DEVICES, container);
     container->stop_signal = (int)decode_u64(from, CONTAINER_STOP_SIGNAL, 64);
     probe_decode(from, CONTAINER_STARTUP, &container->startup_probe);
     probe_decode(from, CONTAINER_READINESS, &container->readiness_probe);
@@ -374,6 +412,10 @@ static void encode_volumes(const struct runtime_pod *pod, struct encoder *encode
         encode_u64(encoder, VOLUME_SIZE, volume->size_limit_bytes);
         encode_text(encoder, VOLUME_HOST_PATH, volume->host_path);
         encode_u64(encoder, VOLUME_HOST_PATH_KIND, volume->host_path_kind);
+        encode_bool(encoder, VOLUME_PERSISTENT, volume->persistent);
+        encode_bool(encoder, VOLUME_NODE_IDS, volume->has_node_ids);
+        nfs_encode(&volume->nfs, VOLUME_NFS, encoder);
+        encode_texts(encoder, VOLUME_LAYERS, volume->layers, volume->layers_count);
         encode_end(encoder);
     }
     encode_end(encoder);
@@ -413,6 +455,7 @@ void pod_encode(const struct runtime_pod *pod, struct buf *out)
     encode_u64(&encoder, POD_GRACE, pod->grace_ms);
     encode_bool(&encoder, POD_HOST_IPC, pod->host_ipc);
     encode_u64(&encoder, POD_ACTIVE_MAX, pod->active_ms_max);
+    encode_u64(&encoder, POD_USERS, pod->users_base);
     sysctls_encode(pod->sysctls, pod->sysctls_count, POD_SYSCTLS, &encoder);
     encode_u64(&encoder, POD_FS_GROUP, pod->has_fs_group ? (uint64_t)pod->fs_group + 1 : 0);
     encode_text(&encoder, POD_RESOLV_CONF, pod->resolv_conf);
@@ -438,11 +481,16 @@ static void decode_volumes(const struct decoded *root, struct runtime_pod *pod)
         struct decoded map = decode_array_at(root, POD_VOLUMES, i);
         volumes[i].name = decode_text(&map, VOLUME_NAME);
         volumes[i].kind =
-            (enum runtime_volume_kind)decode_u64(&map, VOLUME_KIND, RUNTIME_VOLUME_HOST_PATH);
+            (enum runtime_volume_kind)decode_u64(&map, VOLUME_KIND, RUNTIME_VOLUME_IMAGE);
         volumes[i].size_limit_bytes = decode_u64(&map, VOLUME_SIZE, UINT64_MAX);
         volumes[i].host_path = decode_text(&map, VOLUME_HOST_PATH);
         volumes[i].host_path_kind = (enum runtime_host_path_kind)decode_u64(
             &map, VOLUME_HOST_PATH_KIND, RUNTIME_HOST_PATH_BLOCK_DEVICE);
+        volumes[i].persistent = decode_bool(&map, VOLUME_PERSISTENT);
+        volumes[i].has_node_ids = decode_bool(&map, VOLUME_NODE_IDS);
+        nfs_decode(&map, VOLUME_NFS, &volumes[i].nfs);
+        volumes[i].layers =
+            decode_texts(&map, VOLUME_LAYERS, RUNTIME_LAYERS_MAX, &volumes[i].layers_count);
     }
     pod->volumes = volumes;
     pod->volumes_count = count;
@@ -494,6 +542,7 @@ static void decode_fields(const struct decoded *root, struct runtime_pod *pod)
     pod->grace_ms = (uint32_t)decode_u64(root, POD_GRACE, UINT32_MAX);
     pod->host_ipc = decode_bool(root, POD_HOST_IPC);
     pod->active_ms_max = decode_u64(root, POD_ACTIVE_MAX, UINT64_MAX / 2);
+    pod->users_base = (uint32_t)decode_u64(root, POD_USERS, UINT32_MAX);
     pod->sysctls = sysctls_decode(root, POD_SYSCTLS, &pod->sysctls_count);
     uint64_t fs_group = decode_u64(root, POD_FS_GROUP, UINT32_MAX);
     pod->has_fs_group = fs_group > 0;

@@ -16,6 +16,15 @@ void container_encode(const struct runtime_container *container, struct encoder 
 /* Sets the decoder's `bad` when something does not fit. */
 void container_decode(const struct decoded *from, struct runtime_container *ret_container);
 
+/* Its devices, their files and names (device_codec.c), one map under `key`. */
+void devices_encode(const struct runtime_container *container, uint32_t key,
+                    struct encoder *encoder);
+void devices_decode(const struct decoded *from, uint32_t key, struct runtime_container *container);
+
+/* One map under `key`; nothing if it has no path (nfs_codec.c). */
+void nfs_encode(const struct runtime_nfs *nfs, uint32_t key, struct encoder *encoder);
+void nfs_decode(const struct decoded *from, uint32_t key, struct runtime_nfs *ret_nfs);
+
 /* Pairs of names and values under a key. */
 void sysctls_encode(const struct runtime_env *sysctls, size_t count, uint32_t key,
                     struct encoder *encoder);

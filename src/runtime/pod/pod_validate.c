@@ -22,6 +22,11 @@ static bool has_dot_dot(const char *path)
     return false;
 }
 
+static bool stays_below(const char *path)
+{
+    return path[0] != '/' && !has_dot_dot(path) && strlen(path) < PATH_MAX;
+}
+
 static int validate_action(const struct runtime_action *action, const char *what, bool is_probe,
                            struct error *error)
 {
@@ -72,6 +77,16 @@ static int validate_actions(const struct runtime_container *container, struct er
     return 0;
 }
 
+static int validate_layers(const char *const *layers, size_t count, struct error *error)
+{
+    if (count == 0 || count > RUNTIME_LAYERS_MAX)
+        return error_set(error, ERROR_INVALID, "needs 1 to %d layers", RUNTIME_LAYERS_MAX);
+    for (size_t i = 0; i < count; i++)
+        if (!podrules_is_path(layers[i]))
+            return error_set(error, ERROR_INVALID, "layer %zu is not absolute", i);
+    return 0;
+}
+
 static int validate_volumes(const struct runtime_pod *pod, struct error *error)
 {
     if (pod->volumes_count > RUNTIME_VOLUMES_MAX)
@@ -86,6 +101,15 @@ static int validate_volumes(const struct runtime_pod *pod, struct error *error)
         if (volume->kind == RUNTIME_VOLUME_HOST_PATH && !podrules_is_path(volume->host_path))
             return error_set(error, ERROR_INVALID, "volume %s: hostPath is not absolute",
                              volume->name);
+        const struct runtime_nfs *nfs = &volume->nfs;
+        if (volume->kind == RUNTIME_VOLUME_NFS &&
+            (nfs->server == NULL || nfs->address == NULL || !podrules_is_path(nfs->path)))
+            return error_set(error, ERROR_INVALID,
+                             "volume %s: it needs a server, its address and an absolute path",
+                             volume->name);
+        if (volume->kind == RUNTIME_VOLUME_IMAGE &&
+            validate_layers(volume->layers, volume->layers_count, error) < 0)
+            return error_prefix(error, "volume %s", volume->name);
     }
     return 0;
 }
@@ -108,15 +132,39 @@ static int validate_mounts(const struct runtime_pod *pod, const struct runtime_c
         if (mount->volume == NULL || !has_volume(pod, mount->volume))
             return error_set(error, ERROR_INVALID, "mount %zu: no volume named %s", i,
                              mount->volume ? mount->volume : "(none)");
+        if (mount->sharing != RUNTIME_SHARING_NONE &&
+            (!container->privileged || pod->users_base != 0))
+            return error_set(error, ERROR_INVALID,
+                             "mount of %s: only privileged containers share what they mount, with "
+                             "the node's users",
+                             mount->volume);
         if (!podrules_is_mount_path(mount->target))
             return error_set(error, ERROR_INVALID, "mount of %s: nothing can be mounted on \"%s\"",
                              mount->volume, mount->target != NULL ? mount->target : "");
-        if (mount->sub_path != NULL && (mount->sub_path[0] == '/' || has_dot_dot(mount->sub_path) ||
-                                        strlen(mount->sub_path) >= PATH_MAX))
+        if (mount->sub_path != NULL && !stays_below(mount->sub_path))
             return error_set(error, ERROR_INVALID,
                              "mount of %s: subPath must be relative, without \"..\"",
                              mount->volume);
     }
+    return 0;
+}
+
+static int validate_devices(const struct runtime_container *container, struct error *error)
+{
+    if (container->devices_count > RUNTIME_DEVICES_MAX ||
+        container->held_count > RUNTIME_DEVICES_MAX || container->files_count > RUNTIME_FILES_MAX)
+        return error_set(error, ERROR_LIMIT, "more than %d devices or %d files for them",
+                         RUNTIME_DEVICES_MAX, RUNTIME_FILES_MAX);
+    for (size_t i = 0; i < container->devices_count; i++)
+        if (strncmp(container->devices[i].path, "/dev/", 5) != 0 ||
+            !podrules_is_mount_path(container->devices[i].path))
+            return error_set(error, ERROR_INVALID, "device \"%s\" is not below /dev",
+                             container->devices[i].path);
+    for (size_t i = 0; i < container->files_count; i++)
+        if (!podrules_is_path(container->files[i].source) ||
+            !podrules_is_mount_path(container->files[i].target))
+            return error_set(error, ERROR_INVALID, "cannot show %s at \"%s\"",
+                             container->files[i].source, container->files[i].target);
     return 0;
 }
 
@@ -143,6 +191,9 @@ static int validate_process(const struct runtime_container *container, struct er
         return error_set(error, ERROR_INVALID, "no signal %d", container->stop_signal);
     if (container->oom_score_adj < -1000 || container->oom_score_adj > 1000)
         return error_set(error, ERROR_INVALID, "oom_score_adj out of range");
+    if (container->seccomp == RUNTIME_SECCOMP_OWN &&
+        (container->seccomp_profile == NULL || !stays_below(container->seccomp_profile)))
+        return error_set(error, ERROR_INVALID, "the seccomp profile is no relative path");
     uint64_t mask;
     return caps_resolve(container, &mask, error);
 }
@@ -155,20 +206,13 @@ static int validate_container(const struct runtime_pod *pod, size_t index, struc
     for (size_t j = 0; j < index; j++)
         if (strcmp(pod->containers[j].name, container->name) == 0)
             return error_set(error, ERROR_INVALID, "two containers are named %s", container->name);
-    if (container->layers_count == 0 || container->layers_count > RUNTIME_LAYERS_MAX) {
-        error_set(error, ERROR_INVALID, "needs 1 to %d layers", RUNTIME_LAYERS_MAX);
-        return error_prefix(error, "container %s", container->name);
-    }
-    if ((container->sidecar && !container->init_container) ||
+    if ((container->sidecar && !container->init_container && container->ephemeral == NULL) ||
         (container->message_path != NULL && !podrules_is_mount_path(container->message_path)))
         return error_set(error, ERROR_INVALID, "container %s: no sidecar, or no path for messages",
                          container->name);
-    for (size_t i = 0; i < container->layers_count; i++)
-        if (!podrules_is_path(container->layers[i]))
-            return error_set(error, ERROR_INVALID, "container %s: layer %zu is not absolute",
-                             container->name, i);
-    if (validate_process(container, error) < 0 || validate_mounts(pod, container, error) < 0 ||
-        validate_actions(container, error) < 0)
+    if (validate_layers(container->layers, container->layers_count, error) < 0 ||
+        validate_process(container, error) < 0 || validate_mounts(pod, container, error) < 0 ||
+        validate_devices(container, error) < 0 || validate_actions(container, error) < 0)
         return error_prefix(error, "container %s", container->name);
     return 0;
 }
@@ -188,6 +232,10 @@ int runtime_pod_validate(const struct runtime_pod *pod, struct error *error)
     if (pod->containers_count == 0 || pod->containers_count > RUNTIME_CONTAINERS_MAX)
         return error_set(error, ERROR_INVALID, "pod %s: needs 1 to %d containers", pod->name,
                          RUNTIME_CONTAINERS_MAX);
+    if (pod->users_base != 0 &&
+        (pod->host_network || pod->host_ipc || pod->containers[0].pids == RUNTIME_PIDS_HOST))
+        return error_set(error, ERROR_INVALID,
+                         "pod %s: no users of its own with a namespace of the node", pod->name);
     bool has_main = false;
     if (validate_volumes(pod, error) < 0)
         return error_prefix(error, "pod %s", pod->name);

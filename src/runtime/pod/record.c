@@ -87,39 +87,47 @@ static void decode_container(const struct decoded *map, struct container_record 
     container->last.finished_wall_ms = decode_u64(&end, END_FINISHED, UINT64_MAX);
 }
 
-int record_decode(const void *data, size_t size_bytes, size_t containers_count,
-                  struct pod_record *ret_record, struct error *error)
+static void decode_pod(const struct decoded *root, struct pod_record *record)
+{
+    record->started_wall_ms = decode_u64(root, RECORD_STARTED, UINT64_MAX);
+    size_t ip_bytes;
+    const uint8_t *ip = decode_bytes(root, RECORD_IP, sizeof(record->ip.ip), &ip_bytes);
+    if (ip != NULL && ip_bytes == sizeof(record->ip.ip))
+        memcpy(record->ip.ip, ip, ip_bytes);
+    record->stopping = decode_bool(root, RECORD_STOPPING);
+    record->stop_grace_ms = (uint32_t)decode_u64(root, RECORD_GRACE, UINT32_MAX);
+    decode_text_into(root, RECORD_REASON, record->stop_reason, sizeof(record->stop_reason));
+    decode_text_into(root, RECORD_EVICTED, record->evicted, sizeof(record->evicted));
+    record->overdue = decode_bool(root, RECORD_OVERDUE);
+}
+
+int record_decode(const void *data, size_t size_bytes, struct pod_record *record,
+                  struct error *error)
 {
     struct arena arena;
     struct decoder decoder;
     struct decoded root;
-    struct pod_record record;
-    memset(&record, 0, sizeof(record));
+    struct pod_record pod = {.containers_count = record->containers_count};
+    struct container_record containers[RUNTIME_CONTAINERS_MAX] = {0};
     arena_init(&arena, 0);
     if (decoder_init(&decoder, &arena, data, size_bytes, &root, error) < 0) {
         arena_fini(&arena);
         return -1;
     }
-    record.started_wall_ms = decode_u64(&root, RECORD_STARTED, UINT64_MAX);
-    size_t ip_bytes;
-    const uint8_t *ip = decode_bytes(&root, RECORD_IP, sizeof(record.ip.ip), &ip_bytes);
-    if (ip != NULL && ip_bytes == sizeof(record.ip.ip))
-        memcpy(record.ip.ip, ip, ip_bytes);
-    record.stopping = decode_bool(&root, RECORD_STOPPING);
-    record.stop_grace_ms = (uint32_t)decode_u64(&root, RECORD_GRACE, UINT32_MAX);
-    decode_text_into(&root, RECORD_REASON, record.stop_reason, sizeof(record.stop_reason));
-    decode_text_into(&root, RECORD_EVICTED, record.evicted, sizeof(record.evicted));
-    record.overdue = decode_bool(&root, RECORD_OVERDUE);
-    record.containers_count = decode_array_count(&root, RECORD_CONTAINERS, RUNTIME_CONTAINERS_MAX);
-    for (size_t i = 0; i < record.containers_count; i++) {
+    decode_pod(&root, &pod);
+    size_t count = decode_array_count(&root, RECORD_CONTAINERS, RUNTIME_CONTAINERS_MAX);
+    for (size_t i = 0; i < count; i++) {
         struct decoded map = decode_array_at(&root, RECORD_CONTAINERS, i);
-        decode_container(&map, &record.containers[i]);
+        decode_container(&map, &containers[i]);
     }
-    bool bad = decoder.bad || record.containers_count != containers_count;
+    /* One may have been added to the pod since. */
+    bool bad = decoder.bad || count > record->containers_count;
     decoder_fini(&decoder);
     arena_fini(&arena);
     if (bad)
         return error_set(error, ERROR_CORRUPT, "the record does not fit the pod");
-    *ret_record = record;
+    pod.containers = record->containers;
+    *record = pod;
+    memcpy(record->containers, containers, record->containers_count * sizeof(containers[0]));
     return 0;
 }

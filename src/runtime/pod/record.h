@@ -33,13 +33,14 @@ struct pod_record {
     char stop_reason[RUNTIME_REASON_BYTES_MAX];
     char evicted[RUNTIME_MESSAGE_BYTES_MAX]; /* why it was; "": it was not */
     bool overdue;                            /* that is why */
-    struct container_record containers[RUNTIME_CONTAINERS_MAX];
+    struct container_record *containers;     /* whoever has the record frees them */
     size_t containers_count;
 };
 
 void record_encode(const struct pod_record *record, struct buf *out);
-/* ERROR_CORRUPT. `containers_count` must match the description. */
-int record_decode(const void *data, size_t size_bytes, size_t containers_count,
-                  struct pod_record *ret_record, struct error *error);
+/* Fills a record that has as many containers as the description, or leaves it as it is:
+ * ERROR_CORRUPT. */
+int record_decode(const void *data, size_t size_bytes, struct pod_record *record,
+                  struct error *error);
 
 #endif

@@ -214,7 +214,7 @@ static int lock(int fd)
 
 int shelf_open(const char *data_dir, struct error *error)
 {
-    static const char *const places[] = {"pods", "trash", "corrupt"};
+    static const char *const places[] = {"pods", "trash", "corrupt", "ended"};
     char path[FS_PATH_BYTES_MAX];
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
         snprintf(path, sizeof(path), "%s/%s", data_dir, places[i]);

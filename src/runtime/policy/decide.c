@@ -26,6 +26,8 @@ enum runtime_phase decide_phase(const struct runtime_container *containers,
     bool any_active = false;
     bool any_failed = false;
     for (size_t i = 0; i < count; i++) {
+        if (containers[i].ephemeral != NULL)
+            continue;
         if (containers[i].sidecar) {
             if (outcomes[i] == OUTCOME_NOT_STARTED)
                 return RUNTIME_PHASE_PENDING;

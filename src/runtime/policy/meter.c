@@ -35,7 +35,7 @@ void meter_add(struct meter *meter, uint64_t now_ms, uint64_t started_ms,
     meter->cpu_nano = used_ns * 1000 / meter->window_ms;
     meter->last = *reading;
     meter->last_ms = now_ms;
-    keep(meter, (struct meter_point){.cpu_milli = limited(meter->cpu_nano / 1000000),
+    keep(meter, (struct meter_point){.cpu_milli = limited((meter->cpu_nano + 999999) / 1000000),
                                      .memory_kib = limited(reading->memory_bytes >> 10)});
 }
 

@@ -5,20 +5,17 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include <linux/audit.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <sys/capability.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
-#include <seccomp.h>
-
 #include "base/assert.h"
 #include "calls.h"
+#include "program.h"
 
 #define BIT(n) (UINT64_C(1) << (n))
 
@@ -196,26 +193,6 @@ static void append_prologue(struct buf *out)
     buf_append(out, steps, sizeof(steps));
 }
 
-/* libseccomp writes its program to a file descriptor only. */
-static int export_program(scmp_filter_ctx context, struct buf *out, struct error *error)
-{
-    int fd = memfd_create("seccomp", MFD_CLOEXEC);
-    if (fd < 0)
-        return error_set_errno(error, errno, "memfd_create");
-    int result = seccomp_export_bpf(context, fd);
-    uint8_t chunk[4096];
-    ssize_t count = 0;
-    off_t offset = 0;
-    while (result == 0 && (count = pread(fd, chunk, sizeof(chunk), offset)) > 0) {
-        buf_append(out, chunk, (size_t)count);
-        offset += count;
-    }
-    close(fd);
-    if (result < 0 || count < 0 || out->size_bytes > SECCOMP_BPF_BYTES_MAX)
-        return error_set(error, ERROR_INTERNAL, "seccomp profile does not export: %d", result);
-    return 0;
-}
-
 int seccomp_profile_compile(uint64_t caps_mask, struct buf *out, struct error *error)
 {
     scmp_filter_ctx context = seccomp_init(SCMP_ACT_ERRNO(EPERM));
@@ -227,7 +204,7 @@ int seccomp_profile_compile(uint64_t caps_mask, struct buf *out, struct error *e
         return error_set_errno(error, -result, "seccomp profile");
     }
     append_prologue(out);
-    result = export_program(context, out, error);
+    result = seccomp_program_export(context, out, error);
     seccomp_release(context);
     return result;
 }

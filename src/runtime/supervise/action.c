@@ -91,18 +91,28 @@ static struct action_run *new_run(struct container_life *container, const char *
     return run;
 }
 
-struct action_run *action_talk(struct container_life *container, const char *const *argv,
-                               size_t argv_count, const struct launch_streams *streams,
-                               int channel_fd, action_done_fn *done, void *user)
+/* A keeper that is older than copies does not find such a program, and says so. */
+static const char no_program[] = "copy-of-a-newer-shoal";
+
+struct action_run *action_talk(struct container_life *container,
+                               const struct runtime_exec_options *options, int channel_fd,
+                               action_done_fn *done, void *user)
 {
     struct action_run *run = new_run(container, "session", NULL, done, user);
-    const char **copy = MEM_NEW_ARRAY(const char *, argv_count);
-    for (size_t i = 0; i < argv_count; i++)
-        copy[i] = mem_strdup(argv[i]);
+    size_t before = options->copy != RUNTIME_COPY_NONE ? 1 : 0;
+    const char **argv = MEM_NEW_ARRAY(const char *, options->argv_count + before);
+    if (before > 0)
+        argv[0] = mem_strdup(no_program);
+    for (size_t i = 0; i < options->argv_count; i++)
+        argv[before + i] = mem_strdup(options->argv[i]);
     run->talk = (struct runtime_action){
-        .kind = RUNTIME_ACTION_EXEC, .argv = copy, .argv_count = argv_count};
+        .kind = RUNTIME_ACTION_EXEC, .argv = argv, .argv_count = options->argv_count + before};
     run->action = &run->talk;
-    run->streams = *streams;
+    run->copy = options->copy;
+    run->streams = (struct launch_streams){.wanted = true,
+                                           .terminal = options->terminal,
+                                           .rows = options->rows,
+                                           .columns = options->columns};
     run->channel_fd = channel_fd;
     run->exec_preparing = true;
     job_exec(run);
@@ -165,6 +175,22 @@ void exec_prepared(struct action_run *run, struct buf *launch, const struct erro
     int channel_fd = run->channel_fd;
     run->channel_fd = -1;
     run->exec_call_id = keeper_call_send_with(client, &call, channel_fd, on_exec_reply, run);
+}
+
+struct action_run *action_attach(struct container_life *container, bool input, int channel_fd,
+                                 action_done_fn *done, void *user)
+{
+    struct action_run *run = new_run(container, "attach", NULL, done, user);
+    struct keeper_client *client = runtime_of(run)->client;
+    struct keeper_call call;
+    run->action = &run->talk;
+    keeper_call_begin(client, &call, KEEPER_ATTACH);
+    encode_text(&call.encoder, KEEPER_POD, container->pod->spec.id);
+    encode_text(&call.encoder, KEEPER_NAME, container_spec(container)->name);
+    encode_u64(&call.encoder, KEEPER_ATTEMPT, container_record(container)->attempt);
+    encode_bool(&call.encoder, KEEPER_INPUT, input);
+    run->exec_call_id = keeper_call_send_with(client, &call, channel_fd, on_exec_reply, run);
+    return run;
 }
 
 static void describe_end(const struct decoded *event, int wait_status, char *message,

@@ -3,6 +3,7 @@
 #define SHOAL_RUNTIME_ACTION_INTERNAL_H
 
 #include "../launch/launch.h"
+#include "runtime/exec.h"
 #include "runtime_internal.h"
 
 #define ACTION_OUTPUT_BYTES_MAX 1024 /* of an exec, for the message */
@@ -23,16 +24,20 @@ struct action_run {
     bool cancelled;                /* meanwhile */
     struct socket_run *socket;     /* NULL: none */
     struct error failure;          /* of a start, until it is reported */
+    enum runtime_copy copy;        /* with `streams` */
     struct launch_streams streams; /* wanted: somebody talks to it (session.c) */
     struct runtime_action talk;    /* with that: `action`, and its argv is ours */
     int channel_fd;                /* with that: the keeper's end, until it is sent; else -1 */
 };
 
 /* An exec that somebody talks to: the other ends of its streams come out of `channel_fd`'s other
- * end. Takes `channel_fd` over, and copies `argv`. */
-struct action_run *action_talk(struct container_life *container, const char *const *argv,
-                               size_t argv_count, const struct launch_streams *streams,
-                               int channel_fd, action_done_fn *done, void *user);
+ * end. Takes `channel_fd` over, and copies the options. */
+struct action_run *action_talk(struct container_life *container,
+                               const struct runtime_exec_options *options, int channel_fd,
+                               action_done_fn *done, void *user);
+/* The same with the streams of the container's own program; ends with it. */
+struct action_run *action_attach(struct container_life *container, bool input, int channel_fd,
+                                 action_done_fn *done, void *user);
 /* Reports and frees. */
 void action_finish(struct action_run *run, bool success, const char *message);
 void action_free(struct action_run *run);

@@ -70,8 +70,7 @@ static int read_record(struct pod_life *pod, struct error *error)
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
     int result = shelf_read(pod->runtime->data_dir, pod->spec.id, "record", &bytes, error);
     if (result == 0)
-        result = record_decode(bytes.data, bytes.size_bytes, pod->spec.containers_count,
-                               &pod->record, error);
+        result = record_decode(bytes.data, bytes.size_bytes, &pod->record, error);
     buf_fini(&bytes);
     return result;
 }
@@ -103,13 +102,13 @@ static void load_one(void *user, const char *pod_id)
     }
     pod->stored = true;
     pod->adopting = true;
-    if (read_record(pod, &error) < 0 && error.code != ERROR_NOT_FOUND) {
-        /* The description is good: run it, as if for the first time. */
+    /* The description is good: it is run as if for the first time. */
+    if (read_record(pod, &error) < 0 && error.code != ERROR_NOT_FOUND)
         runtime_problem(runtime, pod_id, &error);
-        pod->record.containers_count = pod->spec.containers_count;
-    }
-    for (size_t i = 0; i < pod->spec.containers_count; i++)
+    for (size_t i = 0; i < pod->spec.containers_count; i++) {
         pod->containers[i].stage = stage_of(&pod->record.containers[i]);
+        container_recall(&pod->containers[i]);
+    }
     pod->stage = POD_UP;
 }
 
@@ -180,6 +179,8 @@ static void adopt_pod(struct pod_life *pod, const struct decoded *from)
     pod->pause_started = true;
     pod->network_done = true;
     pod->stage = POD_UP;
+    if (pod->until_boot_ms == 0) /* what the agent before this one told the keeper */
+        pod->until_boot_ms = decode_u64(from, KEEPER_UNTIL, UINT64_MAX);
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
         struct decoded map = {from->decoder, NULL};
         for (size_t j = 0; j < count; j++) {
@@ -393,7 +394,7 @@ static void done_link(struct worker_job *worker_job, bool closing)
         runtime_use_link(runtime, &job->link);
         work_through(runtime, &job->link.list);
         buf_fini(&job->link.list);
-        runtime_clean_orphans(runtime);
+        runtime_use_groups(runtime);
         runtime_check_quit(runtime);
     } else if (job->unusable && !closing) {
         if (runtime->callbacks.on_unusable != NULL)

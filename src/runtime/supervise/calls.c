@@ -39,12 +39,26 @@ void call_start_pod(struct pod_life *pod)
         return;
     arena_init(&arena, 0);
     launch_build_pod(pod, &arena, &launch);
-    keeper_call_begin(pod->runtime->client, &call, KEEPER_START_POD);
+    keeper_call_begin(pod->runtime->client, &call,
+                      launch.users_base != 0 ? KEEPER_START_OWN_USERS : KEEPER_START_POD);
     encode_map_key_begin(&call.encoder, KEEPER_BODY);
     launch_pod_encode(&launch, &call.encoder);
     encode_end(&call.encoder);
     keeper_call_send(pod->runtime->client, &call, on_pod_reply, pod);
     arena_fini(&arena);
+    if (pod->until_boot_ms != 0)
+        call_limit_pod(pod);
+}
+
+void call_limit_pod(const struct pod_life *pod)
+{
+    struct keeper_call call;
+    if (pod->runtime->client == NULL)
+        return;
+    keeper_call_begin(pod->runtime->client, &call, KEEPER_LIMIT);
+    encode_text(&call.encoder, KEEPER_POD, pod->spec.id);
+    encode_u64(&call.encoder, KEEPER_UNTIL, pod->until_boot_ms);
+    keeper_call_send(pod->runtime->client, &call, NULL, NULL);
 }
 
 static void on_container_reply(void *user, const struct decoded *reply, const struct error *error)

@@ -47,6 +47,7 @@ void container_fini(struct container_life *container)
     if (runtime_of(container)->client != NULL)
         keeper_client_forget(runtime_of(container)->client, container);
     meter_fini(&container->meter);
+    mem_free(container->said);
 }
 
 bool container_is_settled(const struct container_life *container)
@@ -177,7 +178,7 @@ static bool runs_again(const struct container_life *container)
 {
     const struct pod_life *pod = container->pod;
     const struct runtime_container *spec = container_spec(container);
-    if (pod_life_is_ending(pod))
+    if (pod_life_is_ending(pod) || spec->ephemeral != NULL)
         return false;
     if (spec->sidecar)
         return !pod_life_has_served(pod);

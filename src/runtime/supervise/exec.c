@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../policy/caps.h"
 #include "action_internal.h"
 #include "base/memory.h"
 #include "launch_build.h"
@@ -17,6 +16,7 @@ struct exec_job {
     const char *what;
     uint32_t attempt;
     uint32_t timeout_ms;
+    enum runtime_copy copy;
     struct launch_streams streams;
     struct buf launch;
     struct error error;
@@ -46,20 +46,33 @@ static void run_exec(struct worker_job *worker_job)
     struct launch_exec launch = {.pod_id = job->pod->spec.id,
                                  .container_name = job->container->name,
                                  .attempt = job->attempt,
+                                 .users_base = job->pod->spec.users_base,
                                  .timeout_ms = job->timeout_ms,
                                  .output_bytes_max = ACTION_OUTPUT_BYTES_MAX,
                                  .streams = job->streams};
-    job->failed = caps_resolve(job->container, &launch.caps_mask, &job->error) < 0 ||
-                  seccomp_cache_get(runtime->seccomp, job->container, launch.caps_mask, &launch.bpf,
-                                    &launch.bpf_bytes, &job->error) < 0;
-    if (job->failed)
+    struct filter filter;
+    job->failed = filter_choose(job->pod, job->container,
+                                job->copy == RUNTIME_COPY_NONE ? FILTER_ENTER : FILTER_COPY,
+                                &filter, &job->error) < 0;
+    if (job->failed) {
+        filter_fini(&filter);
         return;
+    }
+    launch.caps_mask = filter.caps_mask;
+    launch.bpf = filter.bpf;
+    launch.bpf_bytes = filter.bpf_bytes;
+    launch.bpf_last = filter.bpf_last;
+    if (job->copy == RUNTIME_COPY_OUT)
+        launch.copy_out = job->action->argv[1];
+    else if (job->copy == RUNTIME_COPY_IN)
+        launch.copy_in = job->action->argv[1];
     arena_init(&arena, 0);
     launch.container = *job->container;
     launch.container.argv = job->action->argv;
     launch.container.argv_count = job->action->argv_count;
     launch.container.mounts_count = 0;
     launch_build_texts(job->pod, &arena, &launch.container);
+    launch_build_seccomp(&launch.container);
     if (launch.streams.terminal)
         add_term(&arena, &launch.container);
     launch.container.layers_count = 0;
@@ -77,15 +90,18 @@ static void run_exec(struct worker_job *worker_job)
         job->failed = launch_check_size(&job->launch, &job->error) < 0;
     }
     arena_fini(&arena);
+    filter_fini(&filter);
 }
 
 static void done_exec(struct worker_job *worker_job, bool closing)
 {
     struct exec_job *job = WORKER_JOB_OWNER(worker_job, struct exec_job);
-    if (closing)
+    if (!closing)
+        exec_prepared(job->run, &job->launch, job->failed ? &job->error : NULL);
+    else if (job->run->cancelled)
         action_free(job->run);
     else
-        exec_prepared(job->run, &job->launch, job->failed ? &job->error : NULL);
+        job->run->exec_preparing = false; /* whoever began it cancels it next */
     buf_fini(&job->launch);
     mem_free(job);
 }
@@ -102,6 +118,7 @@ void job_exec(struct action_run *run)
                              .what = run->what,
                              .attempt = container_record(container)->attempt,
                              .timeout_ms = run->timeout_ms,
+                             .copy = run->copy,
                              .streams = run->streams,
                              .launch.limit_bytes = LAUNCH_BYTES_MAX};
     worker_post(&container->pod->runtime->worker, &job->job);

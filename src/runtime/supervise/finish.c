@@ -4,6 +4,7 @@
 
 #include "../common/fs.h"
 #include "../common/ip.h"
+#include "../pod/ended.h"
 #include "../pod/shelf.h"
 #include "base/memory.h"
 #include "log_files.h"
@@ -18,7 +19,7 @@ struct finish_job {
     bool failed;
     bool had_oom_kills;
     char last_line[LOG_LAST_LINE_BYTES_MAX];
-    char message[RUNTIME_MESSAGE_BYTES_MAX];
+    char said[RUNTIME_SAID_BYTES_MAX + 1];
 };
 
 static void read_last_line(struct finish_job *job)
@@ -32,17 +33,34 @@ static void read_last_line(struct finish_job *job)
 }
 
 /* What the container itself says of its end, fit for a terminal. */
-static void read_message(struct finish_job *job)
+static void read_said(const struct container_life *container,
+                      char text[static RUNTIME_SAID_BYTES_MAX + 1])
 {
     char path[RUNTIME_PATH_BYTES_MAX];
     char rest[RUNTIME_NAME_CHARS_MAX + 32];
-    (void)snprintf(rest, sizeof(rest), "logs/%s/message", container_spec(job->container)->name);
-    pod_life_path(job->container->pod, path, rest);
-    if (fs_read_text(path, job->message, sizeof(job->message)) < 0)
-        job->message[0] = '\0';
-    for (char *c = job->message; *c != '\0'; c++)
+    (void)snprintf(rest, sizeof(rest), "logs/%s/message", container_spec(container)->name);
+    pod_life_path(container->pod, path, rest);
+    if (fs_read_text(path, text, RUNTIME_SAID_BYTES_MAX + 1) < 0)
+        text[0] = '\0';
+    for (char *c = text; *c != '\0'; c++)
         if (((unsigned char)*c < ' ' && *c != '\n' && *c != '\t') || *c == 0x7f)
             *c = '?';
+}
+
+static void keep_said(struct container_life *container, const char *text)
+{
+    mem_free(container->said);
+    container->said = text[0] != '\0' ? mem_strdup(text) : NULL;
+}
+
+void container_recall(struct container_life *container)
+{
+    const struct container_record *record = container_record(container);
+    char text[RUNTIME_SAID_BYTES_MAX + 1];
+    if (!record->final || !record->has_last || record->last.exit_code != 0)
+        return;
+    read_said(container, text);
+    keep_said(container, text);
 }
 
 static void offer_layer(const struct pod_life *pod, const char *container)
@@ -70,7 +88,7 @@ static void run_finish(struct worker_job *worker_job)
     (void)groups_destroy(groups, pod->spec.id, leaf);
     offer_layer(pod, container_spec(job->container)->name);
     volumes_discard_layer(pod, container_spec(job->container)->name);
-    read_message(job);
+    read_said(job->container, job->said);
     if (job->failed)
         read_last_line(job);
 }
@@ -80,8 +98,9 @@ static void done_finish(struct worker_job *worker_job, bool closing)
     struct finish_job *job = WORKER_JOB_OWNER(worker_job, struct finish_job);
     if (!closing) {
         runtime_empty_trash(job->container->pod->runtime);
+        keep_said(job->container, job->failed ? "" : job->said);
         container_finished(job->container, job->epoch, job->had_oom_kills,
-                           job->message[0] != '\0' ? job->message : job->last_line);
+                           job->said[0] != '\0' ? job->said : job->last_line);
     }
     mem_free(job);
 }
@@ -107,6 +126,16 @@ struct clear_job {
     struct error error;
 };
 
+static void offer_volumes(const struct pod_life *pod)
+{
+    char path[RUNTIME_PATH_BYTES_MAX];
+    const struct runtime *runtime = pod->runtime;
+    if (runtime->keep_volumes == NULL)
+        return;
+    pod_life_path(pod, path, "volumes");
+    runtime->keep_volumes(runtime->keep_volumes_user, pod->spec.id, path);
+}
+
 static void run_clear(struct worker_job *worker_job)
 {
     struct clear_job *job = WORKER_JOB_OWNER(worker_job, struct clear_job);
@@ -119,8 +148,12 @@ static void run_clear(struct worker_job *worker_job)
         runtime->network.release(runtime->network.user, address);
     *address = (struct address){.port = 0};
     volumes_discard_layers(job->pod);
-    if (job->over)
+    if (job->over) {
+        offer_volumes(job->pod);
         volumes_discard_data(job->pod);
+    }
+    if (job->discard)
+        ended_keep(runtime->data_dir, &job->pod->spec);
     if (job->discard)
         job->failed = shelf_discard(runtime->data_dir, job->pod->spec.id, &job->error) < 0;
 }

@@ -36,6 +36,68 @@ const char *launch_hostname(const struct pod_life *pod, struct arena *arena)
     return arena_text_n(arena, name, length);
 }
 
+static const char *source_of(const struct pod_life *pod, struct arena *arena,
+                             const struct runtime_volume *volume)
+{
+    return volume->kind == RUNTIME_VOLUME_HOST_PATH
+               ? volume->host_path
+               : path_of(pod, arena, "volumes", volume->name, NULL);
+}
+
+static void build_nfs(const struct pod_life *pod, struct arena *arena, struct launch_pod *launch)
+{
+    const struct runtime_pod *spec = &pod->spec;
+    struct launch_nfs *nfs = ARENA_NEW_ARRAY(arena, struct launch_nfs, spec->volumes_count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == RUNTIME_VOLUME_NFS)
+            nfs[count++] = (struct launch_nfs){
+                .target = path_of(pod, arena, "volumes", spec->volumes[i].name, NULL),
+                .nfs = spec->volumes[i].nfs};
+    launch->nfs = nfs;
+    launch->nfs_count = count;
+}
+
+/* Whether a container mounts below this volume what the others are to see. */
+static bool is_shared(const struct runtime_pod *spec, const char *volume)
+{
+    for (size_t i = 0; i < spec->containers_count; i++)
+        for (size_t j = 0; j < spec->containers[i].mounts_count; j++) {
+            const struct runtime_mount *mount = &spec->containers[i].mounts[j];
+            if (mount->sharing == RUNTIME_SHARING_POD && strcmp(mount->volume, volume) == 0)
+                return true;
+        }
+    return false;
+}
+
+static void build_shared(const struct pod_life *pod, struct arena *arena, struct launch_pod *launch)
+{
+    const struct runtime_pod *spec = &pod->spec;
+    const char **shared = ARENA_NEW_ARRAY(arena, const char *, spec->volumes_count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (is_shared(spec, spec->volumes[i].name))
+            shared[count++] = source_of(pod, arena, &spec->volumes[i]);
+    launch->shared = shared;
+    launch->shared_count = count;
+}
+
+static void build_images(const struct pod_life *pod, struct arena *arena, struct launch_pod *launch)
+{
+    const struct runtime_pod *spec = &pod->spec;
+    struct launch_image *images =
+        ARENA_NEW_ARRAY(arena, struct launch_image, spec->volumes_count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == RUNTIME_VOLUME_IMAGE)
+            images[count++] = (struct launch_image){
+                .target = path_of(pod, arena, "volumes", spec->volumes[i].name, NULL),
+                .layers = spec->volumes[i].layers,
+                .layers_count = spec->volumes[i].layers_count};
+    launch->images = images;
+    launch->images_count = count;
+}
+
 void launch_build_pod(const struct pod_life *pod, struct arena *arena,
                       struct launch_pod *ret_launch)
 {
@@ -59,12 +121,16 @@ void launch_build_pod(const struct pod_life *pod, struct arena *arena,
         .hostname = launch_hostname(pod, arena),
         .host_network = spec->host_network,
         .host_ipc = spec->host_ipc,
+        .users_base = spec->users_base,
         .sysctls = spec->sysctls,
         .sysctls_count = spec->sysctls_count,
         .tmpfs = tmpfs,
         .tmpfs_count = count,
         .empty_dir = path_in_pod(pod, arena, "empty"),
     };
+    build_nfs(pod, arena, ret_launch);
+    build_images(pod, arena, ret_launch);
+    build_shared(pod, arena, ret_launch);
     groups_paths(&pod->runtime->groups, arena, spec->id, "_pause", &ret_launch->cgroups);
 }
 
@@ -102,18 +168,21 @@ static const char *with_address(struct arena *arena, const char *text, const cha
     return kept;
 }
 
-static const char *volume_path(const struct pod_life *pod, struct arena *arena, const char *name,
-                               bool *ret_host)
+/* Where the volume is, and whose its files are. */
+static void set_source(const struct pod_life *pod, struct arena *arena, const char *name,
+                       struct launch_bind *bind)
 {
+    bind->source = "/"; /* without one of that name, which runtime_pod_validate has refused */
     for (size_t i = 0; i < pod->spec.volumes_count; i++) {
         const struct runtime_volume *volume = &pod->spec.volumes[i];
         if (strcmp(volume->name, name) != 0)
             continue;
-        *ret_host = volume->kind == RUNTIME_VOLUME_HOST_PATH;
-        return *ret_host ? volume->host_path : path_of(pod, arena, "volumes", name, NULL);
+        bind->source = source_of(pod, arena, volume);
+        bind->recursive =
+            volume->kind == RUNTIME_VOLUME_HOST_PATH || is_shared(&pod->spec, volume->name);
+        bind->has_node_ids = volume->has_node_ids || volume->kind == RUNTIME_VOLUME_MEMORY ||
+                             volume->kind == RUNTIME_VOLUME_IMAGE;
     }
-    *ret_host = false;
-    return "/"; /* runtime_pod_validate has refused it */
 }
 
 static int compare_binds(const void *a, const void *b)
@@ -137,22 +206,30 @@ static void build_binds(const struct pod_life *pod, const struct runtime_contain
     };
     const size_t files_count = sizeof(files) / sizeof(files[0]);
     struct launch_bind *binds =
-        ARENA_NEW_ARRAY(arena, struct launch_bind, container->mounts_count + files_count + 2);
+        ARENA_NEW_ARRAY(arena, struct launch_bind,
+                        container->mounts_count + container->files_count + files_count + 2);
     size_t count = 0;
     char text[IP_TEXT_BYTES_MAX];
     const char *address = address_text(pod, text);
     if (!is_target(container, "/dev/shm"))
         binds[count++] = (struct launch_bind){
             .source = pod->spec.host_ipc ? "/dev/shm" : path_in_pod(pod, arena, "shm"),
-            .target = "/dev/shm"};
+            .target = "/dev/shm",
+            .has_node_ids = true};
     for (size_t i = 0; i < container->mounts_count; i++) {
         const struct runtime_mount *mount = &container->mounts[i];
         struct launch_bind *bind = &binds[count++];
         *bind = (struct launch_bind){.sub_path = with_address(arena, mount->sub_path, address),
                                      .target = mount->target,
-                                     .read_only = mount->read_only};
-        bind->source = volume_path(pod, arena, mount->volume, &bind->recursive);
+                                     .read_only = mount->read_only,
+                                     .sharing = mount->sharing};
+        set_source(pod, arena, mount->volume, bind);
     }
+    for (size_t i = 0; i < container->files_count; i++)
+        binds[count++] = (struct launch_bind){.source = container->files[i].source,
+                                              .target = container->files[i].target,
+                                              .read_only = !container->files[i].writable,
+                                              .has_node_ids = true};
     /* What lies above is mounted first. */
     qsort(binds, count, sizeof(*binds), compare_binds);
     /* Last, because many images have /etc/resolv.conf as a link into /run, which may be a volume.
@@ -187,6 +264,12 @@ void launch_build_texts(const struct pod_life *pod, struct arena *arena,
     container->argv = argv;
 }
 
+void launch_build_seccomp(struct runtime_container *container)
+{
+    container->seccomp = RUNTIME_SECCOMP_DEFAULT;
+    container->seccomp_profile = NULL;
+}
+
 int launch_check_size(const struct buf *launch, struct error *error)
 {
     return launch->overflowed
@@ -195,7 +278,7 @@ int launch_check_size(const struct buf *launch, struct error *error)
 }
 
 void launch_build_container(const struct pod_life *pod, size_t index, uint32_t attempt,
-                            const struct launch_filter *filter, struct arena *arena,
+                            const struct filter *filter, struct arena *arena,
                             struct launch_container *ret_launch)
 {
     const struct runtime *runtime = pod->runtime;
@@ -205,6 +288,7 @@ void launch_build_container(const struct pod_life *pod, size_t index, uint32_t a
     struct launch_container launch = {
         .pod_id = pod->spec.id,
         .attempt = attempt,
+        .users_base = pod->spec.users_base,
         .container = *container,
         .hostname = launch_hostname(pod, arena),
         .upper_dir = path_of(pod, arena, "c", container->name, "upper"),
@@ -214,6 +298,7 @@ void launch_build_container(const struct pod_life *pod, size_t index, uint32_t a
         .caps_mask = filter->caps_mask,
         .bpf = filter->bpf,
         .bpf_bytes = filter->bpf_bytes,
+        .bpf_last = filter->bpf_last,
         .log_bytes_max = runtime->log_file_bytes_max,
         .log_files_max = runtime->log_files_max,
     };
@@ -224,6 +309,7 @@ void launch_build_container(const struct pod_life *pod, size_t index, uint32_t a
     launch.cgroup_mounts_count = groups_mounts(&runtime->groups, arena, &launch.cgroup_mounts);
     build_binds(pod, container, arena, &launch);
     launch_build_texts(pod, arena, &launch.container);
+    launch_build_seccomp(&launch.container);
     /* Probes and hooks are the agent's business. */
     launch.container.startup_probe.action.kind = RUNTIME_ACTION_NONE;
     launch.container.readiness_probe.action.kind = RUNTIME_ACTION_NONE;

@@ -1,11 +1,14 @@
 #include "runtime/log.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "../pod/ended.h"
 #include "../policy/log_lines.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -45,35 +48,6 @@ static struct pod_life *pod_of(const struct runtime_log *log)
 
 /* --- choosing
  * ------------------------------------------------------------------------------------------- */
-
-int choose_container(const struct pod_life *pod, const char *name, size_t *ret_index,
-                     struct error *error)
-{
-    size_t mains = 0;
-    struct buf names = BUF_INIT;
-    for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        const struct runtime_container *container = &pod->spec.containers[i];
-        if (name != NULL && strcmp(container->name, name) == 0) {
-            *ret_index = i;
-            buf_fini(&names);
-            return 0;
-        }
-        buf_printf(&names, "%s%s", names.size_bytes ? ", " : "", container->name);
-        if (name == NULL && !container->init_container) {
-            *ret_index = i;
-            mains++;
-        }
-    }
-    int result = 0;
-    if (name != NULL)
-        result = error_set(error, ERROR_NOT_FOUND, "no container \"%s\" in pod %s; there is: %s",
-                           name, pod->spec.name, buf_text(&names));
-    else if (mains != 1)
-        result = error_set(error, ERROR_INVALID, "name one of the containers of pod %s: %s",
-                           pod->spec.name, buf_text(&names));
-    buf_fini(&names);
-    return result;
-}
 
 /* The attempt to begin with. */
 static int choose_attempt(struct runtime_log *log, const struct pod_life *pod, struct error *error)
@@ -182,6 +156,56 @@ int runtime_log_open(struct runtime *runtime, const char *pod_id,
     }
     *ret_log = log;
     return 0;
+}
+
+/* The highest attempt whose log is there; -1: none. */
+static int64_t last_attempt(const char *directory)
+{
+    int64_t last = -1;
+    const struct dirent *found;
+    DIR *dir = opendir(directory);
+    while (dir != NULL && (found = readdir(dir)) != NULL) {
+        char *end = NULL;
+        unsigned long attempt = strtoul(found->d_name, &end, 10);
+        if (strcmp(end, ".log") == 0 && attempt <= UINT32_MAX && (int64_t)attempt > last)
+            last = (int64_t)attempt;
+    }
+    if (dir != NULL)
+        closedir(dir);
+    return last;
+}
+
+int runtime_log_open_ended(struct runtime *runtime, const char *namespace_name, const char *name,
+                           const struct runtime_log_options *options, struct runtime_log **ret_log,
+                           struct error *error)
+{
+    char directory[sizeof(((struct runtime_log *)0)->directory)];
+    if (ended_find(runtime->data_dir, namespace_name, name, options->container, directory,
+                   sizeof(directory), error) < 0)
+        return -1;
+    int64_t attempt = last_attempt(directory) - (options->previous ? 1 : 0);
+    if (attempt < 0)
+        return error_set(error, ERROR_NOT_FOUND, "pod %s has left no%s log", name,
+                         options->previous ? " previous" : "");
+    struct runtime_log *log = MEM_NEW(struct runtime_log);
+    *log = (struct runtime_log){.runtime = runtime,
+                                .fd = -1,
+                                .options = *options,
+                                .pod_gone = true,
+                                .attempt = (uint32_t)attempt};
+    memcpy(log->directory, directory, sizeof(directory));
+    log->options.container = NULL;
+    log->options.follow = false;
+    LIST_INSERT_HEAD(&runtime->logs, log, in_runtime);
+    (void)open_first(log);
+    *ret_log = log;
+    return 0;
+}
+
+wall_ms_t runtime_log_ended_when(const struct runtime *runtime, const char *namespace_name,
+                                 const char *name)
+{
+    return ended_when(runtime->data_dir, namespace_name, name);
 }
 
 void runtime_log_close(struct runtime_log *log)

@@ -12,6 +12,8 @@
 /* As the kubelet's: what fills the disk goes on doing so until it ends. */
 #define EVICTION_GRACE_MS 1000
 #define OVERDUE_RETRY_MS  1000
+/* How soon a pod that was killed at its time limit is found to have a later one. */
+#define LATE_RETRY_MS 500
 /* As the kubelet's, for what is stopped when the pod's time is over. */
 #define SIDECAR_GRACE_MS_MIN 2000
 
@@ -44,12 +46,12 @@ struct pod_life *pod_life_new(struct runtime *runtime, const struct runtime_pod 
         return NULL;
     }
     life->runtime = runtime;
-    life->tag_bytes = life->spec.tag_bytes;
-    if (life->tag_bytes > 0)
-        memcpy(life->tag, life->spec.tag, life->tag_bytes);
+    buf_append(&life->tag, life->spec.tag, life->spec.tag_bytes);
     life->record.containers_count = life->spec.containers_count;
-    life->containers = MEM_NEW_ARRAY(struct container_life, life->spec.containers_count);
-    life->status = MEM_NEW_ARRAY(struct runtime_container_status, life->spec.containers_count);
+    /* Others have pointers to them, so there is room from the beginning for those to come. */
+    size_t capacity = life->spec.containers_count + RUNTIME_EPHEMERAL_MAX;
+    life->containers = MEM_NEW_ARRAY(struct container_life, capacity);
+    life->record.containers = MEM_NEW_ARRAY(struct container_record, capacity);
     deadline_init(&life->timer, on_timer, life);
     deadline_init(&life->overdue, on_overdue, life);
     for (size_t i = 0; i < life->spec.containers_count; i++)
@@ -74,8 +76,10 @@ void pod_life_free(struct pod_life *pod)
         keeper_client_forget(runtime->client, pod);
     RB_REMOVE(pod_lives, &runtime->pods, pod);
     runtime->pods_count--;
+    hour_fini(&pod->hour);
     mem_free(pod->containers);
-    mem_free(pod->status);
+    mem_free(pod->record.containers);
+    buf_fini(&pod->tag);
     arena_fini(&pod->arena);
     mem_free(pod);
 }
@@ -123,11 +127,12 @@ void pod_life_prepared(struct pod_life *pod, uint32_t epoch, const struct error 
     call_start_pod(pod);
 }
 
-/* With cgroup v1 alone the pause process enters its group by itself, some time after its birth.
- * Before that, netns_open() does not know it. */
-static bool is_born_in_its_group(const struct pod_life *pod)
+/* The pause process has the pod's network from its birth on. With users of its own it enters that
+ * some time later, and with cgroup v1 alone its group, without which netns_open() does not know it.
+ */
+static bool is_born_with_network(const struct pod_life *pod)
 {
-    return pod->runtime->groups.unified[0] != 0;
+    return pod->runtime->groups.unified[0] != 0 && pod->spec.users_base == 0;
 }
 
 void pod_life_on_accepted(struct pod_life *pod, pid_t pause_pid, const struct error *error)
@@ -141,7 +146,7 @@ void pod_life_on_accepted(struct pod_life *pod, pid_t pause_pid, const struct er
         return;
     }
     pod->pause_pid = pause_pid;
-    if (!pod->network_done && is_born_in_its_group(pod))
+    if (!pod->network_done && is_born_with_network(pod))
         job_attach(pod);
 }
 
@@ -159,7 +164,7 @@ static void advance(struct pod_life *pod)
 void pod_life_on_started(struct pod_life *pod)
 {
     pod->pause_started = true;
-    if (pod->stage == POD_PAUSE && !pod->network_done && !is_born_in_its_group(pod))
+    if (pod->stage == POD_PAUSE && !pod->network_done && !is_born_with_network(pod))
         job_attach(pod);
     advance(pod);
 }
@@ -355,6 +360,8 @@ static void on_timer(void *user)
     struct pod_life *pod = user;
     if (pod->stage == POD_CLEAR)
         job_clear_pod(pod, pod->record.stopping);
+    else if (pod->stage == POD_RETRY && pod_life_is_late(pod)) /* the keeper has killed it */
+        deadline_set(&pod->runtime->deadlines, &pod->timer, LATE_RETRY_MS);
     else if (pod->stage == POD_RETRY)
         pod_life_begin(pod);
 }

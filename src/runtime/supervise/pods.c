@@ -50,17 +50,34 @@ int runtime_stop_pod(struct runtime *runtime, const char *id, uint32_t grace_ms,
     return 0;
 }
 
+void runtime_limit_pod(struct runtime *runtime, const char *id, boot_ms_t until_boot_ms)
+{
+    struct pod_life *pod = runtime_find(runtime, id);
+    if (pod == NULL)
+        return;
+    pod->until_boot_ms = until_boot_ms;
+    if (pod->stage == POD_PAUSE || pod->stage == POD_UP)
+        call_limit_pod(pod);
+}
+
+bool pod_life_is_late(const struct pod_life *pod)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_BOOTTIME, &now);
+    return pod->until_boot_ms != 0 &&
+           pod->until_boot_ms <= (boot_ms_t)now.tv_sec * 1000 + (boot_ms_t)now.tv_nsec / 1000000;
+}
+
 int runtime_set_tag(struct runtime *runtime, const char *id, const uint8_t *tag, size_t tag_bytes,
                     struct error *error)
 {
     struct pod_life *pod = find_or_fail(runtime, id, error);
     if (pod == NULL)
         return -1;
-    if (tag_bytes > sizeof(pod->tag))
-        return error_set(error, ERROR_LIMIT, "a tag holds at most %zu bytes", sizeof(pod->tag));
-    if (tag_bytes > 0)
-        memcpy(pod->tag, tag, tag_bytes);
-    pod->tag_bytes = tag_bytes;
+    if (tag_bytes > RUNTIME_TAG_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, "a tag holds at most %d bytes", RUNTIME_TAG_BYTES_MAX);
+    buf_clear(&pod->tag);
+    buf_append(&pod->tag, tag, tag_bytes);
     pod->tag_is_newer = !pod->stored;
     if (pod->stored && !pod->record.stopping) /* while the pod goes, nobody will read it */
         job_save_pod(pod);
@@ -87,4 +104,33 @@ void runtime_each_pod(const struct runtime *runtime,
         status_fill(pod, &status);
         each(user, &status);
     }
+}
+
+int choose_container(const struct pod_life *pod, const char *name, size_t *ret_index,
+                     struct error *error)
+{
+    size_t mains = 0;
+    struct buf names = BUF_INIT;
+    for (size_t i = 0; i < pod->spec.containers_count; i++) {
+        const struct runtime_container *container = &pod->spec.containers[i];
+        if (name != NULL && strcmp(container->name, name) == 0) {
+            *ret_index = i;
+            buf_fini(&names);
+            return 0;
+        }
+        buf_printf(&names, "%s%s", names.size_bytes ? ", " : "", container->name);
+        if (name == NULL && !container->init_container && container->ephemeral == NULL) {
+            *ret_index = i;
+            mains++;
+        }
+    }
+    int result = 0;
+    if (name != NULL)
+        result = error_set(error, ERROR_NOT_FOUND, "no container \"%s\" in pod %s; there is: %s",
+                           name, pod->spec.name, buf_text(&names));
+    else if (mains != 1)
+        result = error_set(error, ERROR_INVALID, "name one of the containers of pod %s: %s",
+                           pod->spec.name, buf_text(&names));
+    buf_fini(&names);
+    return result;
 }

@@ -14,7 +14,6 @@
 #include "../common/ip.h"
 #include "../pod/pod_codec.h"
 #include "../pod/shelf.h"
-#include "../policy/caps.h"
 #include "base/memory.h"
 #include "launch_build.h"
 #include "netns.h"
@@ -92,8 +91,8 @@ static void encode_description(struct pod_life *pod, struct buf *out)
     const struct runtime_vault *vault = &pod->runtime->vault;
     struct runtime_pod spec = pod->spec;
     struct buf plain;
-    spec.tag = pod->tag;
-    spec.tag_bytes = pod->tag_bytes;
+    spec.tag = pod->tag.data;
+    spec.tag_bytes = pod->tag.size_bytes;
     buf_init(out, RUNTIME_POD_BYTES_MAX);
     buf_init(&plain, RUNTIME_POD_BYTES_MAX);
     pod_encode(&spec, vault->seal != NULL ? &plain : out);
@@ -199,7 +198,9 @@ static int make_layer(const struct pod_life *pod, const struct runtime_container
     }
     snprintf(text, sizeof(text), "c/%s/upper", container->name);
     pod_life_path(pod, path, text);
-    if (chown(path, status.st_uid, status.st_gid) < 0 || chmod(path, status.st_mode & 07777) < 0)
+    if (chown(path, pod->spec.users_base + status.st_uid, pod->spec.users_base + status.st_gid) <
+            0 ||
+        chmod(path, status.st_mode & 07777) < 0)
         return error_set_errno(error, errno, "%s", path);
     return 0;
 }
@@ -243,14 +244,14 @@ static int build_launch(struct prepare_container_job *job, struct error *error)
 {
     const struct pod_life *pod = job->container->pod;
     const struct runtime_container *container = container_spec(job->container);
-    struct launch_filter filter = {0};
+    struct filter filter;
     struct launch_container launch;
     struct encoder encoder;
     struct arena arena;
-    if (caps_resolve(container, &filter.caps_mask, error) < 0 ||
-        seccomp_cache_get(pod->runtime->seccomp, container, filter.caps_mask, &filter.bpf,
-                          &filter.bpf_bytes, error) < 0)
+    if (filter_choose(pod, container, FILTER_START, &filter, error) < 0) {
+        filter_fini(&filter);
         return -1;
+    }
     arena_init(&arena, 0);
     launch_build_container(pod, job->container->index, job->attempt, &filter, &arena, &launch);
     encoder_init(&encoder, &job->launch);
@@ -258,6 +259,7 @@ static int build_launch(struct prepare_container_job *job, struct error *error)
     launch_container_encode(&launch, &encoder);
     encode_end(&encoder);
     arena_fini(&arena);
+    filter_fini(&filter);
     return launch_check_size(&job->launch, error);
 }
 

@@ -164,6 +164,15 @@ static void on_warm_turn(void *user)
         runtime_warm_up(runtime);
 }
 
+/* Nothing but the mounts of a container then keeps it from devices (child/dev.c). */
+static void tell_open_devices(struct runtime *runtime)
+{
+    struct error error = runtime->groups.no_device_filter;
+    error_prefix(&error, "cgroups keep no device from containers here, so that one with "
+                         "CAP_SYS_ADMIN can open any");
+    runtime_problem(runtime, NULL, &error);
+}
+
 /* Groups of pods that no record knows: a crash between the two, or a data dir that was wiped. */
 struct orphan_job {
     struct worker_job job;
@@ -210,11 +219,13 @@ static void orphans_done(struct worker_job *worker_job, bool closing)
     mem_free(job);
 }
 
-void runtime_clean_orphans(struct runtime *runtime)
+void runtime_use_groups(struct runtime *runtime)
 {
-    if (runtime->orphans_cleaned || !runtime->groups.is_open)
+    if (runtime->groups_used || !runtime->groups.is_open)
         return;
-    runtime->orphans_cleaned = true;
+    runtime->groups_used = true;
+    if (runtime->groups.no_device_filter.code != ERROR_NONE)
+        tell_open_devices(runtime);
     struct orphan_job *job = MEM_NEW(struct orphan_job);
     *job =
         (struct orphan_job){.job = {.run = find_orphans, .done = orphans_done}, .runtime = runtime};
@@ -258,6 +269,8 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
     runtime->vault = config->vault;
     runtime->keep_layer = config->keep_layer;
     runtime->keep_layer_user = config->keep_layer_user;
+    runtime->keep_volumes = config->keep_volumes;
+    runtime->keep_volumes_user = config->keep_volumes_user;
     runtime_set_host_address(runtime, &config->host_address);
     runtime->log_file_bytes_max =
         config->log_file_bytes_max ? config->log_file_bytes_max : LOG_FILE_BYTES_DEFAULT;
@@ -333,7 +346,7 @@ static int open_all(struct runtime *runtime, const struct runtime_config *config
         return -1;
     job.job.run = reserve_addresses;
     worker_run_now(&runtime->worker, &job.job);
-    runtime_clean_orphans(runtime);
+    runtime_use_groups(runtime);
     deadline_set(&runtime->deadlines, &runtime->first_turn, 0);
     deadline_set(&runtime->deadlines, &runtime->warm_turn, RUNTIME_WARM_UP_MS);
     return 0;
@@ -407,6 +420,7 @@ void runtime_close(struct runtime *runtime)
     deadline_cancel(&runtime->deadlines, &runtime->usage_turn);
     deadline_cancel(&runtime->deadlines, &runtime->edge_retry);
     meter_fini(&runtime->meter);
+    hour_fini(&runtime->hour);
     deadlines_close(&runtime->deadlines, on_deadlines_closed);
     while (runtime->open_handles > 0)
         uv_run(runtime->loop, UV_RUN_ONCE);
@@ -460,6 +474,17 @@ void runtime_check_quit(struct runtime *runtime)
     struct quit_job *job = MEM_NEW(struct quit_job);
     *job = (struct quit_job){.job = {.run = run_quit, .done = quit_done}, .runtime = runtime};
     worker_post(&runtime->worker, &job->job);
+}
+
+bool runtime_uses_path(struct runtime *runtime, const char *host_path)
+{
+    struct pod_life *pod;
+    RB_FOREACH (pod, pod_lives, &runtime->pods)
+        for (size_t i = 0; i < pod->spec.volumes_count; i++)
+            if (pod->spec.volumes[i].host_path != NULL &&
+                strcmp(pod->spec.volumes[i].host_path, host_path) == 0)
+                return true;
+    return false;
 }
 
 size_t runtime_pods_count(const struct runtime *runtime)

@@ -23,6 +23,7 @@
 #include "../common/arena.h"
 #include "../pod/record.h"
 #include "../policy/backoff.h"
+#include "../policy/hour.h"
 #include "../policy/meter.h"
 #include "../policy/probe_count.h"
 #include "client.h"
@@ -99,6 +100,7 @@ struct container_life {
     bool ready;
     struct meter meter;
     char end_reason[RUNTIME_MESSAGE_BYTES_MAX]; /* why we ended it (liveness); "" : we did not */
+    char *said; /* to message_path, by one that ended well; NULL: nothing */
 };
 
 enum pod_stage {
@@ -117,8 +119,7 @@ struct pod_life {
     struct runtime *runtime;
     struct arena arena; /* of spec */
     struct runtime_pod spec;
-    uint8_t tag[RUNTIME_TAG_BYTES_MAX];
-    size_t tag_bytes;
+    struct buf tag;
     struct pod_record record;
     enum pod_stage stage;
     uint32_t epoch;
@@ -135,11 +136,12 @@ struct pod_life {
     uint32_t retry_ms;
     uint64_t stop_began_ms; /* loop time; 0: before this agent */
     struct deadline overdue;
+    boot_ms_t until_boot_ms; /* runtime_limit_pod; 0: never */
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
     bool gone;
-    struct container_life *containers;       /* spec.containers_count */
-    struct runtime_container_status *status; /* storage for snapshots */
+    struct hour hour;
+    struct container_life *containers; /* spec.containers_count */
 };
 
 RB_HEAD(pod_lives, pod_life);
@@ -174,6 +176,8 @@ struct runtime {
     char *keeper_exe; /* NULL: own */
     void (*keep_layer)(void *user, const char *pod_id, const char *folder);
     void *keep_layer_user;
+    void (*keep_volumes)(void *user, const char *pod_id, const char *folder);
+    void *keep_volumes_user;
     struct address host_address;
     uint64_t log_file_bytes_max;
     uint32_t log_files_max;
@@ -188,6 +192,8 @@ struct runtime {
     struct pod_lives pods;
     unsigned pods_count;
     uint64_t pods_begun_count; /* since the start */
+    /* Of the pod that was looked at last. */
+    struct runtime_container_status statuses[RUNTIME_CONTAINERS_MAX];
     struct pod_dirty dirty;
     struct deadline dirty_timer;
     struct seccomp_cache *seccomp;
@@ -198,6 +204,7 @@ struct runtime {
     struct deadline usage_turn;
     uint32_t usage_look_ms;
     struct meter meter;                        /* of the machine */
+    struct hour hour;                          /* the same */
     char metered_id[RUNTIME_POD_ID_CHARS + 1]; /* the pod that was read last; "": begin */
     bool trash_running;
     bool trash_again;
@@ -218,7 +225,7 @@ struct runtime {
     bool edge_wanted;
     struct deadline edge_retry;
     char build[32]; /* of keeper_exe; "" until a keeper was met */
-    bool orphans_cleaned;
+    bool groups_used;
     bool warm; /* the usual filter is compiled, or will be before what is posted next */
 };
 
@@ -248,6 +255,8 @@ void pod_life_watch_time(struct pod_life *pod);
 /* RUNTIME_EVICTED or RUNTIME_OVERDUE. */
 const char *pod_life_evicted_reason(const struct pod_life *pod);
 bool pod_life_is_ending(const struct pod_life *pod);
+/* Nothing of it may run now (runtime_limit_pod). */
+bool pod_life_is_late(const struct pod_life *pod);
 /* All containers but the sidecars have ended, and none will run again. */
 bool pod_life_has_served(const struct pod_life *pod);
 /* The same of all containers. */
@@ -286,6 +295,8 @@ void job_finish_container(struct container_life *container);
 /* `last_line`: of its log, "" when it ended well or wrote nothing. */
 void container_finished(struct container_life *container, uint32_t epoch, bool had_oom_kills,
                         const char *last_line);
+/* Of one that ended before this agent started: reads again what it said. */
+void container_recall(struct container_life *container);
 void job_clear_pod(struct pod_life *pod, bool discard);
 void pod_life_cleared(struct pod_life *pod, bool busy, bool discarded, const struct error *error);
 /* Writes the record; then FORGETs the container's end at the keeper (NULL: none). */
@@ -304,6 +315,8 @@ void calls_read_end(const struct decoded *from, uint32_t wall_key, struct contai
 void call_start_pod(struct pod_life *pod);
 void call_start_container(struct container_life *container, const struct buf *launch);
 void call_signal(struct container_life *container, int signal);
+/* Passes on until when it may run. */
+void call_limit_pod(const struct pod_life *pod);
 void call_stop_pod(struct pod_life *pod);
 void call_forget(struct container_life *container, uint32_t attempt);
 void calls_on_event(void *user, uint64_t type, const struct decoded *event);
@@ -348,8 +361,8 @@ void status_fill(const struct pod_life *pod, struct runtime_status *ret_status);
 struct pod_life *runtime_find(const struct runtime *runtime, const char *id);
 void runtime_problem(struct runtime *runtime, const char *pod_id, const struct error *error);
 void runtime_check_quit(struct runtime *runtime);
-/* Once the groups are open; again: nothing. */
-void runtime_clean_orphans(struct runtime *runtime);
+/* Once the groups are open: removes what was left in them. Again: nothing. */
+void runtime_use_groups(struct runtime *runtime);
 /* Before a pod begins: a keeper is there, or is being looked for, ahead of the pod's jobs. */
 void runtime_warm_up(struct runtime *runtime);
 /* Takes over a socket to a keeper that has said hello. */
@@ -375,10 +388,12 @@ void runtime_empty_trash(struct runtime *runtime);
 /* session.c */
 void sessions_pod_gone(struct pod_life *pod);
 
-/* log_reader.c */
-/* The index of the one that is meant: `name`, or NULL for the only main one. */
+/* pods.c */
+/* The index of the container called `name`. NULL: of the only one that is neither an init container
+ * nor ephemeral; ERROR_INVALID, if there are several. */
 int choose_container(const struct pod_life *pod, const char *name, size_t *ret_index,
                      struct error *error);
+/* log_reader.c */
 void logs_pod_changed(struct pod_life *pod);
 void logs_pod_gone(struct pod_life *pod);
 

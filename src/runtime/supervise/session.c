@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "../common/unix_socket.h"
 #include "action_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -16,7 +17,8 @@
  * something that it started may hold them open. */
 #define DRAIN_MS 100
 
-/* Of a terminal only the first: it goes both ways. */
+/* Of an exec's terminal only the first: it goes both ways. An attached one's output comes as a
+ * copy. */
 enum { STREAM_IN, STREAM_OUT, STREAM_ERR, STREAMS_COUNT };
 
 struct stream {
@@ -37,6 +39,7 @@ struct runtime_exec {
     unsigned handles_count;
     struct buf early; /* written before there was a stream */
     bool terminal, connected, paused;
+    bool attached; /* to the container's own program, which goes on */
     bool input_ended;
     bool closed; /* no callback any more */
     struct deadline drain;
@@ -145,7 +148,7 @@ void sessions_pod_gone(struct pod_life *pod)
         if (exec->pod == pod && exec->run != NULL) {
             action_cancel(exec->run);
             exec->run = NULL;
-            exec->exit_code = -1;
+            exec->exit_code = exec->attached ? 0 : -1;
             (void)error_set(&exec->error, ERROR_UNAVAILABLE, "the pod has ended");
             check_end(exec);
         }
@@ -276,7 +279,7 @@ static void connect_streams(struct runtime_exec *exec, const int *fds, size_t co
         exec->runtime->open_handles++;
         ASSERT(uv_pipe_open(&stream->pipe, fds[i]) == 0);
         stream->is_open = true;
-        stream->reads = exec->terminal || i != STREAM_IN;
+        stream->reads = i != STREAM_IN || (exec->terminal && !exec->attached);
     }
     exec->connected = true;
     exec->early = BUF_INIT;
@@ -292,29 +295,15 @@ static void connect_streams(struct runtime_exec *exec, const int *fds, size_t co
 static void on_channel(uv_poll_t *poll, int status, int events)
 {
     struct runtime_exec *exec = poll->data;
-    int fds[STREAMS_COUNT];
-    char byte;
-    union {
-        struct cmsghdr header;
-        char space[CMSG_SPACE(sizeof(fds))];
-    } control;
-    struct iovec part = {&byte, 1};
-    struct msghdr message = {.msg_iov = &part,
-                             .msg_iovlen = 1,
-                             .msg_control = &control,
-                             .msg_controllen = sizeof(control)};
+    int fds[UNIX_SOCKET_FDS_MAX];
     (void)status;
     (void)events;
-    ssize_t count = recvmsg(exec->channel_fd, &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
+    int count = unix_socket_take(exec->channel_fd, fds);
     if (count < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     (void)uv_poll_stop(poll);
-    const struct cmsghdr *header = count > 0 ? CMSG_FIRSTHDR(&message) : NULL;
-    if (header == NULL || header->cmsg_type != SCM_RIGHTS)
-        return;
-    size_t size_bytes = header->cmsg_len - CMSG_LEN(0);
-    memcpy(fds, CMSG_DATA(header), size_bytes);
-    connect_streams(exec, fds, size_bytes / sizeof(int));
+    if (count > 0)
+        connect_streams(exec, fds, (size_t)count);
 }
 
 static struct runtime_exec *new_exec(struct pod_life *pod, bool terminal, int channel_fd)
@@ -334,33 +323,59 @@ static struct runtime_exec *new_exec(struct pod_life *pod, bool terminal, int ch
     return exec;
 }
 
+/* The container that somebody wants to talk to, which must run. */
+static int find_running(struct runtime *runtime, const char *pod_id, const char *name,
+                        struct container_life **ret_container, struct error *error)
+{
+    struct pod_life *pod = runtime_find(runtime, pod_id);
+    size_t index = 0;
+    if (pod == NULL)
+        return error_set(error, ERROR_NOT_FOUND, "the pod is not here");
+    if (choose_container(pod, name, &index, error) < 0)
+        return -1;
+    if (pod->containers[index].stage != CONTAINER_RUN)
+        return error_set(error, ERROR_CONFLICT, "container %s of pod %s is not running",
+                         pod->spec.containers[index].name, pod->spec.name);
+    *ret_container = &pod->containers[index];
+    return 0;
+}
+
 int runtime_exec_start(struct runtime *runtime, const char *pod_id,
                        const struct runtime_exec_options *options,
                        const struct runtime_exec_callbacks *callbacks,
                        struct runtime_exec **ret_exec, struct error *error)
 {
-    struct pod_life *pod = runtime_find(runtime, pod_id);
-    size_t index = 0;
+    struct container_life *container = NULL;
     int fds[2];
     ASSERT(options->argv_count > 0);
-    if (pod == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "the pod is not here");
-    if (choose_container(pod, options->container, &index, error) < 0)
+    if (find_running(runtime, pod_id, options->container, &container, error) < 0)
         return -1;
-    struct container_life *container = &pod->containers[index];
-    if (container->stage != CONTAINER_RUN)
-        return error_set(error, ERROR_CONFLICT, "container %s of pod %s is not running",
-                         pod->spec.containers[index].name, pod->spec.name);
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
         return error_set_errno(error, errno, "socketpair");
-    struct runtime_exec *exec = new_exec(pod, options->terminal, fds[0]);
-    const struct launch_streams streams = {.wanted = true,
-                                           .terminal = options->terminal,
-                                           .rows = options->rows,
-                                           .columns = options->columns};
+    struct runtime_exec *exec = new_exec(container->pod, options->terminal, fds[0]);
     exec->callbacks = *callbacks;
-    exec->run = action_talk(container, options->argv, options->argv_count, &streams, fds[1],
-                            on_program_ended, exec);
+    exec->run = action_talk(container, options, fds[1], on_program_ended, exec);
+    *ret_exec = exec;
+    return 0;
+}
+
+int runtime_exec_attach(struct runtime *runtime, const char *pod_id, const char *container_name,
+                        bool input, const struct runtime_exec_callbacks *callbacks,
+                        struct runtime_exec **ret_exec, struct error *error)
+{
+    struct container_life *container = NULL;
+    int fds[2];
+    if (find_running(runtime, pod_id, container_name, &container, error) < 0)
+        return -1;
+    if (runtime->client == NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "the keeper has gone");
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
+        return error_set_errno(error, errno, "socketpair");
+    struct runtime_exec *exec =
+        new_exec(container->pod, container_spec(container)->terminal, fds[0]);
+    exec->attached = true;
+    exec->callbacks = *callbacks;
+    exec->run = action_attach(container, input, fds[1], on_program_ended, exec);
     *ret_exec = exec;
     return 0;
 }

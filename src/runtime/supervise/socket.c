@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "netns.h"
+#include "tls/session.h"
 
 #define REQUEST_BYTES_MAX RUNTIME_POD_BYTES_MAX /* path and headers are part of the pod's */
 #define ANSWER_BYTES_MAX  65536 /* a server that sends no end of headers has failed */
@@ -27,6 +28,8 @@ struct socket_run {
     struct action_run *run; /* NULL: cancelled */
     struct runtime *runtime;
     struct buf request;
+    struct tls_session *tls; /* NULL: in the clear */
+    bool tls_open;           /* the handshake is done */
     http_parser parser;
     struct grpc_health health;
     size_t answer_bytes;
@@ -39,6 +42,7 @@ static void on_closed(uv_handle_t *handle)
     struct socket_run *socket = handle->data;
     struct runtime *runtime = socket->runtime;
     buf_fini(&socket->request);
+    tls_session_free(socket->tls);
     mem_free(socket);
     runtime->open_handles--;
 }
@@ -98,6 +102,62 @@ static void read_http(struct socket_run *socket, struct bytes data)
     }
 }
 
+/* ---- by TLS: as the kubelet, whatever certificate the pod shows */
+
+struct sealed_write {
+    uv_write_t write;
+    struct buf data;
+};
+
+static void on_sealed_written(uv_write_t *request, int status)
+{
+    struct sealed_write *sealed = request->data;
+    (void)status; /* a connection that broke is noticed by reading */
+    buf_fini(&sealed->data);
+    mem_free(sealed);
+}
+
+static void send_sealed(struct socket_run *socket)
+{
+    struct sealed_write *sealed = MEM_NEW(struct sealed_write);
+    buf_init(&sealed->data, 2 * REQUEST_BYTES_MAX);
+    sealed->write.data = sealed;
+    tls_session_take(socket->tls, &sealed->data);
+    uv_buf_t buffer = uv_buf_init((char *)sealed->data.data, (unsigned)sealed->data.size_bytes);
+    if (sealed->data.size_bytes == 0 ||
+        uv_write(&sealed->write, (uv_stream_t *)&socket->tcp, &buffer, 1, on_sealed_written) < 0)
+        on_sealed_written(&sealed->write, 0);
+}
+
+/* Goes on with the handshake; at its end the request goes out. */
+static void shake(struct socket_run *socket)
+{
+    enum tls_state state = tls_session_shake(socket->tls);
+    socket->tls_open = state == TLS_OPEN;
+    if (socket->tls_open)
+        (void)tls_session_write(socket->tls,
+                                (struct bytes){socket->request.data, socket->request.size_bytes});
+    send_sealed(socket);
+    if (state != TLS_OPEN && state != TLS_WAITING)
+        finish(socket, false, "the answer is not TLS");
+}
+
+static void read_sealed(struct socket_run *socket, struct bytes data)
+{
+    struct buf plain = BUF_INIT;
+    enum tls_state state = TLS_OPEN;
+    tls_session_put(socket->tls, data);
+    if (!socket->tls_open)
+        shake(socket);
+    if (socket->tls_open)
+        state = tls_session_read(socket->tls, &plain);
+    if (plain.size_bytes > 0)
+        read_http(socket, (struct bytes){plain.data, plain.size_bytes});
+    else if (state != TLS_OPEN)
+        finish(socket, false, "the connection was closed without an answer");
+    buf_fini(&plain);
+}
+
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct socket_run *socket = stream->data;
@@ -111,6 +171,8 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     socket->answer_bytes += data.size_bytes;
     if (socket->run->action->kind == RUNTIME_ACTION_GRPC)
         read_health(socket, data);
+    else if (socket->tls != NULL)
+        read_sealed(socket, data);
     else
         read_http(socket, data);
 }
@@ -162,6 +224,14 @@ static void on_connected(uv_connect_t *request, int status)
     http_parser_init(&socket->parser, HTTP_RESPONSE);
     if (socket->request.overflowed) {
         finish(socket, false, "the request is too long");
+        return;
+    }
+    if (socket->run->action->tls) {
+        socket->tls = tls_session_new_client();
+        if (uv_read_start((uv_stream_t *)&socket->tcp, on_alloc, on_read) < 0)
+            finish(socket, false, "cannot read the answer");
+        else
+            shake(socket);
         return;
     }
     uv_buf_t buffer =

@@ -64,10 +64,13 @@ static enum container_outcome outcome_of(const struct container_life *container)
 static bool init_pending(const struct pod_life *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++)
-        if (pod->spec.containers[i].sidecar ? !pod->containers[i].startup_passed
-                                            : pod->spec.containers[i].init_container &&
-                                                  (pod->containers[i].stage != CONTAINER_DONE ||
-                                                   pod->record.containers[i].last.exit_code != 0))
+        if (pod->spec.containers[i].ephemeral != NULL)
+            continue;
+        else if (pod->spec.containers[i].sidecar
+                     ? !pod->containers[i].startup_passed
+                     : pod->spec.containers[i].init_container &&
+                           (pod->containers[i].stage != CONTAINER_DONE ||
+                            pod->record.containers[i].last.exit_code != 0))
             return true;
     return false;
 }
@@ -89,16 +92,29 @@ static void fill_waiting(const struct container_life *container,
              container->message[0] ? container->message : pod->message);
 }
 
+/* Another reason for the end, such as an eviction, stands above what the program said. */
+static const char *said_of(const struct container_life *container)
+{
+    const struct runtime_termination *last = &container_record(container)->last;
+    bool stands = container->said != NULL && last->exit_code == 0 &&
+                  strncmp(container->said, last->message, strlen(last->message)) == 0;
+    return stands ? container->said : "";
+}
+
 static void fill_container(const struct container_life *container,
                            struct runtime_container_status *status)
 {
     const struct container_record *record = container_record(container);
     *status = (struct runtime_container_status){
         .name = container_spec(container)->name,
+        .held = container_spec(container)->held,
+        .held_count = container_spec(container)->held_count,
         .init_container = container_spec(container)->init_container,
+        .ephemeral = container_spec(container)->ephemeral,
         .restart_count = record->restart_count,
         .has_terminated = record->has_last,
         .last = record->last,
+        .said = said_of(container),
     };
     switch (container->stage) {
     case CONTAINER_RUN:
@@ -129,25 +145,27 @@ static void fill_container(const struct container_life *container,
 void status_fill(const struct pod_life *pod, struct runtime_status *ret_status)
 {
     enum container_outcome outcomes[RUNTIME_CONTAINERS_MAX];
+    struct runtime_container_status *statuses = pod->runtime->statuses;
     bool ready = pod->stage == POD_UP;
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        fill_container(&pod->containers[i], &pod->status[i]);
+        fill_container(&pod->containers[i], &statuses[i]);
         outcomes[i] = outcome_of(&pod->containers[i]);
-        if ((!pod->spec.containers[i].init_container || pod->spec.containers[i].sidecar) &&
-            !pod->status[i].ready)
+        if (pod->spec.containers[i].ephemeral == NULL &&
+            (!pod->spec.containers[i].init_container || pod->spec.containers[i].sidecar) &&
+            !statuses[i].ready)
             ready = false;
     }
     *ret_status = (struct runtime_status){
         .id = pod->spec.id,
-        .tag = pod->tag,
-        .tag_bytes = pod->tag_bytes,
+        .tag = pod->tag.data,
+        .tag_bytes = pod->tag.size_bytes,
         .phase = decide_phase(pod->spec.containers, outcomes, pod->spec.containers_count),
         .ready = ready,
         .terminating = pod->record.stopping,
         .gone = pod->gone,
         .ip = pod->record.ip,
         .started_wall_ms = pod->record.started_wall_ms,
-        .containers = pod->status,
+        .containers = statuses,
         .containers_count = pod->spec.containers_count,
     };
     const char *reason = pod->record.stopping ? pod->record.stop_reason : pod->reason;

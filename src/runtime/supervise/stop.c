@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "nfs.h"
 #include "runtime_internal.h"
 
 static uint64_t now_ms(const struct container_life *container)
@@ -18,13 +19,21 @@ static void arm(struct container_life *container)
     deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
 }
 
+/* Comes again while a server keeps the container from dying. */
 static void send_kill(struct container_life *container)
 {
+    struct runtime *runtime = container->pod->runtime;
+    bool again = container->stop == STOP_KILL;
     container->stop = STOP_KILL;
     action_cancel(container->hook);
     container->hook = NULL;
-    deadline_cancel(&container->pod->runtime->deadlines, &container->timer);
+    deadline_cancel(&runtime->deadlines, &container->timer);
     call_signal(container, SIGKILL);
+    if (!nfs_is_used(container->pod))
+        return;
+    if (again)
+        nfs_give_up(container->pod);
+    deadline_set(&runtime->deadlines, &container->timer, NFS_PATIENCE_MS);
 }
 
 static void send_term(struct container_life *container)

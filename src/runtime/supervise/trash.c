@@ -1,5 +1,6 @@
 /* Removes what pods left behind, in short jobs: a million files take minutes on a slow disk, and
  * neither other work in the background nor the end of the agent waits so long. */
+#include "../pod/ended.h"
 #include "../pod/shelf.h"
 #include "base/memory.h"
 #include "runtime_internal.h"
@@ -16,6 +17,7 @@ struct trash_job {
 static void run_empty_trash(struct worker_job *worker_job)
 {
     struct trash_job *job = WORKER_JOB_OWNER(worker_job, struct trash_job);
+    ended_prune(job->runtime->data_dir);
     job->result = shelf_empty_trash(job->runtime->data_dir, JOB_MS_MAX, &job->error);
 }
 

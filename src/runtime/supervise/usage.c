@@ -73,6 +73,58 @@ static uint64_t read_processes_count(const struct container_life *container)
     return strtoull(text, NULL, 10);
 }
 
+/* ---- networks */
+
+struct traffic {
+    uint64_t received_bytes, sent_bytes;
+};
+
+/* What its network namespace has received and sent but for the loopback device. With the node's
+ * network it has no traffic of its own. */
+static struct traffic read_pod_traffic(const struct pod_life *pod)
+{
+    struct traffic traffic = {.sent_bytes = 0};
+    char path[64], text[4096];
+    if (pod->spec.host_network || pod->pause_pid <= 0)
+        return traffic;
+    snprintf(path, sizeof(path), "/proc/%d/net/dev", (int)pod->pause_pid);
+    if (fs_read_text(path, text, sizeof(text)) <= 0)
+        return traffic;
+    for (const char *at = strchr(text, ':'); at != NULL; at = strchr(at + 1, ':')) {
+        unsigned long long received = 0, sent = 0;
+        bool is_loopback = at - text >= 2 && strncmp(at - 2, "lo", 2) == 0;
+        if (!is_loopback &&
+            sscanf(at + 1, "%llu %*u %*u %*u %*u %*u %*u %*u %llu", &received, &sent) == 2) {
+            traffic.received_bytes += received;
+            traffic.sent_bytes += sent;
+        }
+    }
+    return traffic;
+}
+
+static uint64_t read_interface(const char *name, const char *file)
+{
+    char path[128], text[32];
+    snprintf(path, sizeof(path), "/sys/class/net/%s/statistics/%s", name, file);
+    return fs_read_text(path, text, sizeof(text)) > 0 ? strtoull(text, NULL, 10) : 0;
+}
+
+/* Of the interface with the default route: bridges, tunnels and pods would count twice. */
+static struct traffic read_machine_traffic(void)
+{
+    char text[4096], name[64];
+    if (fs_read_text("/proc/net/route", text, sizeof(text)) <= 0)
+        return (struct traffic){.sent_bytes = 0};
+    for (const char *line = strchr(text, '\n'); line != NULL; line = strchr(line + 1, '\n')) {
+        unsigned destination = 1, mask = 1;
+        if (sscanf(line, " %63s %x %*x %*x %*d %*d %*d %x", name, &destination, &mask) == 3 &&
+            destination == 0 && mask == 0)
+            return (struct traffic){.received_bytes = read_interface(name, "rx_bytes"),
+                                    .sent_bytes = read_interface(name, "tx_bytes")};
+    }
+    return (struct traffic){.sent_bytes = 0};
+}
+
 /* ---- the machine */
 
 /* All that its processors did but wait: proc(5), /proc/stat. */
@@ -142,6 +194,43 @@ static void read_machine(struct runtime *runtime)
     }
 }
 
+/* All that runs of it together, as it was read just now. */
+static void remember_pod(struct pod_life *pod)
+{
+    struct hour_reading reading = {.cpu_milli = 0};
+    uint64_t cpu_nano = 0, memory_bytes = 0;
+    bool runs = false;
+    for (size_t i = 0; i < pod->spec.containers_count; i++) {
+        const struct container_life *container = &pod->containers[i];
+        if (container->stage != CONTAINER_RUN)
+            continue;
+        runs = true;
+        cpu_nano += container->meter.cpu_nano;
+        memory_bytes += container->meter.last.memory_bytes;
+    }
+    if (!runs)
+        return;
+    const struct traffic traffic = read_pod_traffic(pod);
+    reading.cpu_milli = (cpu_nano + 999999) / 1000000;
+    reading.memory_kib = memory_bytes >> 10;
+    reading.received_bytes = traffic.received_bytes;
+    reading.sent_bytes = traffic.sent_bytes;
+    hour_add(&pod->hour, wall_now_ms(), &reading);
+}
+
+static void remember_machine(struct runtime *runtime)
+{
+    const struct traffic traffic = read_machine_traffic();
+    const struct hour_reading reading = {
+        .cpu_milli = (runtime->meter.cpu_nano + 999999) / 1000000,
+        .memory_kib = runtime->meter.last.memory_bytes >> 10,
+        .received_bytes = traffic.received_bytes,
+        .sent_bytes = traffic.sent_bytes,
+    };
+    if (runtime->meter.window_ms > 0)
+        hour_add(&runtime->hour, wall_now_ms(), &reading);
+}
+
 /* In order of id, from the one behind the last that was read. */
 void usage_on_turn(void *user)
 {
@@ -149,14 +238,17 @@ void usage_on_turn(void *user)
     unsigned turns_count = runtime->pods_count / PODS_AT_ONCE + 1;
     size_t read_count = 0;
     struct pod_life *pod = NULL;
-    if (runtime->metered_id[0] == '\0')
+    if (runtime->metered_id[0] == '\0') {
         read_machine(runtime);
+        remember_machine(runtime);
+    }
     RB_FOREACH (pod, pod_lives, &runtime->pods) {
         if (strcmp(pod->spec.id, runtime->metered_id) <= 0)
             continue;
         if (read_count++ == PODS_AT_ONCE)
             break;
         read_pod(pod, false);
+        remember_pod(pod);
         snprintf(runtime->metered_id, sizeof(runtime->metered_id), "%s", pod->spec.id);
     }
     if (pod == NULL)
@@ -181,26 +273,6 @@ static struct usage usage_of(const struct meter *meter)
     };
 }
 
-/* What its network namespace has received and sent but for the loopback device. */
-static void read_traffic(const struct pod_life *pod, struct pod_usage *usage)
-{
-    char path[64], text[4096];
-    if (pod->spec.host_network || pod->pause_pid <= 0)
-        return;
-    snprintf(path, sizeof(path), "/proc/%d/net/dev", (int)pod->pause_pid);
-    if (fs_read_text(path, text, sizeof(text)) <= 0)
-        return;
-    for (const char *at = strchr(text, ':'); at != NULL; at = strchr(at + 1, ':')) {
-        unsigned long long received = 0, sent = 0;
-        bool is_loopback = at - text >= 2 && strncmp(at - 2, "lo", 2) == 0;
-        if (!is_loopback &&
-            sscanf(at + 1, "%llu %*u %*u %*u %*u %*u %*u %*u %llu", &received, &sent) == 2) {
-            usage->received_bytes += received;
-            usage->sent_bytes += sent;
-        }
-    }
-}
-
 void runtime_each_usage(struct runtime *runtime, bool traffic,
                         void (*each)(void *user, const struct pod_usage *usage), void *user)
 {
@@ -220,8 +292,11 @@ void runtime_each_usage(struct runtime *runtime, bool traffic,
         if (usage.containers_count == 0)
             continue;
         usage.containers = containers;
-        if (traffic)
-            read_traffic(pod, &usage);
+        if (traffic) {
+            const struct traffic now = read_pod_traffic(pod);
+            usage.received_bytes = now.received_bytes;
+            usage.sent_bytes = now.sent_bytes;
+        }
         each(user, &usage);
     }
 }
@@ -231,4 +306,19 @@ struct usage runtime_machine_usage(struct runtime *runtime)
     if (runtime->meter.window_ms == 0)
         read_machine(runtime);
     return usage_of(&runtime->meter);
+}
+
+size_t runtime_usage_hour(const struct runtime *runtime, const char *namespace_name,
+                          const char *name, uint32_t since_s,
+                          struct usage_point ret_points[static USAGE_POINTS_MAX])
+{
+    struct pod_lives pods = runtime->pods; /* RB_FOREACH only reads */
+    struct pod_life *pod = NULL;
+    if (name == NULL)
+        return hour_copy(&runtime->hour, since_s, ret_points);
+    RB_FOREACH (pod, pod_lives, &pods)
+        if (strcmp(pod->spec.name, name) == 0 && pod->spec.namespace_name != NULL &&
+            strcmp(pod->spec.namespace_name, namespace_name) == 0)
+            return hour_copy(&pod->hour, since_s, ret_points);
+    return 0;
 }

@@ -3,7 +3,25 @@
 #include <string.h>
 
 #include "../decode.h"
+#include "base/address.h"
+#include "spec/schedule.h"
+#include "spec/service.h"
 #include "spec/when.h"
+
+/* ---- fields */
+
+static const struct spec_schema_field reference[] = {
+    {.name = "kind", .number = 1, .type = SPEC_TYPE_STRING},
+    {.name = "namespace", .number = 2, .type = SPEC_TYPE_STRING},
+    {.name = "name", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+    {.name = "uid", .number = 4, .type = SPEC_TYPE_STRING},
+    {.name = "apiVersion", .number = 5, .type = SPEC_TYPE_STRING},
+    {.name = "resourceVersion", .number = 6, .type = SPEC_TYPE_STRING},
+    {.name = "fieldPath", .number = 7, .type = SPEC_TYPE_STRING},
+};
+
+const struct spec_schema_object spec_schema_object_reference = {"ObjectReference", reference,
+                                                                SPEC_COUNT(reference), NULL};
 
 /* ---- columns */
 
@@ -36,6 +54,19 @@ void spec_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell
     char text[WHEN_TEXT_BYTES_MAX];
     buf_append_text(&cell->text, when_format_age(field_text(object, "metadata.creationTimestamp"),
                                                  now_wall_ms, text));
+}
+
+void spec_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    const char *start = field_text(object, "status.startTime");
+    const char *end = field_text(object, "status.completionTime");
+    uint64_t start_ms = 0, end_ms = now_wall_ms;
+    char text[WHEN_TEXT_BYTES_MAX];
+    if (start[0] == '\0' || !when_parse(start, &start_ms) ||
+        (end[0] != '\0' && !when_parse(end, &end_ms)))
+        return;
+    buf_append_text(&cell->text,
+                    when_format_duration(end_ms > start_ms ? end_ms - start_ms : 0, text));
 }
 
 static void join(const json_t *object, const char *key, struct spec_cell *cell)
@@ -72,7 +103,7 @@ void spec_cell_pairs(json_t *pairs, struct spec_cell *cell)
 void spec_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
 {
     (void)now_wall_ms;
-    spec_cell_pairs(field_at(object, "spec.selector.matchLabels"), cell);
+    spec_cell_pairs(field_selector(object), cell);
 }
 
 /* ---- checks */
@@ -120,6 +151,52 @@ void spec_check_unchanged(struct spec_checker *checker, const json_t *before, co
     if (was != is && !json_equal(was, is))
         spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, "spec"), field),
                           SPEC_REASON_INVALID, "cannot change; %s", why);
+}
+
+/* As Kubernetes does (ValidateEndpointIP): what is only a machine's own leads to another place on
+ * each. A virtual address would have to be translated twice. */
+static const char *problem_of(const struct address *address)
+{
+    const uint8_t *ip = address->ip + 12;
+    uint32_t number = (uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3];
+    if (!address_is_ipv4(address))
+        return "must be IPv4; Services have no IPv6 addresses yet";
+    if (number >> (32 - SPEC_SERVICE_PREFIX_BITS) ==
+        SPEC_SERVICE_NETWORK >> (32 - SPEC_SERVICE_PREFIX_BITS))
+        return "is the virtual address of a Service; use one behind it";
+    if (ip[0] == 0 || ip[0] == 127 || ip[0] >= 224 || (ip[0] == 169 && ip[1] == 254))
+        return "is not an address that all machines reach";
+    return NULL;
+}
+
+void spec_check_endpoint_address(struct spec_checker *checker, const json_t *address,
+                                 const struct spec_path *path)
+{
+    const char *text = json_string_value(address);
+    struct address parsed;
+    struct error ignored = ERROR_INIT;
+    if (text == NULL || address_parse(text, 0, &parsed, &ignored) < 0 || parsed.port != 0)
+        return; /* the schema has said so */
+    const char *problem = problem_of(&parsed);
+    if (problem != NULL)
+        spec_check_report(checker, path, SPEC_REASON_INVALID, "'%.*s' %s", SPEC_SHOWN_CHARS_MAX,
+                          text, problem);
+}
+
+const char *const spec_concurrency_policies[] = {"Allow", "Forbid", "Replace", NULL};
+
+void spec_check_schedule(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const char *text = spec_json_text(object, "schedule");
+    const char *zone = spec_json_text(object, "timeZone");
+    struct spec_schedule schedule;
+    struct error error = ERROR_INIT;
+    if (text != NULL && spec_schedule_parse(text, &schedule, &error) < 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "schedule"), SPEC_REASON_INVALID, "%s",
+                          error.message);
+    if (zone != NULL && spec_schedule_set_zone(&schedule, zone, &error) < 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "timeZone"), SPEC_REASON_INVALID, "%s",
+                          error.message);
 }
 
 /* ---- changes */

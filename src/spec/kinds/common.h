@@ -26,6 +26,8 @@
 /* metadata and spec of the pods that a workload makes. */
 extern const struct spec_schema_object spec_schema_pod_template;
 extern const struct spec_schema_object spec_schema_job_spec;
+/* core/v1 ObjectReference. */
+extern const struct spec_schema_object spec_schema_object_reference;
 
 /* Reports if the selector is missing a label of the template. */
 void spec_check_selection(struct spec_checker *checker, const json_t *object,
@@ -38,8 +40,20 @@ void spec_check_unchanged(struct spec_checker *checker, const json_t *before, co
 void spec_check_immutable(struct spec_checker *checker, const json_t *before, const json_t *after,
                           const char *const *fields, size_t count, const char *kind);
 
+/* Reports if `address` is none that a Service can lead to. */
+void spec_check_endpoint_address(struct spec_checker *checker, const json_t *address,
+                                 const struct spec_path *path);
+
+/* What runs at set times: schedule and timeZone of its spec. */
+void spec_check_schedule(struct spec_checker *checker, json_t *object,
+                         const struct spec_path *path);
+extern const char *const spec_concurrency_policies[];
+#define SPEC_HISTORY_MAX 1000 /* runs that are kept */
+
 /* Columns: fill functions. */
 void spec_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell);
+/* From status.startTime to status.completionTime, or until now. */
+void spec_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell);
 void spec_cell_containers(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell);
 void spec_cell_images(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell);
 void spec_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell);

@@ -3,12 +3,10 @@
 
 #include "../decode.h"
 #include "common.h"
-#include "spec/schedule.h"
 #include "spec/when.h"
 
 /* "-" and the minute of the schedule follow in its Jobs' names, which are labels. */
 #define NAME_CHARS_MAX 52
-#define HISTORY_MAX    1000
 
 /* ---- checks between fields */
 
@@ -20,20 +18,6 @@ static void check_cronjob(struct spec_checker *checker, json_t *object,
         spec_check_report(
             checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "name"), SPEC_REASON_TOO_LONG,
             "at most %d characters: the names of its Jobs begin with it", NAME_CHARS_MAX);
-}
-
-static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
-{
-    const char *text = spec_json_text(object, "schedule");
-    const char *zone = spec_json_text(object, "timeZone");
-    struct spec_schedule schedule;
-    struct error error = ERROR_INIT;
-    if (text != NULL && spec_schedule_parse(text, &schedule, &error) < 0)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "schedule"), SPEC_REASON_INVALID, "%s",
-                          error.message);
-    if (zone != NULL && spec_schedule_set_zone(&schedule, zone, &error) < 0)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "timeZone"), SPEC_REASON_INVALID, "%s",
-                          error.message);
 }
 
 /* ---- what others need */
@@ -60,7 +44,6 @@ static const struct spec_schema_field template_fields[] = {
 static const struct spec_schema_object schema_job_template = {"JobTemplateSpec", template_fields,
                                                               SPEC_COUNT(template_fields), NULL};
 
-static const char *const policies[] = {"Allow", "Forbid", "Replace", NULL};
 static const struct spec_schema_field spec_fields[] = {
     {.name = "schedule", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
     {.name = "startingDeadlineSeconds",
@@ -72,7 +55,7 @@ static const struct spec_schema_field spec_fields[] = {
     {.name = "concurrencyPolicy",
      .number = 3,
      .type = SPEC_TYPE_STRING,
-     .values = policies,
+     .values = spec_concurrency_policies,
      .fallback = "Allow"},
     {.name = "suspend",
      .number = 4,
@@ -89,19 +72,19 @@ static const struct spec_schema_field spec_fields[] = {
      .type = SPEC_TYPE_INT,
      .keep_zero = true,
      .min = 0,
-     .max = HISTORY_MAX,
+     .max = SPEC_HISTORY_MAX,
      .fallback = "3"},
     {.name = "failedJobsHistoryLimit",
      .number = 7,
      .type = SPEC_TYPE_INT,
      .keep_zero = true,
      .min = 0,
-     .max = HISTORY_MAX,
+     .max = SPEC_HISTORY_MAX,
      .fallback = "1"},
     {.name = "timeZone", .number = 8, .type = SPEC_TYPE_STRING},
 };
 static const struct spec_schema_object schema_spec = {"CronJobSpec", spec_fields,
-                                                      SPEC_COUNT(spec_fields), check_spec};
+                                                      SPEC_COUNT(spec_fields), spec_check_schedule};
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,

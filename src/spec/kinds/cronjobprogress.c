@@ -1,5 +1,5 @@
-/* shoal.dev/v1 CronJobProgress: which time of its schedule a CronJob has had last, so that no
- * member makes that Job again. It is the CronJob's status, and made by its controller. */
+/* shoal.dev/v1 CronJobProgress: which time of its schedule a CronJob or Pipeline has had last, so
+ * that no member makes that Job or run again. It is its status, and made by its controller. */
 #include "common.h"
 
 static const struct spec_column columns[] = {

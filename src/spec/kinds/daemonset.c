@@ -24,6 +24,31 @@ static const struct {
 
 /* ---- checks between fields */
 
+static long amount_of(const json_t *share)
+{
+    const char *text = json_string_value(share);
+    return text != NULL ? strtol(text, NULL, 10) : (long)json_integer_value(share);
+}
+
+/* Two pods of one node cannot have the same port of it. */
+static void check_surge(struct spec_checker *checker, const json_t *object,
+                        const struct spec_path *path)
+{
+    const struct spec_path *rolling =
+        SPEC_PATH_KEY(SPEC_PATH_KEY(path, "updateStrategy"), "rollingUpdate");
+    const json_t *containers = field_at(object, "template.spec.containers");
+    bool has_port = field_true(object, "template.spec.hostNetwork");
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *ports = json_object_get(json_array_get(containers, i), "ports");
+        for (size_t k = 0; k < json_array_size(ports); k++)
+            has_port = has_port || field_number(json_array_get(ports, k), "hostPort", 0) > 0;
+    }
+    if (has_port && amount_of(field_at(object, "updateStrategy.rollingUpdate.maxSurge")) > 0)
+        spec_check_report(checker, SPEC_PATH_KEY(rolling, "maxSurge"), SPEC_REASON_INVALID,
+                          "must be 0 where pods have ports of their node (hostPort, hostNetwork): "
+                          "two of them cannot run side by side");
+}
+
 static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     const json_t *template = json_object_get(object, "template");
@@ -39,6 +64,7 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
     if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(pod, "activeDeadlineSeconds"),
                           SPEC_REASON_FORBIDDEN, "not in a DaemonSet, whose pods run for ever");
+    check_surge(checker, object, path);
 }
 
 static void check_strategy(struct spec_checker *checker, json_t *object,
@@ -48,21 +74,29 @@ static void check_strategy(struct spec_checker *checker, json_t *object,
     (void)checker, (void)path;
     if ((type == NULL || strcmp(type, "RollingUpdate") == 0) &&
         json_object_get(object, "rollingUpdate") == NULL)
-        spec_json_put(object, "rollingUpdate", json_pack("{s:i}", "maxUnavailable", 1));
+        spec_json_put(object, "rollingUpdate",
+                      json_pack("{s:i, s:i}", "maxSurge", 0, "maxUnavailable", 1));
 }
 
+/* As Kubernetes has it: the old pod of a node stops first, or the new one starts first. */
 static void check_rolling_update(struct spec_checker *checker, json_t *object,
                                  const struct spec_path *path)
 {
-    const json_t *unavailable = json_object_get(object, "maxUnavailable");
-    const char *text = json_string_value(unavailable);
-    long amount = text != NULL ? strtol(text, NULL, 10) : (long)json_integer_value(unavailable);
-    if (unavailable != NULL && amount == 0)
+    static const char *const names[] = {"maxUnavailable", "maxSurge"};
+    long amounts[2];
+    for (size_t i = 0; i < 2; i++) {
+        const json_t *share = json_object_get(object, names[i]);
+        amounts[i] = amount_of(share);
+        if (json_is_string(share) && amounts[i] > 100)
+            spec_check_report(checker, SPEC_PATH_KEY(path, names[i]), SPEC_REASON_INVALID,
+                              "must not be more than 100%%");
+    }
+    if (amounts[0] == 0 && amounts[1] == 0)
         spec_check_report(checker, SPEC_PATH_KEY(path, "maxUnavailable"), SPEC_REASON_INVALID,
-                          "must not be 0: nothing could ever be replaced");
-    else if (text != NULL && amount > 100)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "maxUnavailable"), SPEC_REASON_INVALID,
-                          "must not be more than 100%%");
+                          "must not be 0 when maxSurge is 0: nothing could ever be replaced");
+    else if (amounts[0] != 0 && amounts[1] != 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "maxSurge"), SPEC_REASON_INVALID,
+                          "must be 0 unless maxUnavailable is 0, which is 1 where it is left out");
 }
 
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
@@ -97,6 +131,8 @@ static void decode(struct spec_decoder *decoder, const json_t *spec, struct spec
         spec_decode_strategy(decoder, spec_decode_object(decoder, spec, "updateStrategy"));
     workload->min_ready_seconds =
         (uint32_t)spec_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
+    workload->revision_history_limit =
+        (uint32_t)spec_decode_integer(decoder, spec, "revisionHistoryLimit", 10, 0, INT32_MAX);
     workload->selector = spec_decode_selector(decoder, spec, "selector");
     add_tolerations(decoder, workload);
 }
@@ -133,9 +169,9 @@ static const struct spec_schema_field rolling_update[] = {
      .fallback = "1"},
     {.name = "maxSurge",
      .number = 2,
-     .support = SPEC_REFUSED,
-     .harmless = "0",
-     .reason = "the old pod of a node stops before the new one starts; use maxUnavailable"},
+     .type = SPEC_TYPE_INT_OR_STRING,
+     .format = SPEC_FORMAT_PERCENT,
+     .fallback = "0"},
 };
 
 static const struct spec_schema_object schema_rolling_update = {
@@ -180,11 +216,10 @@ static const struct spec_schema_field daemonset_spec[] = {
     {.name = "revisionHistoryLimit",
      .number = 6,
      .type = SPEC_TYPE_INT,
+     .keep_zero = true,
      .min = 0,
      .max = SPEC_SECONDS_MAX,
-     .support = SPEC_IGNORED,
-     .fallback = "10",
-     .reason = "the history of a DaemonSet is that of its object (shoal history)"},
+     .fallback = "10"},
 };
 
 static const struct spec_schema_object schema_daemonset_spec = {
@@ -250,6 +285,7 @@ const struct spec_kind_info spec_kind_daemonset = {
     .namespaced = true,
     .writable = true,
     .rolled_out = true,
+    .revisions = &spec_kind_controllerrevision,
     .pod_keys = pod_keys,
     .decode = decode,
     .individualize = individualize,

@@ -235,6 +235,7 @@ const struct spec_kind_info spec_kind_deployment = {
     .writable = true,
     .scalable = true,
     .rolled_out = true,
+    .revisions = &spec_kind_replicaset,
     .pod_keys = pod_keys,
     .decode = decode,
     .schema = &schema,

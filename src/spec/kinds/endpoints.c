@@ -1,5 +1,75 @@
-/* core/v1 Endpoints: the pods behind a Service. Made from both, so nobody writes it. */
+/* core/v1 Endpoints: what is behind the Service of the same name. For one with a selector it is
+ * made from the pods; for others users write it. */
+#include "spec/endpoints.h"
 #include "common.h"
+
+/* ---- schema */
+
+static void check_address(struct spec_checker *checker, json_t *object,
+                          const struct spec_path *path)
+{
+    spec_check_endpoint_address(checker, json_object_get(object, "ip"), SPEC_PATH_KEY(path, "ip"));
+}
+
+static const struct spec_schema_field address_fields[] = {
+    {.name = "ip",
+     .number = 1,
+     .type = SPEC_TYPE_STRING,
+     .format = SPEC_FORMAT_IP,
+     .required = true},
+    {.name = "targetRef",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_object_reference},
+    {.name = "hostname", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "nodeName", .number = 4, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+};
+static const struct spec_schema_object schema_address = {"EndpointAddress", address_fields,
+                                                         SPEC_COUNT(address_fields), check_address};
+
+static const struct spec_schema_field port[] = {
+    {.name = "name", .number = 1, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "port", .number = 2, .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "protocol",
+     .number = 3,
+     .type = SPEC_TYPE_STRING,
+     .values = spec_protocol_names,
+     .fallback = "TCP"},
+    {.name = "appProtocol", .number = 4, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
+};
+static const struct spec_schema_object schema_port = {"EndpointPort", port, SPEC_COUNT(port), NULL};
+
+#define ADDRESSES(name_, number_)                                                                  \
+    {                                                                                              \
+        .name = (name_), .number = (number_), .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,  \
+        .object = &schema_address, .items_max = SPEC_ENDPOINTS_MAX                                 \
+    }
+
+static const struct spec_schema_field subset_fields[] = {
+    ADDRESSES("addresses", 1),
+    ADDRESSES("notReadyAddresses", 2),
+    {.name = "ports",
+     .number = 3,
+     .type = SPEC_TYPE_OBJECT,
+     .shape = SPEC_SHAPE_LIST,
+     .object = &schema_port,
+     .items_max = SPEC_SERVICE_PORTS_MAX},
+};
+static const struct spec_schema_object schema_subset = {"EndpointSubset", subset_fields,
+                                                        SPEC_COUNT(subset_fields), NULL};
+
+static const struct spec_schema_field fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "subsets",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .shape = SPEC_SHAPE_LIST,
+     .object = &schema_subset,
+     .items_max = SPEC_ENDPOINT_GROUPS_MAX},
+};
+static const struct spec_schema_object schema = {"Endpoints", fields, SPEC_COUNT(fields), NULL};
+
+/* ---- columns */
 
 /* As many as kubectl shows. */
 #define SHOWN_MAX 3
@@ -46,5 +116,7 @@ const struct spec_kind_info spec_kind_endpoints = {
     .singular = "endpoints",
     .short_name = "ep",
     .namespaced = true,
+    .writable = true,
+    .schema = &schema,
     SPEC_LIST(columns),
 };

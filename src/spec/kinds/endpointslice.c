@@ -1,6 +1,120 @@
-/* discovery.k8s.io/v1 EndpointSlice: pods behind a Service that have the same ports. Made from
- * both, so nobody writes it. */
+/* discovery.k8s.io/v1 EndpointSlice: addresses with the same ports, behind the Service that its
+ * label kubernetes.io/service-name names. Those of pods are made; others users write. */
+#include <string.h>
+
 #include "common.h"
+#include "spec/endpoints.h"
+
+/* ---- schema */
+
+static const struct spec_schema_field conditions[] = {
+    {.name = "ready", .number = 1, .type = SPEC_TYPE_BOOL, .keep_zero = true},
+    {.name = "serving", .number = 2, .type = SPEC_TYPE_BOOL, .keep_zero = true},
+    {.name = "terminating", .number = 3, .type = SPEC_TYPE_BOOL},
+};
+static const struct spec_schema_object schema_conditions = {"EndpointConditions", conditions,
+                                                            SPEC_COUNT(conditions), NULL};
+
+static void check_endpoint(struct spec_checker *checker, json_t *object,
+                           const struct spec_path *path)
+{
+    const json_t *addresses = json_object_get(object, "addresses");
+    for (size_t i = 0; i < json_array_size(addresses); i++)
+        spec_check_endpoint_address(checker, json_array_get(addresses, i),
+                                    SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "addresses"), i));
+}
+
+static const struct spec_schema_field endpoint[] = {
+    /* More have no meaning, and kube-proxy leaves them out. */
+    {.name = "addresses",
+     .number = 1,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .format = SPEC_FORMAT_IP,
+     .items_max = 1,
+     .required = true},
+    {.name = "conditions", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_conditions},
+    {.name = "hostname", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "targetRef",
+     .number = 4,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_object_reference},
+    {.name = "deprecatedTopology",
+     .number = 5,
+     .support = SPEC_IGNORED,
+     .reason = "nodeName has taken its place"},
+    {.name = "nodeName", .number = 6, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+    {.name = "zone", .number = 7, .type = SPEC_TYPE_STRING},
+    {.name = "hints",
+     .number = 8,
+     .support = SPEC_IGNORED,
+     .reason = "clients of all zones use all addresses"},
+};
+static const struct spec_schema_object schema_endpoint = {"Endpoint", endpoint,
+                                                          SPEC_COUNT(endpoint), check_endpoint};
+
+static const struct spec_schema_field port[] = {
+    {.name = "name", .number = 1, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "protocol",
+     .number = 2,
+     .type = SPEC_TYPE_STRING,
+     .values = spec_protocol_names,
+     .fallback = "TCP"},
+    {.name = "port", .number = 3, .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "appProtocol", .number = 4, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
+};
+/* Kubernetes calls it EndpointPort, as another one of core/v1. */
+static const struct spec_schema_object schema_port = {"EndpointSlicePort", port, SPEC_COUNT(port),
+                                                      NULL};
+
+static void check_slice(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const char *type = spec_json_text(object, "addressType");
+    const json_t *labels = json_object_get(json_object_get(object, "metadata"), "labels");
+    if (type != NULL && strcmp(type, "IPv4") != 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "addressType"), SPEC_REASON_NOT_SUPPORTED,
+                          "must be IPv4%s",
+                          strcmp(type, "FQDN") == 0
+                              ? "; for a name, make a Service of type ExternalName"
+                              : "; Services have no IPv6 addresses yet");
+    if (json_object_get(labels, SPEC_LABEL_SERVICE_NAME) == NULL && spec_check_clean(checker))
+        spec_check_warn(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "labels"),
+                        "belongs to no Service without the label %s", SPEC_LABEL_SERVICE_NAME);
+}
+
+static const char *const types[] = {"IPv4", "IPv6", "FQDN", NULL};
+
+static const struct spec_schema_field fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "endpoints",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .shape = SPEC_SHAPE_LIST,
+     .object = &schema_endpoint,
+     .items_max = SPEC_ENDPOINTS_MAX},
+    {.name = "ports",
+     .number = 3,
+     .type = SPEC_TYPE_OBJECT,
+     .shape = SPEC_SHAPE_LIST,
+     .object = &schema_port,
+     .items_max = SPEC_SERVICE_PORTS_MAX},
+    {.name = "addressType",
+     .number = 4,
+     .type = SPEC_TYPE_STRING,
+     .values = types,
+     .required = true},
+};
+static const struct spec_schema_object schema = {"EndpointSlice", fields, SPEC_COUNT(fields),
+                                                 check_slice};
+
+static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+{
+    if (!json_equal(json_object_get(before, "addressType"), json_object_get(after, "addressType")))
+        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "addressType"),
+                          SPEC_REASON_INVALID, "cannot change; make one with another name");
+}
+
+/* ---- columns */
 
 /* As many as kubectl shows. */
 #define SHOWN_MAX 3
@@ -51,5 +165,8 @@ const struct spec_kind_info spec_kind_endpointslice = {
     .plural = "endpointslices",
     .singular = "endpointslice",
     .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    .check_update = check_update,
     SPEC_LIST(columns),
 };

@@ -1,13 +1,17 @@
-/* autoscaling/v2 HorizontalPodAutoscaler: as many pods as their use of processor and memory needs.
- */
+/* autoscaling/v2 HorizontalPodAutoscaler: as many pods as their use of processor and memory needs,
+ * or the requests that the machines' proxies count. */
 #include <stdio.h>
 #include <string.h>
 
+#include "../outdated.h"
 #include "base/memory.h"
 #include "common.h"
+#include "spec/scaling.h"
 #include "spec/workload.h"
 
-#define NOT_METERED "only processor and memory are metered"
+#define NOT_METERED                                                                                \
+    "processor and memory of pods are metered, and the requests for an Ingress or a Service: use " \
+    "type Object with the metric " SPEC_METRIC_REQUESTS
 
 /* ---- checks between fields */
 
@@ -15,8 +19,17 @@ static void check_target_kind(struct spec_checker *checker, json_t *object,
                               const struct spec_path *path)
 {
     const char *version = spec_json_text(object, "apiVersion");
-    const struct spec_kind_info *info =
-        spec_kind_find_api(version != NULL ? version : "apps/v1", spec_json_text(object, "kind"));
+    const char *kind = spec_json_text(object, "kind");
+    if (kind == NULL)
+        return;
+    if (version == NULL)
+        version = "apps/v1";
+    const struct spec_kind_info *info = spec_kind_find_api(version, kind);
+    /* In Kubernetes, too, the version does not matter. */
+    if (info == NULL && spec_outdated_find(version, kind) != NULL) {
+        info = spec_outdated_find(version, kind);
+        spec_json_put(object, "apiVersion", json_string(info->api_version));
+    }
     if (spec_check_clean(checker) && (info == NULL || !info->scalable))
         spec_check_report(checker, SPEC_PATH_KEY(path, "kind"), SPEC_REASON_NOT_SUPPORTED,
                           "must be of a kind that has replicas, such as Deployment in apps/v1");
@@ -34,9 +47,44 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
 
 static void check_metric(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
-    if (spec_check_clean(checker) && json_object_get(object, "resource") == NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "resource"), SPEC_REASON_REQUIRED,
-                          "says which resource of the pods counts");
+    const char *type = spec_json_text(object, "type");
+    bool requests = type != NULL && strcmp(type, "Object") == 0;
+    if (!spec_check_clean(checker) || type == NULL)
+        return;
+    if (json_object_get(object, requests ? "object" : "resource") == NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, requests ? "object" : "resource"),
+                          SPEC_REASON_REQUIRED, "must be there with type %s", type);
+    if (json_object_get(object, requests ? "resource" : "object") != NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, requests ? "resource" : "object"),
+                          SPEC_REASON_FORBIDDEN, "not with type %s", type);
+}
+
+static void check_described(struct spec_checker *checker, json_t *object,
+                            const struct spec_path *path)
+{
+    const char *version = spec_json_text(object, "apiVersion");
+    const struct spec_kind_info *info =
+        spec_kind_find_api(version != NULL ? version : "v1", spec_json_text(object, "kind"));
+    if (spec_check_clean(checker) && info != &spec_kind_ingress && info != &spec_kind_service)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "kind"), SPEC_REASON_NOT_SUPPORTED,
+                          "must be Ingress in networking.k8s.io/v1 or Service in v1: for these "
+                          "requests are counted");
+}
+
+static void check_requests_target(struct spec_checker *checker, json_t *object,
+                                  const struct spec_path *path)
+{
+    const char *type = spec_json_text(object, "type");
+    if (!spec_check_clean(checker) || type == NULL)
+        return;
+    const char *wanted = strcmp(type, "Value") == 0 ? "value" : "averageValue";
+    const char *other = strcmp(type, "Value") == 0 ? "averageValue" : "value";
+    if (json_object_get(object, wanted) == NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, wanted), SPEC_REASON_REQUIRED,
+                          "must be there with type %s", type);
+    if (json_object_get(object, other) != NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, other), SPEC_REASON_FORBIDDEN,
+                          "not with type %s", type);
 }
 
 static void check_target(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -141,7 +189,9 @@ static void from_current(json_t *object)
 
 /* ---- schema */
 
-static const char *const metric_types[] = {"Resource", NULL};
+static const char *const metric_types[] = {"Resource", "Object", NULL};
+static const char *const metric_names[] = {SPEC_METRIC_REQUESTS, NULL};
+static const char *const requests_target_types[] = {"Value", "AverageValue", NULL};
 static const char *const resources[] = {"cpu", "memory", NULL};
 static const char *const target_types[] = {"Utilization", "AverageValue", NULL};
 static const char *const policy_types[] = {"Pods", "Percent", NULL};
@@ -187,13 +237,66 @@ static const struct spec_schema_field resource[] = {
 static const struct spec_schema_object schema_resource = {"ResourceMetricSource", resource,
                                                           SPEC_COUNT(resource), NULL};
 
+static const struct spec_schema_object schema_described = {"CrossVersionObjectReference", reference,
+                                                           SPEC_COUNT(reference), check_described};
+
+static const struct spec_schema_field requests_target[] = {
+    {.name = "type",
+     .number = 1,
+     .type = SPEC_TYPE_STRING,
+     .values = requests_target_types,
+     .required = true},
+    {.name = "value", .number = 2, .type = SPEC_TYPE_QUANTITY, .milli = true},
+    {.name = "averageValue", .number = 3, .type = SPEC_TYPE_QUANTITY, .milli = true},
+    {.name = "averageUtilization",
+     .number = 4,
+     .support = SPEC_REFUSED,
+     .reason = "requests are no share of something; use averageValue"},
+};
+static const struct spec_schema_object schema_requests_target = {
+    "MetricTarget", requests_target, SPEC_COUNT(requests_target), check_requests_target};
+
+static const struct spec_schema_field identifier[] = {
+    {.name = "name",
+     .number = 1,
+     .type = SPEC_TYPE_STRING,
+     .values = metric_names,
+     .required = true},
+    {.name = "selector",
+     .number = 2,
+     .support = SPEC_REFUSED,
+     .reason = "an Ingress or a Service has one number of requests"},
+};
+static const struct spec_schema_object schema_identifier = {"MetricIdentifier", identifier,
+                                                            SPEC_COUNT(identifier), NULL};
+
+static const struct spec_schema_field requests[] = {
+    {.name = "describedObject",
+     .number = 1,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_described,
+     .required = true},
+    {.name = "target",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_requests_target,
+     .required = true},
+    {.name = "metric",
+     .number = 3,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_identifier,
+     .required = true},
+};
+static const struct spec_schema_object schema_requests = {"ObjectMetricSource", requests,
+                                                          SPEC_COUNT(requests), NULL};
+
 static const struct spec_schema_field metric[] = {
     {.name = "type",
      .number = 1,
      .type = SPEC_TYPE_STRING,
      .values = metric_types,
      .required = true},
-    {.name = "object", .number = 2, .support = SPEC_REFUSED, .reason = NOT_METERED},
+    {.name = "object", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_requests},
     {.name = "pods", .number = 3, .support = SPEC_REFUSED, .reason = NOT_METERED},
     {.name = "resource", .number = 4, .type = SPEC_TYPE_OBJECT, .object = &schema_resource},
     {.name = "external", .number = 5, .support = SPEC_REFUSED, .reason = NOT_METERED},
@@ -342,6 +445,8 @@ static void put_value(const json_t *value, struct buf *text)
         buf_printf(text, "%" JSON_INTEGER_FORMAT "%%", json_integer_value(share));
     else if (field_text(value, "averageValue")[0] != '\0')
         buf_append_text(text, field_text(value, "averageValue"));
+    else if (field_text(value, "value")[0] != '\0')
+        buf_append_text(text, field_text(value, "value"));
     else
         buf_append_text(text, "<unknown>");
 }
@@ -353,11 +458,13 @@ static void fill_targets(const json_t *object, wall_ms_t now_wall_ms, struct spe
     const json_t *current = field_at(object, "status.currentMetrics");
     (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(metrics); i++) {
-        const json_t *wanted = json_array_get(metrics, i);
-        buf_printf(&cell->text, "%s%s: ", i > 0 ? ", " : "", field_text(wanted, "resource.name"));
-        put_value(field_at(json_array_get(current, i), "resource.current"), &cell->text);
+        const json_t *wanted = json_array_get(metrics, i), *is = json_array_get(current, i);
+        bool counted = json_object_get(wanted, "object") != NULL;
+        buf_printf(&cell->text, "%s%s: ", i > 0 ? ", " : "",
+                   field_text(wanted, counted ? "object.metric.name" : "resource.name"));
+        put_value(field_at(is, counted ? "object.current" : "resource.current"), &cell->text);
         buf_append_byte(&cell->text, '/');
-        put_value(field_at(wanted, "resource.target"), &cell->text);
+        put_value(field_at(wanted, counted ? "object.target" : "resource.target"), &cell->text);
     }
 }
 

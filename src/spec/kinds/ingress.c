@@ -1,6 +1,7 @@
 /* networking.k8s.io/v1 Ingress: which Service answers the requests for a host and path. */
 #include "spec/ingress.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "../names.h"
@@ -8,31 +9,16 @@
 
 /* ---- annotations of ingress-nginx, which manifests in the wild have */
 
-enum annotation_use { HONOURED, TRUE_OR_FALSE, SECONDS, SIZE, FORBIDDEN };
+static bool is_any(const char *text)
+{
+    (void)text;
+    return true;
+}
 
-/* What would be open to the world without its annotation is refused; the rest is warned of. */
-static const struct {
-    const char *name; /* or, ended by "-", the beginning of many */
-    enum annotation_use use;
-    const char *reason;
-} annotations[] = {
-    {"rewrite-target", HONOURED, NULL},
-    {"use-regex", TRUE_OR_FALSE, NULL},
-    {"ssl-redirect", TRUE_OR_FALSE, NULL},
-    {"force-ssl-redirect", TRUE_OR_FALSE, NULL},
-    {"proxy-body-size", SIZE, NULL},
-    {"proxy-read-timeout", SECONDS, NULL},
-    {"proxy-send-timeout", SECONDS, NULL},
-    {"auth-", FORBIDDEN, "nobody would be asked who he is"},
-    {"whitelist-source-range", FORBIDDEN, "every address would be let in"},
-    {"allowlist-source-range", FORBIDDEN, "every address would be let in"},
-    {"denylist-source-range", FORBIDDEN, "every address would be let in"},
-    {"canary", FORBIDDEN, "all requests would go to this version"},
-    {"permanent-redirect", FORBIDDEN, "requests are not sent to other places"},
-    {"temporal-redirect", FORBIDDEN, "requests are not sent to other places"},
-    {"configuration-snippet", FORBIDDEN, "nginx is not what serves here"},
-    {"server-snippet", FORBIDDEN, "nginx is not what serves here"},
-};
+static bool is_flag(const char *text)
+{
+    return strcmp(text, "true") == 0 || strcmp(text, "false") == 0;
+}
 
 static bool is_number(const char *text)
 {
@@ -40,10 +26,75 @@ static bool is_number(const char *text)
     return length > 0 && length < 7 && strspn(text, "0123456789") == length;
 }
 
+static bool is_size(const char *text)
+{
+    uint64_t bytes;
+    return spec_ingress_size(text, &bytes);
+}
+
+static bool is_total(const char *text)
+{
+    return is_number(text) && strtoul(text, NULL, 10) >= SPEC_INGRESS_WEIGHT_TOTAL;
+}
+
+/* Of a header or cookie. */
+static bool is_name(const char *text)
+{
+    static const char letters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
+    size_t length = strlen(text);
+    return length > 0 && length <= 128 && strspn(text, letters) == length;
+}
+
+/* Of a header, as it arrives: without spaces around it. */
+static bool is_header_value(const char *text)
+{
+    size_t length = strlen(text);
+    for (size_t i = 0; i < length; i++)
+        if (text[i] < ' ' || text[i] > '~')
+            return false;
+    return length > 0 && length <= 1024 && text[0] != ' ' && text[length - 1] != ' ';
+}
+
+#define FLAG    is_flag, "must be \"true\" or \"false\""
+#define SECONDS is_number, "must be a number of seconds, for example \"60\""
+#define NAME    is_name, "must be a name of letters, digits, '-' and '_'"
+
+/* What would be open to the world without its annotation is refused; the rest is warned of. */
+static const struct {
+    const char *name; /* or, ended by "-", the beginning of many */
+    bool (*fits)(const char *value);
+    const char *reason; /* that the value does not fit; without `fits`: why it is not offered */
+} annotations[] = {
+    {"rewrite-target", is_any, NULL},
+    {"use-regex", FLAG},
+    {"ssl-redirect", FLAG},
+    {"force-ssl-redirect", FLAG},
+    {"proxy-body-size", is_size, "must be a size, for example \"8m\""},
+    {"proxy-read-timeout", SECONDS},
+    {"proxy-send-timeout", SECONDS},
+    {"canary", FLAG},
+    {"canary-weight", is_number, "must be a whole number, for example \"20\""},
+    {"canary-weight-total", is_total, "must be a whole number from 100 to 999999"},
+    {"canary-by-header", NAME},
+    {"canary-by-header-value", is_header_value,
+     "must be a header's value: ASCII without spaces around it"},
+    {"canary-by-cookie", NAME},
+    {"canary-by-header-pattern", NULL,
+     "headers are compared with one value; canary-by-header-value names it"},
+    {"auth-", NULL, "nobody would be asked who he is"},
+    {"whitelist-source-range", NULL, "every address would be let in"},
+    {"allowlist-source-range", NULL, "every address would be let in"},
+    {"denylist-source-range", NULL, "every address would be let in"},
+    {"permanent-redirect", NULL, "requests are not sent to other places"},
+    {"temporal-redirect", NULL, "requests are not sent to other places"},
+    {"configuration-snippet", NULL, "nginx is not what serves here"},
+    {"server-snippet", NULL, "nginx is not what serves here"},
+};
+
 static void check_annotation(struct spec_checker *checker, const char *name, const char *value,
                              const struct spec_path *path)
 {
-    uint64_t bytes;
     size_t i = 0;
     for (; i < SPEC_COUNT(annotations); i++) {
         size_t length = strlen(annotations[i].name);
@@ -53,32 +104,48 @@ static void check_annotation(struct spec_checker *checker, const char *name, con
             break;
     }
     if (i == SPEC_COUNT(annotations)) {
-        if (strcmp(name, "backend-protocol") != 0 || strcmp(value, "HTTP") != 0)
+        bool known = strcmp(value, "HTTP") == 0 || strcmp(value, "GRPC") == 0;
+        if (strcmp(name, "backend-protocol") != 0 || !known)
             spec_check_warn(checker, path, "is not followed");
-        return;
-    }
-    switch (annotations[i].use) {
-    case HONOURED:
-        return;
-    case TRUE_OR_FALSE:
-        if (strcmp(value, "true") != 0 && strcmp(value, "false") != 0)
-            spec_check_report(checker, path, SPEC_REASON_INVALID, "must be \"true\" or \"false\"");
-        return;
-    case SECONDS:
-        if (!is_number(value))
-            spec_check_report(checker, path, SPEC_REASON_INVALID,
-                              "must be a number of seconds, for example \"60\"");
-        return;
-    case SIZE:
-        if (!spec_ingress_size(value, &bytes))
-            spec_check_report(checker, path, SPEC_REASON_INVALID,
-                              "must be a size, for example \"8m\"");
-        return;
-    case FORBIDDEN:
+    } else if (annotations[i].fits == NULL) {
         spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "is not offered: %s",
                           annotations[i].reason);
-        return;
+    } else if (!annotations[i].fits(value)) {
+        spec_check_report(checker, path, SPEC_REASON_INVALID, "%s", annotations[i].reason);
     }
+}
+
+static void check_canary(struct spec_checker *checker, const json_t *pairs,
+                         const struct spec_path *path)
+{
+    const char *canary = spec_json_text(pairs, SPEC_INGRESS_ANNOTATION "canary");
+    const char *weight = spec_json_text(pairs, SPEC_INGRESS_ANNOTATION "canary-weight");
+    const char *total = spec_json_text(pairs, SPEC_INGRESS_ANNOTATION "canary-weight-total");
+    const char *header = spec_json_text(pairs, SPEC_INGRESS_ANNOTATION "canary-by-header");
+    const char *value = spec_json_text(pairs, SPEC_INGRESS_ANNOTATION "canary-by-header-value");
+    const char *errors = spec_json_text(pairs, SPEC_ANNOTATION_CANARY_ERRORS);
+    const char *mirror = spec_json_text(pairs, SPEC_ANNOTATION_CANARY_MIRROR);
+    uint32_t percent;
+    unsigned long most = total != NULL ? strtoul(total, NULL, 10) : SPEC_INGRESS_WEIGHT_TOTAL;
+    if (weight != NULL && spec_check_clean(checker) && strtoul(weight, NULL, 10) > most)
+        spec_check_report(checker, SPEC_PATH_MAP_KEY(path, SPEC_INGRESS_ANNOTATION "canary-weight"),
+                          SPEC_REASON_INVALID, "must be at most %lu, which is canary-weight-total",
+                          most);
+    if (value != NULL && header == NULL)
+        spec_check_report(checker,
+                          SPEC_PATH_MAP_KEY(path, SPEC_INGRESS_ANNOTATION "canary-by-header-value"),
+                          SPEC_REASON_INVALID, "needs canary-by-header, the name of the header");
+    if (errors != NULL && !spec_ingress_percent(errors, &percent))
+        spec_check_report(checker, SPEC_PATH_MAP_KEY(path, SPEC_ANNOTATION_CANARY_ERRORS),
+                          SPEC_REASON_INVALID,
+                          "must be a share of the canary's requests, for example \"5%%\"");
+    if (mirror != NULL && !is_flag(mirror))
+        spec_check_report(checker, SPEC_PATH_MAP_KEY(path, SPEC_ANNOTATION_CANARY_MIRROR),
+                          SPEC_REASON_INVALID, "must be \"true\" or \"false\"");
+    if (canary == NULL && (weight != NULL || header != NULL || errors != NULL || mirror != NULL))
+        spec_check_warn(checker, path,
+                        "a canary needs " SPEC_INGRESS_ANNOTATION "canary: \"true\", too; "
+                        "without it this Ingress gets all requests of its paths");
 }
 
 static void check_annotations(struct spec_checker *checker, const json_t *object,
@@ -95,6 +162,7 @@ static void check_annotations(struct spec_checker *checker, const json_t *object
             check_annotation(checker, key + sizeof(prefix) - 1, json_string_value(value),
                              SPEC_PATH_MAP_KEY(at, key));
     }
+    check_canary(checker, pairs, at);
 }
 
 /* ---- checks between fields */

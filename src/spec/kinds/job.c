@@ -4,7 +4,7 @@
 
 #include "../decode.h"
 #include "common.h"
-#include "spec/when.h"
+#include "spec/grid.h"
 
 /* More slots than this no workload has (control). */
 #define COMPLETIONS_MAX 10000
@@ -35,6 +35,53 @@ static void put_labels(const json_t *job, json_t *spec)
     spec_json_put(spec, "selector", json_pack("{s:{s:s}}", "matchLabels", labels[0], name));
 }
 
+/* ---- gangs: pods that start together and find each other */
+
+#define GANG_NAME   "shoal.dev/gang"
+#define MASTER_PORT "29500" /* torchrun's */
+
+static bool is_gang(const json_t *metadata)
+{
+    const json_t *annotations = json_object_get(metadata, "annotations");
+    const char *value = json_string_value(json_object_get(annotations, GANG_NAME));
+    return value != NULL && strcmp(value, "true") == 0;
+}
+
+/* Its pods have a Service of the Job's name, by which they find the first of them. */
+static void check_gang(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const json_t *spec = json_object_get(object, "spec");
+    const json_t *template = json_object_get(spec, "template");
+    const char *mode = spec_json_text(spec, "completionMode");
+    const char *name = spec_json_text(json_object_get(object, "metadata"), "name");
+    const struct spec_path *here = SPEC_PATH_KEY(path, "spec");
+    if (!is_gang(json_object_get(object, "metadata")))
+        return;
+    if (mode == NULL || strcmp(mode, "Indexed") != 0)
+        spec_check_report(checker, SPEC_PATH_KEY(here, "completionMode"), SPEC_REASON_INVALID,
+                          "must be Indexed in a gang (" GANG_NAME "): each pod has its rank");
+    if (json_integer_value(json_object_get(spec, "parallelism")) !=
+        json_integer_value(json_object_get(spec, "completions")))
+        spec_check_report(checker, SPEC_PATH_KEY(here, "parallelism"), SPEC_REASON_INVALID,
+                          "must be equal to completions in a gang: all pods run at once");
+    if (name != NULL && (strchr(name, '.') != NULL || (name[0] >= '0' && name[0] <= '9')))
+        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "name"),
+                          SPEC_REASON_INVALID,
+                          "of a gang must begin with a letter and have no dot: a Service has it");
+    json_t *metadata = json_object_get(template, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    if (metadata == NULL)
+        return;
+    if (annotations == NULL) {
+        annotations = spec_json_made(json_object());
+        spec_json_put(metadata, "annotations", annotations);
+    }
+    spec_json_put(annotations, GANG_NAME, json_string("true"));
+    json_t *pod_spec = json_object_get(template, "spec");
+    if (pod_spec != NULL && json_object_get(pod_spec, "subdomain") == NULL && name != NULL)
+        spec_json_put(pod_spec, "subdomain", json_string(name));
+}
+
 static void check_job(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
     const char *name = spec_json_text(json_object_get(object, "metadata"), "name");
@@ -43,6 +90,7 @@ static void check_job(struct spec_checker *checker, json_t *object, const struct
             checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "name"), SPEC_REASON_TOO_LONG,
             "at most %d characters: its pods have it as a label", SPEC_NAMESPACE_CHARS_MAX);
     put_labels(object, json_object_get(object, "spec"));
+    check_gang(checker, object, path);
 }
 
 static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -92,7 +140,7 @@ static void check_update(struct spec_checker *checker, json_t *before, json_t *a
 #define INDEX_NAME     "batch.kubernetes.io/job-completion-index"
 #define INDEX_VARIABLE "JOB_COMPLETION_INDEX"
 
-static void add_variable(json_t *containers, const char *text)
+static void add_variable(json_t *containers, const char *name, const char *text)
 {
     for (size_t i = 0; i < json_array_size(containers); i++) {
         json_t *container = json_array_get(containers, i);
@@ -101,10 +149,31 @@ static void add_variable(json_t *containers, const char *text)
             env = spec_json_made(json_array());
             spec_json_put(container, "env", env);
         }
-        if (field_find(env, "name", INDEX_VARIABLE) == NULL)
+        if (field_find(env, "name", name) == NULL)
             (void)json_array_insert_new(
-                env, 0, spec_json_made(json_pack("{ssss}", "name", INDEX_VARIABLE, "value", text)));
+                env, 0, spec_json_made(json_pack("{ssss}", "name", name, "value", text)));
     }
+}
+
+static bool is_indexed(const json_t *job)
+{
+    return strcmp(field_text(job, "spec.completionMode"), "Indexed") == 0;
+}
+
+/* What torchrun, MPI and others want to know, of one process a pod. */
+static void join_gang(const json_t *object, const char *index, json_t *pod_spec)
+{
+    const char *name = field_text(object, "metadata.name");
+    char size[24], master[2 * SPEC_NAMESPACE_CHARS_MAX + 8];
+    (void)snprintf(size, sizeof(size), "%lld",
+                   (long long)field_number(object, "spec.completions", 1));
+    (void)snprintf(master, sizeof(master), "%s-0.%s", name, field_text(pod_spec, "subdomain"));
+    const char *const variables[][2] = {
+        {"MASTER_PORT", MASTER_PORT}, {"MASTER_ADDR", master}, {"LOCAL_WORLD_SIZE", "1"},
+        {"LOCAL_RANK", "0"},          {"WORLD_SIZE", size},    {"RANK", index},
+    };
+    for (size_t i = 0; i < SPEC_COUNT(variables); i++)
+        add_variable(json_object_get(pod_spec, "containers"), variables[i][0], variables[i][1]);
 }
 
 /* A pod of an Indexed Job knows its index, and has it in its host name, so that the others find it.
@@ -112,9 +181,8 @@ static void add_variable(json_t *containers, const char *text)
 static void individualize(const json_t *object, const struct spec_pod_place *place,
                           json_t *metadata, json_t *pod_spec)
 {
-    const char *mode = field_text(object, "spec.completionMode");
     char index[12], hostname[SPEC_NAMESPACE_CHARS_MAX + sizeof(index) + 1];
-    if (strcmp(mode, "Indexed") != 0)
+    if (!is_indexed(object))
         return;
     (void)snprintf(index, sizeof(index), "%u", place->ordinal);
     (void)snprintf(hostname, sizeof(hostname), "%s-%s", field_text(object, "metadata.name"), index);
@@ -123,8 +191,11 @@ static void individualize(const json_t *object, const struct spec_pod_place *pla
     if (json_object_get(pod_spec, "hostname") == NULL &&
         strlen(hostname) <= SPEC_NAMESPACE_CHARS_MAX)
         spec_json_put(pod_spec, "hostname", json_string(hostname));
-    add_variable(json_object_get(pod_spec, "containers"), index);
-    add_variable(json_object_get(pod_spec, "initContainers"), index);
+    add_variable(json_object_get(pod_spec, "containers"), INDEX_VARIABLE, index);
+    add_variable(json_object_get(pod_spec, "initContainers"), INDEX_VARIABLE, index);
+    spec_grid_individualize(field_at(object, "spec.template"), place->ordinal);
+    if (is_gang(json_object_get(object, "metadata")))
+        join_gang(object, index, pod_spec);
 }
 
 /* ---- what its controller needs */
@@ -183,6 +254,9 @@ static void decode(struct spec_decoder *decoder, const json_t *spec, struct spec
         (uint32_t)spec_decode_integer(decoder, spec, "completions", 0, 0, COMPLETIONS_MAX);
     run->any_completes = json_object_get(spec, "completions") == NULL;
     run->indexed = spec_decode_choice(decoder, spec, "completionMode", modes, 0) == 1;
+    run->gang = is_gang(json_object_get(json_object_get(spec, "template"), "metadata"));
+    run->has_results = json_object_get(field_at(spec, "template.metadata.annotations"),
+                                       SPEC_ANNOTATION_GRID) != NULL;
     run->suspended = spec_decode_boolean(decoder, spec, "suspend", false);
     run->retries = (uint32_t)spec_decode_integer(decoder, spec, "backoffLimit", 6, 0, INT32_MAX);
     run->retries_per_index = (uint32_t)spec_decode_integer(decoder, spec, "backoffLimitPerIndex",
@@ -410,23 +484,10 @@ static void fill_completions(const json_t *object, wall_ms_t now_wall_ms, struct
                    (long long)field_number(object, "spec.parallelism", 1));
 }
 
-static void fill_duration(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
-{
-    const char *start = field_text(object, "status.startTime");
-    const char *end = field_text(object, "status.completionTime");
-    uint64_t start_ms = 0, end_ms = now_wall_ms;
-    char text[WHEN_TEXT_BYTES_MAX];
-    if (start[0] == '\0' || !when_parse(start, &start_ms) ||
-        (end[0] != '\0' && !when_parse(end, &end_ms)))
-        return;
-    buf_append_text(&cell->text,
-                    when_format_duration(end_ms > start_ms ? end_ms - start_ms : 0, text));
-}
-
 static const struct spec_column columns[] = {
     {"Status", "string", false, fill_status, NULL},
     {"Completions", "string", false, fill_completions, NULL},
-    {"Duration", "string", false, fill_duration, NULL},
+    {"Duration", "string", false, spec_cell_duration, NULL},
     SPEC_COLUMN_AGE,
     SPEC_COLUMNS_TEMPLATE,
     SPEC_COLUMN_SELECTOR,
@@ -448,6 +509,8 @@ const struct spec_kind_info spec_kind_job = {
     .pod_keys = pod_keys,
     .decode = decode,
     .individualize = individualize,
+    .index_label = INDEX_NAME,
+    .numbers_hosts = is_indexed,
     .schema = &schema,
     .check_update = check_update,
     SPEC_LIST(columns),

@@ -1,6 +1,157 @@
-/* apps/v1 ReplicaSet: the view of a Deployment's versions. Made by its controller, so that clients
- * of any peer can list them and go back to one. */
+/*
+ * apps/v1 ReplicaSet and core/v1 ReplicationController: so many equal pods. A changed template
+ * counts for pods that are made later. The ReplicaSets of a Deployment show its versions and make
+ * no pods (spec/revision.h); control writes them.
+ */
+#include <string.h>
+
+#include "../decode.h"
 #include "common.h"
+
+/* ---- checks between fields */
+
+static void check_pods(struct spec_checker *checker, const json_t *object,
+                       const struct spec_path *path)
+{
+    const struct spec_path *pod = SPEC_PATH_KEY(SPEC_PATH_KEY(path, "template"), "spec");
+    const json_t *pod_spec = field_at(object, "template.spec");
+    const char *restart = spec_json_text(pod_spec, "restartPolicy");
+    if (restart != NULL && strcmp(restart, "Always") != 0)
+        spec_check_report(checker, SPEC_PATH_KEY(pod, "restartPolicy"), SPEC_REASON_NOT_SUPPORTED,
+                          "must be Always where pods run for ever; a Job has pods that end");
+    if (json_object_get(pod_spec, "activeDeadlineSeconds") != NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(pod, "activeDeadlineSeconds"),
+                          SPEC_REASON_FORBIDDEN, "not where pods run for ever");
+}
+
+static void check_set(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    if (json_object_get(object, "selector") != NULL &&
+        json_object_get(object, "template") != NULL && spec_check_clean(checker))
+        spec_check_selection(checker, object, path);
+    check_pods(checker, object, path);
+}
+
+/* Its selector is a plain map, and the template's labels where it is left out. */
+static void check_controller(struct spec_checker *checker, json_t *object,
+                             const struct spec_path *path)
+{
+    json_t *labels = field_at(object, "template.metadata.labels"), *value = NULL;
+    const char *name = NULL;
+    if (json_object_size(labels) == 0 && json_object_get(object, "template") != NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "template"), SPEC_REASON_REQUIRED,
+                          "needs metadata.labels, by which the pods are found");
+    else if (json_object_size(json_object_get(object, "selector")) == 0 && labels != NULL)
+        spec_json_put(object, "selector", json_deep_copy(labels));
+    json_object_foreach(json_object_get(object, "selector"), name, value)
+    {
+        if (labels != NULL && !json_equal(value, json_object_get(labels, name)))
+            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "selector"), name),
+                              SPEC_REASON_INVALID, "must be among spec.template.metadata.labels");
+    }
+    check_pods(checker, object, path);
+}
+
+static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+{
+    spec_check_unchanged(checker, before, after, "selector",
+                         "delete the ReplicaSet first or give it another name");
+}
+
+/* ---- what their controllers need */
+
+static void decode_count(struct spec_decoder *decoder, const json_t *spec,
+                         struct spec_workload *workload)
+{
+    /* A version of a Deployment has none, and no pods of its own. */
+    workload->replicas =
+        (uint32_t)spec_decode_integer(decoder, spec, "replicas", 0, 0, SPEC_REPLICAS_MAX);
+    workload->min_ready_seconds =
+        (uint32_t)spec_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
+    /* A pod that has to leave its node is followed by another one first. */
+    workload->strategy.surge = (struct spec_share){.amount = 1};
+}
+
+static void decode_set(struct spec_decoder *decoder, const json_t *spec,
+                       struct spec_workload *workload)
+{
+    decode_count(decoder, spec, workload);
+    workload->selector = spec_decode_selector(decoder, spec, "selector");
+}
+
+static void decode_controller(struct spec_decoder *decoder, const json_t *spec,
+                              struct spec_workload *workload)
+{
+    decode_count(decoder, spec, workload);
+    workload->selector.match_labels = spec_decode_pairs(decoder, spec, "selector");
+}
+
+/* ---- schema */
+
+/* clang-format off */
+#define FIELD_REPLICAS                                                                             \
+    {.name = "replicas", .number = 1, .type = SPEC_TYPE_INT, .keep_zero = true, .min = 0,          \
+     .max = SPEC_REPLICAS_MAX, .fallback = "1"}
+#define FIELD_TEMPLATE                                                                             \
+    {.name = "template", .number = 3, .type = SPEC_TYPE_OBJECT,                                    \
+     .object = &spec_schema_pod_template, .required = true}
+#define FIELD_READY                                                                                \
+    {.name = "minReadySeconds", .number = 4, .type = SPEC_TYPE_INT, .min = 0,                      \
+     .max = SPEC_SECONDS_MAX}
+/* clang-format on */
+
+static const struct spec_schema_field set_spec[] = {
+    FIELD_REPLICAS,
+    {.name = "selector",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_label_selector,
+     .required = true},
+    FIELD_TEMPLATE,
+    FIELD_READY,
+};
+
+static const struct spec_schema_field controller_spec[] = {
+    FIELD_REPLICAS,
+    {.name = "selector",
+     .number = 2,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_MAP,
+     .key_format = SPEC_FORMAT_QUALIFIED,
+     .format = SPEC_FORMAT_LABEL_VALUE,
+     .atomic = true},
+    FIELD_TEMPLATE,
+    FIELD_READY,
+};
+
+static const struct spec_schema_object schema_set_spec = {"ReplicaSetSpec", set_spec,
+                                                          SPEC_COUNT(set_spec), check_set};
+static const struct spec_schema_object schema_controller_spec = {
+    "ReplicationControllerSpec", controller_spec, SPEC_COUNT(controller_spec), check_controller};
+
+static const struct spec_schema_field set_fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "spec",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_set_spec,
+     .required = true},
+    SPEC_FIELD_STATUS(3),
+};
+static const struct spec_schema_field controller_fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "spec",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_controller_spec,
+     .required = true},
+    SPEC_FIELD_STATUS(3),
+};
+
+static const struct spec_schema_object schema_set = {"ReplicaSet", set_fields,
+                                                     SPEC_COUNT(set_fields), NULL};
+static const struct spec_schema_object schema_controller = {
+    "ReplicationController", controller_fields, SPEC_COUNT(controller_fields), NULL};
 
 static const struct spec_column columns[] = {
     {"Desired", "integer", false, NULL, "spec.replicas"},
@@ -10,6 +161,8 @@ static const struct spec_column columns[] = {
     SPEC_COLUMNS_TEMPLATE,
     SPEC_COLUMN_SELECTOR,
 };
+
+static const char *const pod_keys[] = {"spec", "template", NULL};
 
 const struct spec_kind_info spec_kind_replicaset = {
     .kind = SPEC_KIND_REPLICASET,
@@ -22,5 +175,30 @@ const struct spec_kind_info spec_kind_replicaset = {
     .short_name = "rs",
     .category = "all",
     .namespaced = true,
+    .writable = true,
+    .scalable = true,
+    .pod_keys = pod_keys,
+    .decode = decode_set,
+    .schema = &schema_set,
+    .check_update = check_update,
+    SPEC_LIST(columns),
+};
+
+const struct spec_kind_info spec_kind_replicationcontroller = {
+    .kind = SPEC_KIND_REPLICATIONCONTROLLER,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "ReplicationController",
+    .plural = "replicationcontrollers",
+    .singular = "replicationcontroller",
+    .short_name = "rc",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .scalable = true,
+    .pod_keys = pod_keys,
+    .decode = decode_controller,
+    .schema = &schema_controller,
     SPEC_LIST(columns),
 };

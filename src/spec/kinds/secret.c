@@ -36,16 +36,20 @@ static void check_json(struct spec_checker *checker, const char *encoded,
     buf_fini(&text);
 }
 
+#define ACCOUNT_ANNOTATION "kubernetes.io/service-account.name"
+
 static void check_type(struct spec_checker *checker, const json_t *object,
                        const struct spec_path *path)
 {
     const char *type = spec_json_text(object, "type");
     const json_t *data = json_object_get(object, "data");
     const struct spec_path *at = SPEC_PATH_KEY(path, "data");
-    if (type != NULL && strcmp(type, "kubernetes.io/service-account-token") == 0)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "type"), SPEC_REASON_NOT_SUPPORTED,
-                          "not offered: pods find a token by themselves, and `kubectl create "
-                          "token` prints one for others");
+    const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
+    if (type != NULL && strcmp(type, "kubernetes.io/service-account-token") == 0 &&
+        spec_json_text(annotations, ACCOUNT_ANNOTATION) == NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "metadata"), "annotations"),
+                          SPEC_REASON_REQUIRED,
+                          "must name the account whose token this is: " ACCOUNT_ANNOTATION);
     for (size_t i = 0; i < SPEC_COUNT(types) && type != NULL; i++) {
         size_t found = 0;
         const char *missing = NULL;

@@ -65,7 +65,13 @@ static void check_ports(struct spec_checker *checker, const json_t *spec,
         if (count > 1 && json_object_get(port, "name") == NULL)
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(list, i), "name"),
                               SPEC_REASON_REQUIRED, "is required when there are several ports");
-        if (json_object_get(port, "nodePort") != NULL && !has_node_ports(spec))
+        const json_t *node_port = json_object_get(port, "nodePort");
+        if (node_port != NULL && json_integer_value(node_port) < SPEC_NODE_PORT_MIN)
+            spec_check_report(
+                checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(list, i), "nodePort"), SPEC_REASON_INVALID,
+                "must be between %d and %d, not %" JSON_INTEGER_FORMAT, SPEC_NODE_PORT_MIN,
+                SPEC_NODE_PORT_MAX, json_integer_value(node_port));
+        if (node_port != NULL && !has_node_ports(spec))
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(list, i), "nodePort"),
                               SPEC_REASON_FORBIDDEN, "only when type is NodePort or LoadBalancer");
         check_unique(checker, ports, i, list);
@@ -127,9 +133,6 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
     if (!external && named)
         spec_check_report(checker, SPEC_PATH_KEY(path, "externalName"), SPEC_REASON_FORBIDDEN,
                           "only when type is ExternalName");
-    if (!external && json_object_get(object, "selector") == NULL && spec_check_clean(checker))
-        spec_check_report(checker, SPEC_PATH_KEY(path, "selector"), SPEC_REASON_REQUIRED,
-                          "is required: endpoints written by hand are not offered yet");
     if (!has_node_ports(object) && json_object_get(object, "externalTrafficPolicy") != NULL)
         spec_check_report(checker, SPEC_PATH_KEY(path, "externalTrafficPolicy"),
                           SPEC_REASON_FORBIDDEN, "only when type is NodePort or LoadBalancer");
@@ -173,7 +176,7 @@ static const struct spec_schema_field port[] = {
     {.name = "nodePort",
      .number = 5,
      .type = SPEC_TYPE_INT,
-     .min = SPEC_NODE_PORT_MIN,
+     .min = 0, /* any; check_ports knows the others */
      .max = SPEC_NODE_PORT_MAX},
     {.name = "appProtocol", .number = 6, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
 };

@@ -2,26 +2,13 @@
 #include "base/podrules.h"
 #include "common.h"
 
-static const struct spec_schema_field reference[] = {
-    {.name = "kind", .number = 1, .type = SPEC_TYPE_STRING},
-    {.name = "namespace", .number = 2, .type = SPEC_TYPE_STRING},
-    {.name = "name", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
-    {.name = "uid", .number = 4, .type = SPEC_TYPE_STRING},
-    {.name = "apiVersion", .number = 5, .type = SPEC_TYPE_STRING},
-    {.name = "resourceVersion", .number = 6, .type = SPEC_TYPE_STRING},
-    {.name = "fieldPath", .number = 7, .type = SPEC_TYPE_STRING},
-};
-
-static const struct spec_schema_object schema_reference = {"ObjectReference", reference,
-                                                           SPEC_COUNT(reference), NULL};
-
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "secrets",
      .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
-     .object = &schema_reference,
+     .object = &spec_schema_object_reference,
      .merge_key = "name"},
     {.name = "imagePullSecrets",
      .number = 3,

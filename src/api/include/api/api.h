@@ -49,11 +49,21 @@ enum api_log_state {
     API_LOG_END,
 };
 
+/* What somebody wants of a container. */
+enum api_exec_kind {
+    API_EXEC_RUN,      /* a program: argv */
+    API_EXEC_ATTACH,   /* its own program */
+    API_EXEC_COPY_OUT, /* argv[0], a path, as a tar stream */
+    API_EXEC_COPY_IN,  /* a tar stream to that path */
+};
+
 struct api_exec_options {
+    enum api_exec_kind kind;
     const char *container; /* NULL: the only one */
     const char *const *argv;
     size_t argv_count;
     bool terminal;
+    bool input; /* with API_EXEC_ATTACH: what is written is for it */
 };
 
 /* From the loop, never from inside a call. */
@@ -122,6 +132,7 @@ struct api_refused {
 struct api_requests {
     const char *ingress; /* "namespace/name" */
     const char *host, *path;
+    const char *service;         /* that gets them, "namespace/name" */
     const uint64_t *by_code;     /* 6, by the first digit; 0: without an answer */
     const uint64_t *by_duration; /* API_DURATIONS_COUNT and one for those that took longer */
     const uint32_t *durations_ms;
@@ -161,6 +172,14 @@ struct api_process {
     boot_ms_t started_boot_ms;
 };
 
+/* Which volume comes from which node. Texts are copied. */
+struct api_volume_copy {
+    const char *claim; /* its key */
+    const uint8_t *claim_uid;
+    const char *volume;
+    uint64_t from;
+};
+
 struct api_peer_callbacks {
     void *context;
     void (*on_data)(void *context, struct bytes data);
@@ -192,6 +211,25 @@ struct api_host {
     /* Tries whom this node reaches; `done` comes later from the loop, exactly once, with an array
      * that it takes. */
     void (*net_check)(void *context, void (*done)(void *user, json_t *probes), void *user);
+    /* What the volumes of claims take of this node's disk; `done` as above, with an object that it
+     * takes:
+     * {"node", "volumes": [{"name", "claim", "bytes", "incomplete"}], "discarded": [... "since"]}.
+     */
+    void (*volumes_measure)(void *context, void (*done)(void *user, json_t *volumes), void *user);
+    /* The data of a claim that is being moved to the node `to`, as a tar stream; like logs.
+     * ERROR_UNAVAILABLE: not yet, because a pod uses it or this node has not heard of the move. */
+    int (*volume_open)(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
+                       void *user, void **ret_volume, struct error *error);
+    int (*volume_read)(void *context, void *volume, struct buf *out, size_t size_bytes_max,
+                       enum api_log_state *ret_state, struct error *error);
+    void (*volume_close)(void *context, void *volume);
+    /* Gets that stream onto this node. `done` comes later from the loop, exactly once, with NULL
+     * when all of it is on the disk; but not after volume_copy_cancel(). */
+    int (*volume_copy)(void *context, const struct api_volume_copy *wanted,
+                       void (*done)(void *user, const struct error *error), void *user,
+                       void **ret_copy, struct error *error);
+    uint64_t (*volume_copied_bytes)(void *context, void *copy);
+    void (*volume_copy_cancel)(void *context, void *copy);
     /* Randomness for secrets. */
     void (*random)(void *context, void *ret_data, size_t size_bytes);
     /* ERROR_INVALID says why no server can use this certificate with this key (both PEM). */
@@ -213,6 +251,11 @@ struct api_host {
     int (*log_open)(void *context, const uint8_t pod_uid[static 16],
                     const struct api_log_options *options, void (*on_more)(void *user), void *user,
                     void **ret_log, struct error *error);
+    /* The same of one that is gone, and when it went; 0: its logs are not here. */
+    int (*log_open_ended)(void *context, const char *namespace_name, const char *name,
+                          const struct api_log_options *options, void **ret_log,
+                          struct error *error);
+    wall_ms_t (*log_ended_when)(void *context, const char *namespace_name, const char *name);
     int (*log_read)(void *context, void *log, struct buf *out, size_t size_bytes_max,
                     enum api_log_state *ret_state, struct error *error);
     void (*log_close)(void *context, void *log);
@@ -229,6 +272,13 @@ struct api_host {
     void (*exec_pause)(void *context, void *exec, bool paused); /* no on_output meanwhile */
     void (*exec_resize)(void *context, void *exec, uint16_t rows, uint16_t columns);
     void (*exec_close)(void *context, void *exec); /* no callback any more */
+
+    /* Adds a container to this node's running pod: the only one in `body`, a Pod with the volumes
+     * of that pod. `text` says what it is in the pod's status. Gets its image first; `done` comes
+     * exactly once, now or later. */
+    void (*ephemeral_add)(void *context, const uint8_t pod_uid[static 16], const char *key,
+                          struct bytes body, const char *target, const char *text,
+                          void (*done)(void *user, const struct error *error), void *user);
 
     /* A connection to a port of this node's pod. */
     int (*dial_open)(void *context, const uint8_t pod_uid[static 16], uint16_t port,
@@ -295,6 +345,10 @@ struct api_host {
     void (*usage_each)(void *context, void (*each)(void *user, const struct pod_usage *usage),
                        void *user);
     struct usage (*usage_machine)(void *context);
+    /* The last hour of one pod, or with `name` NULL of the machine: points after `since_s` (wall
+     * clock), at most USAGE_POINTS_MAX; returns their number. */
+    size_t (*usage_hour)(void *context, const char *namespace_name, const char *name,
+                         uint32_t since_s, struct usage_point *ret_points);
 
     /* A copy of this node's state as it is now, with or without the keys of cluster and node;
      * `done` comes later from the loop, exactly once: `backup`, to be closed, or NULL and the
@@ -326,6 +380,12 @@ void api_changed(struct api *api, const struct effect *effect);
 void api_services_changed(struct api *api);
 /* Kept among this node's newest; one that repeats is counted. */
 void api_object_event(struct api *api, const struct api_object_event *event);
+/* So many of the last requests to a path of the Ingress ("namespace/name") have failed here. If it
+ * is a canary that allows fewer, this stops it. Fewer than API_CANARY_REQUESTS count as that many,
+ * so that a single error stops nothing. Returns true if the canary is stopped, now or before. */
+#define API_CANARY_REQUESTS 100
+bool api_canary_failed(struct api *api, const char *ingress, uint64_t requests_count,
+                       uint64_t failed_count);
 /* Tells those who follow the protocol. */
 void api_traced(struct api *api, const struct api_event *event);
 /* When api_tick is due; BOOT_MS_NEVER: nothing waits. Look again after each step of the brain.

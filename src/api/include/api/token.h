@@ -20,6 +20,7 @@ struct token_claims {
     const char *namespace_name, *account;
     const char *account_uid;        /* "": of the account "default" that nobody has written */
     const char *pod_name, *pod_uid; /* NULL: it is for no pod */
+    const char *secret_name;        /* that holds it, and with which it ends; NULL: none */
     const json_t *audiences;        /* array of texts; NULL: the API alone */
     uint64_t issued_wall_s, expires_wall_s;
 };

@@ -27,4 +27,14 @@ struct pod_usage {
     size_t containers_count;
 };
 
+/* One moment of the last hour of a pod or the machine, with what was used since the one before. */
+#define USAGE_POINTS_MAX 240
+
+struct usage_point {
+    uint32_t at_s; /* wall clock */
+    uint32_t cpu_milli;
+    uint32_t memory_kib;
+    uint32_t received, sent; /* bytes a second */
+};
+
 #endif

@@ -41,14 +41,15 @@ enum cli_operands {
 
 struct cli_command {
     const char *name;        /* "get", "gossip status" */
+    const char *also;        /* another name for it, which help does not list; NULL: none */
     const char *synopsis;    /* operands: "KIND [NAME...]"; "" for none */
     const char *summary;     /* one line, no full stop */
     const char *description; /* paragraphs; ends without newline */
     const char *examples;    /* lines "COMMAND   # what it does"; NULL: none */
     const struct cli_option *options;
     enum cli_operands operands;
-    bool operands_end_options; /* what follows the first operand is for somebody else */
-    bool remote;               /* talks to an agent: takes --server and --token-file, too */
+    unsigned own_operands; /* 1 or 2: options behind so many operands are for somebody else */
+    bool remote;           /* talks to an agent: takes --server and --token-file, too */
     int (*run)(struct cli *cli, const struct cli_arguments *arguments); /* an exit code */
     /* Instead of `run`: takes its arguments (argv[0] is the command) as they are. */
     int (*main)(int argc, char **argv);

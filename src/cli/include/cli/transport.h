@@ -40,6 +40,8 @@ struct cli_transport {
     void (*write)(void *stream, struct bytes data);
     /* False: wait for on_writable before writing more. */
     bool (*is_writable)(void *stream);
+    /* No on_data while paused, but for what has been read already. NULL: it cannot wait. */
+    void (*pause)(void *stream, bool paused);
     /* No callback any more. */
     void (*close)(void *stream);
     /* Lets go of everything; streams are closed before, the loop runs on until it is empty. */

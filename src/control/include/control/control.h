@@ -26,6 +26,8 @@ struct control_config {
     uint64_t seed;
     struct wire_resources capacity;
     spec_privileges_t forbidden; /* given to no pod here */
+    const char
+        *no_own_users; /* why no pod has users of its own here; NULL or "": they can; copied */
 };
 
 /* A member that is alive or suspect: a candidate. */
@@ -61,6 +63,28 @@ struct control_write {
     uint8_t uid[16];   /* if it is new */
 };
 
+/* Leases on names, which a majority of the voters grants (proto/registers.md 5). */
+enum control_lease_verb { CONTROL_LEASE_ACQUIRE, CONTROL_LEASE_RENEW, CONTROL_LEASE_RELEASE };
+struct control_lease_request {
+    uint64_t ticket; /* comes back with the answer; 0: none is wanted */
+    enum control_lease_verb verb;
+    struct bytes name, holder;
+    uint64_t token; /* of what is renewed or released */
+    uint32_t duration_ms;
+};
+enum control_lease_outcome {
+    CONTROL_LEASE_UNDECIDED, /* no majority answered, or nobody knows what it decided */
+    CONTROL_LEASE_GRANTED,
+    CONTROL_LEASE_TAKEN,
+};
+struct control_lease_answer {
+    uint64_t ticket;
+    enum control_lease_outcome outcome;
+    uint64_t token;          /* granted */
+    boot_ms_t until_boot_ms; /* granted: the holder believes in it until then */
+    struct bytes holder;     /* taken: the name of the node whose pod has it */
+};
+
 /* What control asks of the brain besides effects: records go into the store and out to the peers.
  * `seq`, `node` and `node_generation` are filled in by the brain. */
 struct control_output {
@@ -73,26 +97,31 @@ struct control_output {
     void (*keep_past)(void *context, const struct wire_slot *slot, const struct wire_claim *past);
     /* False: not now, for a reason that was traced. */
     bool (*write_object)(void *context, const struct control_write *write);
+    /* Compare-and-set of a strong register, whose value has that sequence (0: there is none);
+     * control_register_answered gets the answer, later, with `number`. */
+    void (*write_register)(void *context, uint64_t number, const char *name, struct bytes value,
+                           uint64_t sequence);
+    /* Answered by control_leased, perhaps before it returns. */
+    void (*ask_lease)(void *context, const struct control_lease_request *request);
     void (*publish_decline)(void *context, struct wire_decline *decline);
     void (*publish_status)(void *context, const struct wire_resources *allocated);
-    /* At most WIRE_USAGE_USES_COUNT_MAX. */
-    void (*send_usage)(void *context, uint64_t node, const struct wire_pod_use *uses,
-                       size_t uses_count);
+    /* No more of each than fits (WIRE_USAGE_USES_COUNT_MAX, WIRE_USAGE_RATES_COUNT_MAX). */
+    void (*send_usage)(void *context, uint64_t node, const struct wire_usage *usage);
     void (*send_offers)(void *context, uint64_t node, const char *workload_key,
-                        const struct wire_offer *offers, size_t offers_count);
+                        const struct wire_offer *offers, size_t offers_count, bool again);
 };
 
 struct control *control_new(const struct control_config *config);
 void control_free(struct control *control);
 
-/* What this node's pods use, every 15 s: those of scaled workloads are told to the nodes that
- * decide about them. O(autoscalers * pods). */
+/* What this node's pods use, and the requests that its proxy passes on, any number of them, every
+ * 15 s: what autoscalers want to know is told to the nodes that decide for them.
+ * O(autoscalers * (pods + rates)). */
 void control_metered(struct control *control, const struct control_view *view,
-                     const struct wire_pod_use *uses, size_t uses_count,
-                     const struct control_output *output);
+                     const struct wire_usage *usage, const struct control_output *output);
 /* What another node tells in the same way. */
-void control_usage_heard(struct control *control, const struct wire_pod_use *uses,
-                         size_t uses_count, boot_ms_t now_boot_ms);
+void control_usage_heard(struct control *control, uint64_t node, const struct wire_usage *usage,
+                         boot_ms_t now_boot_ms);
 /* This node takes pods again: pending slots may come. O(workloads). */
 void control_room_made(struct control *control, boot_ms_t now_boot_ms);
 /* Something changed: cheap marks, acted upon by the next control_run. */
@@ -103,6 +132,8 @@ void control_object_changed(struct control *control, const uint8_t workload_uid[
  * is in it). */
 void control_object_written(struct control *control, const struct store *store, const char *key,
                             bool here, struct instant now);
+/* Some object names this one as its owner. O(log objects). */
+bool control_owns(const struct control *control, const char *key);
 /* What the object owns loses it as its owner, and so outlives it. O(that). */
 void control_disown(struct control *control, const struct control_view *view, const char *owner_key,
                     const uint8_t owner_uid[static 16], const struct control_output *output);
@@ -125,6 +156,21 @@ void control_holder_changed(struct control *control, const struct store *store, 
  * want. The others look 50 ms later, and later still the more slots they have: 1 ms for each 20, 5
  * s at most. O(workloads). */
 void control_members_changed(struct control *control, boot_ms_t now_boot_ms);
+/* What became of a write_register. */
+enum control_answer_kind {
+    CONTROL_ANSWER_NONE,     /* no majority: it may have been written, or not */
+    CONTROL_ANSWER_WRITTEN,  /* `value` is that of the register now */
+    CONTROL_ANSWER_CONFLICT, /* `value` was there already */
+};
+struct control_answer {
+    uint64_t number;
+    enum control_answer_kind kind;
+    struct bytes value;
+    uint64_t sequence;
+};
+void control_register_answered(struct control *control, const struct control_answer *answer,
+                               boot_ms_t now_boot_ms);
+
 /* This peer took the write: it proposes the slots. */
 void control_submitted(struct control *control, const uint8_t workload_uid[static 16],
                        boot_ms_t now_boot_ms);
@@ -156,6 +202,10 @@ void control_pod_status(struct control *control, const struct control_view *view
                         const struct wire_claim *status, bool refused,
                         const struct control_output *output);
 
+/* A cheap mark, like those above. O(leases). */
+void control_leased(struct control *control, const struct control_lease_answer *answer,
+                    boot_ms_t now_boot_ms);
+
 /* Acts on everything that is marked or due. */
 void control_run(struct control *control, const struct control_view *view,
                  const struct control_output *output);
@@ -163,6 +213,8 @@ void control_run(struct control *control, const struct control_view *view,
 bool control_has_work(const struct control *control, boot_ms_t now_boot_ms);
 boot_ms_t control_deadline(const struct control *control);
 
+/* The node has other devices than before. */
+void control_set_devices(struct control *control, const struct wire_resources *capacity);
 const struct place_ledger *control_ledger(const struct control *control);
 /* How often it looked at a workload. */
 uint64_t control_looks(const struct control *control);
@@ -177,6 +229,19 @@ void control_stop_all(struct control *control, const struct control_view *view,
 const char *control_why(const struct control *control, const struct control_view *view,
                         const uint8_t workload_uid[static 16], uint32_t ordinal, char *text,
                         size_t text_bytes_max);
+
+/* Where the pods of the workload are and why, as `shoal why` shows it: an array with an object for
+ * each slot {slot, ready, reason, pod, node}; the first of them, or that of `pod` (a claim; NULL:
+ * of the whole workload), also says what each node answers {nodes: [{name, fits, verdict}]}, and
+ * what comes {next}. Owned by the caller. O(slots * members). */
+json_t *control_explain(struct control *control, const struct control_view *view,
+                        const uint8_t workload_uid[static 16], const struct wire_claim *pod);
+
+/* What writing `body` (canonical) under the key would do to pods: an array of {slot, action, node,
+ * reason}; actions are starts, stays, is replaced, stops, waits. Changes nothing. Owned by the
+ * caller. O(slots * members). */
+json_t *control_plan(struct control *control, const struct control_view *view, const char *key,
+                     struct bytes body);
 
 /* The `status` of the workload's object, as JSON; {} when it is not known here. Owned by the
  * caller. O(claims of the workload). */

@@ -6,8 +6,10 @@
 #ifndef SHOAL_DIRTREE_DIRTREE_H
 #define SHOAL_DIRTREE_DIRTREE_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 /*
  * Removes whatever `name` in `dir_fd` is, with everything below; nothing there is fine. Immutable
@@ -35,5 +37,29 @@ struct dirtree_size {
  * works in the tree. Stops after about `time_ms_max`. Remembers 24 bytes for each level.
  */
 void dirtree_measure(int dir_fd, const char *name, uint32_t time_ms_max, struct dirtree_size *size);
+
+/*
+ * Gives the directory `dir_fd` and everything below it to the group, which may then read and write
+ * all of it, as Kubernetes does for fsGroup: files get rw for the group, directories rwx and
+ * setgid. The directory itself comes last, so that who sees it done may skip the rest. Symbolic
+ * links are left alone. -1 with errno: something could not be changed.
+ */
+int dirtree_hand_over(int dir_fd, gid_t group);
+
+struct dirtree_copying {
+    int from_fd;  /* a directory; others may write to it meanwhile */
+    int to_fd;    /* an empty one, in which nobody else writes */
+    int links_fd; /* an empty one beside `to_fd`: takes a name of each file that has several */
+    uint32_t free_percent_min;    /* of the disk: the copy ends with ENOSPC before less is free */
+    const atomic_bool *cancelled; /* ends it with ECANCELED; NULL: nobody does */
+};
+
+/*
+ * Copies everything below `from_fd`, and its own attributes: owners, modes, times, extended
+ * attributes, links of both kinds, pipes, sockets, devices, and holes. Files share their blocks
+ * with the copy where the file system can do that (ioctl_ficlone(2)). Each file is copied as it is
+ * at that time; one that is gone by then is left out. -1 with errno: the copy is not complete.
+ */
+int dirtree_copy(const struct dirtree_copying *copying);
 
 #endif

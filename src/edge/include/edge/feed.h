@@ -28,15 +28,16 @@ enum edge_kind {
      * ended, or its machine has: nobody waits for it for long. */
     EDGE_BACKEND,
     /* Key: any text; it names these routes in the counts. Value: u64 order, u8 redirects to https,
-     * u64 the largest body, u64 milliseconds of silence; then for each route the texts host and
-     * path, u8 exact, the texts backend and replacement ("": none), u8 replaces all of the path
-     * (proxy/routes.h). */
+     * u8 the pods speak HTTP/2, u64 the largest body, u64 milliseconds of silence, text owner, u32
+     * the total of the weight (0: this is no canary), u32 weight, u8 mirrors, the texts header, its
+     * value and cookie (proxy/canary.h); then for each route the texts host and path, u8 exact, the
+     * texts backend and replacement ("": none), u8 replaces all of the path (proxy/routes.h). */
     EDGE_ROUTES,
     /* Key: any text. Value: texts chain and key (PEM), then the host names that it is for. */
     EDGE_CERTIFICATE,
-    /* From the process to the agent: requests since it began. Key: "ROUTES HOST PATH". Value: u64
-     * each: by the first digit of the answer's code (0: no answer), by duration, all their
-     * milliseconds. */
+    /* From the process to the agent: requests since it began. Key: "ROUTES HOST PATH BACKEND".
+     * Value: u64 each: by the first digit of the answer's code (0: no answer), by duration, all
+     * their milliseconds. */
     EDGE_COUNTS,
     EDGE_KINDS_COUNT,
 };

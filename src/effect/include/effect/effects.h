@@ -14,6 +14,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/time.h"
 
 enum effect_kind {
     EFFECT_DATAGRAM, /* node (0: unknown), address, payload <= DATAGRAM_BYTES_MAX */
@@ -24,12 +25,15 @@ enum effect_kind {
     EFFECT_POD_START, /* pod_uid, key = "namespace/name", payload = encoded claim (the pod's tag),
                          body = workload's JSON */
     EFFECT_POD_STOP,  /* pod_uid, duration_ms = grace, text = reason */
+    EFFECT_POD_UNTIL, /* pod_uid, until_boot_ms: nothing of it may run then, whatever becomes of the
+                         agent, unless it is told a later time before */
     EFFECT_REPLY,     /* request, code, text = message, payload = encoded object (may be empty) */
     EFFECT_KEYS,      /* payload = encoded key_ring, which is on the disk: it counts from now on */
     EFFECT_NOTIFY, /* table, key, change, payload: something readable changed. Table object: payload
                       = encoded wire_object that was deleted, unless it is long. Table claim: key =
                       pod uid, payload = encoded wire_claim; or key = node id, 8 bytes, of which
                       the status changed. Table member: key = node id */
+    EFFECT_TRACK,  /* key = of a PipelineRun that has ended: its MLflow server is to hear of it */
     EFFECT_SERVICES, /* what Services come to may have changed; not told again until it was read */
     EFFECT_FATAL,    /* text: this process must stop, loudly: its node key runs on a younger host */
     EFFECT_TRACE, /* text: one line for people and for the trace hash; key = what happened ("dead",
@@ -73,6 +77,7 @@ struct effect {
     uint64_t request;
     uint64_t sequence;
     uint64_t duration_ms;
+    boot_ms_t until_boot_ms;
     uint8_t key_id; /* of a stream: open it under this key of the cluster; 0: the one that seals */
     struct address address;
     uint8_t pod_uid[16];
@@ -106,10 +111,13 @@ void effects_keys(struct effects *effects, struct bytes ring);
 void effects_persist(struct effects *effects, uint64_t sequence, enum effect_table table,
                      struct bytes key, struct bytes payload);
 void effects_services(struct effects *effects);
+void effects_track(struct effects *effects, const char *key);
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
                        struct bytes tag, struct bytes body);
 void effects_pod_stop(struct effects *effects, const uint8_t pod_uid[static 16], uint64_t grace_ms,
                       const char *reason);
+void effects_pod_until(struct effects *effects, const uint8_t pod_uid[static 16],
+                       boot_ms_t until_boot_ms);
 void effects_reply(struct effects *effects, uint64_t request, enum error_code code,
                    struct bytes payload, const char *format, ...)
     __attribute__((format(printf, 5, 6)));

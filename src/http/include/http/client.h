@@ -34,8 +34,9 @@ enum http_scope http_scope_of(const struct address *address);
 
 struct http_request {
     const struct http_url *url;
-    const char *headers; /* lines that end with CRLF; Host and the like are added; or NULL */
-    const char *form;    /* the body of a POST (application/x-www-form-urlencoded); NULL: a GET */
+    const char *headers;   /* lines that end with CRLF; Host and the like are added; or NULL */
+    const char *form;      /* the body of a POST; NULL: a GET */
+    const char *form_type; /* NULL: application/x-www-form-urlencoded */
     const struct http_tls *tls;
     unsigned int scopes;     /* allowed ones, or'ed */
     int connected_fd;        /* a connection to use, from now on the exchange's; 0: makes its own */

@@ -46,9 +46,6 @@ struct image_tar_entry {
 void image_tar_header(const struct image_tar_entry *entry,
                       uint8_t header[static IMAGE_TAR_BLOCK_BYTES]);
 
-/* The processor of this machine in the words of OCI: "amd64". */
-const char *image_architecture(void);
-
 /* Is this file a tar, plain or compressed by gzip or zstd? Reads its beginning. */
 bool image_is_archive(int fd);
 /* Unpacks one into the empty directory `dir_fd`, as safely as a layer. */

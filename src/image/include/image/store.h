@@ -118,8 +118,10 @@ int image_store_find(struct image_store *store, const char *reference, struct im
 struct image_known {
     char id[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
-    bool is_pulled;      /* as in struct image */
-    uint32_t pins_count; /* containers that run it */
+    char index_digest[IMAGE_DIGEST_BYTES_MAX]; /* that it was chosen from, with the same image for
+                                                * other processors; or "" */
+    bool is_pulled;                            /* as in struct image */
+    uint32_t pins_count;                       /* containers that run it */
 };
 
 /* Is there an image of that name or digest? Takes microseconds: reads no file. */

@@ -38,8 +38,9 @@ struct agent_options {
     uint16_t api_port;              /* for Kubernetes clients; 0: none */
     uint16_t http_port, https_port; /* of Ingresses; 0: none */
     const char *zone;
-    const char *capacity;             /* "cpu=4,memory=8Gi,pods=110" [what the machine has] */
-    const char *forbid;               /* "privileged,hostPath" [nothing] */
+    const char *capacity; /* "cpu=4,memory=8Gi,pods=110" [what the machine has] */
+    bool encrypts;        /* pods reach those of other machines by WireGuard or not at all */
+    const char *forbid;   /* "privileged,hostPath" [nothing] */
     const char *join[AGENT_JOIN_MAX]; /* host[:port] */
     size_t join_count;
     struct agent_label labels[AGENT_LABELS_MAX];

@@ -40,6 +40,13 @@ bool place_repels(const struct wire_member *member);
 /* And this workload's do not tolerate it. */
 bool place_evicts(const struct spec_workload *workload, const struct wire_member *member);
 
+/* Its labels are as nodeSelector and the required nodeAffinity want them. */
+bool place_is_chosen(const struct spec_workload *workload, const struct wire_member *member);
+/* It is cordoned, or has a NoSchedule or NoExecute taint, and the pod does not tolerate that. */
+bool place_is_tainted(const struct spec_workload *workload, const struct wire_member *member);
+/* The sum of the weights of the preferred nodeAffinity that the node fits. */
+int64_t place_node_points(const struct spec_workload *workload, const struct wire_member *member);
+
 /* True when a PreferNoSchedule taint is not tolerated: such nodes come last in a chain. */
 bool place_avoided(const struct spec_workload *workload, const struct wire_member *member);
 

@@ -17,6 +17,8 @@
 #define PLACE_DEVICES_MAX     32
 #define PLACE_DEVICE_NAME_MAX 318
 #define PLACE_REASON_BYTES    161
+/* What every reason begins with that is about room. */
+#define PLACE_SHORTAGE_PREFIX "not enough "
 
 struct place_entry;
 RB_HEAD(place_entries, place_entry);
@@ -30,6 +32,8 @@ struct place_device {
 struct place_ledger {
     struct wire_resources capacity; /* devices are in `devices` */
     spec_privileges_t forbidden;    /* what this node gives to no pod */
+    /* Why no pod has users of its own (hostUsers: false) here; "": they can. */
+    char no_own_users[PLACE_REASON_BYTES];
     uint64_t cpu_milli, memory_bytes, ephemeral_bytes;
     uint32_t pods;
     struct place_device devices[PLACE_DEVICES_MAX];
@@ -38,6 +42,9 @@ struct place_ledger {
 };
 
 void place_ledger_init(struct place_ledger *ledger, const struct wire_resources *capacity);
+/* From now on the node has these devices; pods keep what is booked. Kinds that it has had stay,
+ * with 0. */
+void place_ledger_set_devices(struct place_ledger *ledger, const struct wire_resources *capacity);
 void place_ledger_fini(struct place_ledger *ledger);
 
 /* Whether a pod of the workload would be admitted now; if not, `reason` as below. */
@@ -53,6 +60,9 @@ bool place_ledger_admit(struct place_ledger *ledger, const uint8_t pod_uid[stati
 /* Nothing happens when the pod is not booked. */
 void place_ledger_release(struct place_ledger *ledger, const uint8_t pod_uid[static 16]);
 bool place_ledger_holds(const struct place_ledger *ledger, const uint8_t pod_uid[static 16]);
+/* What is booked fits, and nobody else has the pod's host ports: what was booked by `force` for a
+ * pod that is to start later may start. O(pods * ports). */
+bool place_ledger_is_clear(const struct place_ledger *ledger, const uint8_t pod_uid[static 16]);
 /* Sums equal the entries; asserts. */
 void place_ledger_validate(const struct place_ledger *ledger);
 

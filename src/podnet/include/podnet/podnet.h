@@ -24,6 +24,7 @@
 #define PODNET_PREFIX_BITS_MAX 30
 #define PODNET_NAME_DEFAULT    "shoal0"
 #define PODNET_NAME_BYTES_MAX  16
+#define PODNET_KEY_BYTES       32 /* of WireGuard: Curve25519 */
 
 struct podnet;
 
@@ -39,6 +40,8 @@ struct podnet_config {
     uint8_t virtual_bits;
     /* Of the agents of podnet_set_nodes: pods do not reach it there. 0: none. */
     uint16_t agents_port;
+    /* What pods of other machines are sent goes by WireGuard also on one link, or not at all. */
+    bool encrypts;
 };
 
 /* "10.42.7.0/24" -> subnet and prefix; ERROR_INVALID says what is wrong (host bits set, not IPv4,
@@ -47,8 +50,8 @@ int podnet_parse_cidr(const char *text, struct address *ret_subnet, uint8_t *ret
                       struct error *error);
 
 /* Makes or adopts the gateway's device and switches IPv4 forwarding on. An existing device of that
- * name with another subnet loses the old address. A table of an earlier agent stays as it is until
- * podnet_settle. */
+ * name with another subnet loses the old address. The table and the routes of an earlier agent stay
+ * as they are until podnet_settle. */
 int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
                 struct error *error);
 /* The machine has a route into the subnet, or to a part of it, beside its default route.
@@ -86,8 +89,9 @@ void podnet_adopt(struct podnet *podnet, const struct podnet_pod *pod,
                   const struct address *address);
 /* The pod's namespace, and its interface with it, is gone. */
 void podnet_release(struct podnet *podnet, const struct address *address);
-/* All pods of earlier agents are adopted: makes the whole network what it has to be. Milliseconds.
- * ERROR_UNSUPPORTED: the kernel has no nf_tables. Pods then reach each other and the node only. */
+/* All pods of earlier agents are adopted, and the nodes are set: makes the whole network what it
+ * has to be. Milliseconds. ERROR_UNSUPPORTED: the kernel has no nf_tables. Pods then reach each
+ * other and the node only. */
 int podnet_settle(struct podnet *podnet, struct error *error);
 
 /* Readable when somebody, this module included, has changed the machine's network: then call
@@ -96,6 +100,7 @@ int podnet_watch_fd(const struct podnet *podnet);
 struct podnet_news {
     bool repaired;      /* something of the pod network had to be made again */
     bool machine_moved; /* the machine's addresses or its default route have changed */
+    bool fences_lost;   /* podnet_set_fences has to be called again */
 };
 /* Reads what has happened and makes again what was removed. Milliseconds, if all pods are
  * concerned: not for a loop's thread. After an error it tries again at the next call. */
@@ -107,17 +112,23 @@ struct podnet_node {
     struct address machine;
     struct address subnet; /* of its pods; not set: they have none */
     uint8_t prefix_bits;
-    bool may_tunnel; /* by plain VXLAN, if it is not on one link with this machine */
+    bool may_tunnel;               /* by plain VXLAN, if it is not on one link with this machine */
+    bool encrypts;                 /* as in its podnet_config */
+    uint8_t key[PODNET_KEY_BYTES]; /* what podnet_key gave there; all zero: nothing */
 };
 /* In place of those named before. Where subnets overlap, the node that is named first has it.
  * Blocks for some 50 us for each new one. */
 int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, size_t nodes_count,
                      struct error *error);
 
+/* The public key of this machine's WireGuard, for the others. False: its kernel has none. */
+bool podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES]);
+
 enum podnet_way {
     PODNET_WAY_NONE, /* no route, or only by a tunnel that is not allowed */
     PODNET_WAY_LINK,
-    PODNET_WAY_TUNNEL,
+    PODNET_WAY_WIREGUARD,
+    PODNET_WAY_VXLAN,
 };
 /* How packets get to the pods of this machine; false: it is not known. */
 bool podnet_way(struct podnet *podnet, const struct address *machine, enum podnet_way *ret_way);
@@ -133,6 +144,9 @@ struct podnet_frontend {
     uint8_t protocol;
     uint16_t port;
     bool sticky; /* a client always gets the same backend, for as long as it is there */
+    /* Backends see this machine in place of their clients. Needed for those that are no pods: their
+     * answers would take another way. */
+    bool masqueraded;
     const struct podnet_backend *backends; /* none: connections are refused */
     size_t backends_count;
     bool refused; /* out: a program of the machine listens on this port */
@@ -154,6 +168,41 @@ void podnet_begin_frontends(struct podnet *podnet);
 /* They were all named. Later calls do nothing. ERROR_UNSUPPORTED: the kernel lacks a part of
  * nf_tables. */
 int podnet_settle_frontends(struct podnet *podnet, struct error *error);
+
+/* An IPv4 network; host order. */
+struct podnet_subnet {
+    uint32_t network;
+    uint8_t prefix_bits;
+};
+struct podnet_ports {
+    uint8_t protocol; /* IPPROTO_TCP, _UDP, _SCTP */
+    uint16_t first, last;
+};
+/* These addresses may be talked with at these ports. */
+struct podnet_grant {
+    const uint32_t *ips; /* host order */
+    size_t ips_count;
+    const struct podnet_subnet *block; /* in place of `ips`; NULL, and no `ips`: everybody */
+    const struct podnet_subnet *except;
+    size_t except_count;
+    const struct podnet_ports *ports; /* none: every port and protocol */
+    size_t ports_count;
+};
+/* Pods of this machine that begin connections (`outbound`), or answer those of others, only as far
+ * as is granted. */
+struct podnet_fence {
+    bool outbound;
+    const uint32_t *ips;
+    size_t ips_count;
+    const struct podnet_grant *grants;
+    size_t grants_count;
+};
+/* In place of the fences before. Connections that exist go on. A pod always reaches itself and its
+ * machine, and the machines of podnet_set_nodes themselves always reach it. From the first fence on
+ * a new pod is cut off until it is among `known` (host order). Milliseconds. ERROR_UNSUPPORTED: the
+ * kernel lacks a part of nf_tables; nothing is fenced then. */
+int podnet_set_fences(struct podnet *podnet, const struct podnet_fence *fences, size_t fences_count,
+                      const uint32_t *known, size_t known_count, struct error *error);
 
 /* Why pods do not reach other machines, in a few words; NULL: they do, or have not tried since the
  * last call. */

@@ -19,5 +19,9 @@ struct http_framing {
 void http_framing_init(struct http_framing *framing, const struct http_head *head);
 /* How many bytes of `data` belong to the body. False: they are malformed. */
 bool http_framing_take(struct http_framing *framing, struct bytes data, size_t *ret_size_bytes);
+/* The same, and appends what the body says, without the sizes of chunks, to `out`, and the lines of
+ * the trailers to `trailers`; both may be NULL. */
+bool http_framing_decode(struct http_framing *framing, struct bytes data, struct buf *out,
+                         struct buf *trailers, size_t *ret_size_bytes);
 
 #endif

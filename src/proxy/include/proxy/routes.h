@@ -6,6 +6,7 @@
 #define SHOAL_PROXY_ROUTES_H
 
 #include "base/buf.h"
+#include "proxy/canary.h"
 
 #define ROUTE_HOST_BYTES_MAX 254
 
@@ -16,11 +17,17 @@ struct route {
     bool exact;       /* else the path and what is below it: "/a" is for "/a/b", not for "/ab" */
     uint64_t order;   /* of two equal routes the lower one counts */
     void *target;
+    const char *owner; /* a canary takes no requests of another owner's routes */
+    /* Of a canary: which requests it takes from the route of the same host and path. It gets no
+     * others. NULL: a route of its own. */
+    const struct canary *rules;
+    const struct route *canary; /* of this route, or NULL; set by routes_sort */
 };
 
-/* Sorts, as routes_find needs it. */
-void routes_sort(struct route *routes, size_t count);
-/* `host` may have a port, `target` a query. NULL: none. */
+/* Sorts, as routes_find needs it, and gives each route its canary; of several the one with the
+ * lowest order. Returns how many routes there are without the canaries, which stand behind them. */
+size_t routes_sort(struct route *routes, size_t count);
+/* `count`: from routes_sort. `host` may have a port, `target` a query. NULL: none. */
 const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
                                 struct bytes target);
 

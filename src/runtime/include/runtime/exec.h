@@ -16,7 +16,16 @@
 
 struct runtime_exec;
 
+/* Instead of a program: a file or a tree as a tar stream (tarball/tarball.h). The image needs no
+ * tar. */
+enum runtime_copy {
+    RUNTIME_COPY_NONE = 0,
+    RUNTIME_COPY_OUT, /* argv[0] comes as its output */
+    RUNTIME_COPY_IN,  /* its input goes to argv[0] */
+};
+
 struct runtime_exec_options {
+    enum runtime_copy copy;
     const char *container; /* NULL: the pod's only main container */
     const char *const *argv;
     size_t argv_count;
@@ -41,6 +50,13 @@ int runtime_exec_start(struct runtime *runtime, const char *pod_id,
                        const struct runtime_exec_options *options,
                        const struct runtime_exec_callbacks *callbacks,
                        struct runtime_exec **ret_exec, struct error *error);
+/* Attaches to the program of a container instead: what it writes from now on comes, and what it has
+ * written before if nobody was attached to it yet. With `input`, and if the container takes any,
+ * what is written reaches it. Ends with 0 when the container does; closing it leaves the container
+ * as it is. Whoever does not take output for 10 s is detached. Errors as above. */
+int runtime_exec_attach(struct runtime *runtime, const char *pod_id, const char *container,
+                        bool input, const struct runtime_exec_callbacks *callbacks,
+                        struct runtime_exec **ret_exec, struct error *error);
 /* Copies; what the program does not read is dropped when it ends. */
 void runtime_exec_write(struct runtime_exec *exec, struct bytes data);
 /* Written, and not yet taken. */

@@ -39,6 +39,14 @@ enum runtime_log_state {
 int runtime_log_open(struct runtime *runtime, const char *pod_id,
                      const struct runtime_log_options *options, void (*on_more)(void *user),
                      void *user, struct runtime_log **ret_log, struct error *error);
+/* The log of a pod that is gone from this node, if it is among the last; not to be followed.
+ * ERROR_NOT_FOUND. */
+int runtime_log_open_ended(struct runtime *runtime, const char *namespace_name, const char *name,
+                           const struct runtime_log_options *options, struct runtime_log **ret_log,
+                           struct error *error);
+/* When the last pod of that name went; 0: nothing of it is kept. */
+wall_ms_t runtime_log_ended_when(const struct runtime *runtime, const char *namespace_name,
+                                 const char *name);
 /* Appends up to about `size_bytes_max` of text to `out`. */
 int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes_max,
                      enum runtime_log_state *ret_state, struct error *error);

@@ -21,20 +21,26 @@
 #define RUNTIME_NAME_CHARS_MAX 253
 #define RUNTIME_TAG_BYTES_MAX  4096
 #define RUNTIME_CONTAINERS_MAX POD_CONTAINERS_MAX
+#define RUNTIME_LINKS_MAX      500 /* variables that tell of Services */
+#define RUNTIME_EPHEMERAL_MAX  8   /* added to one pod while it runs */
 /* What users may have, and the volume, mount and variables by which every pod finds the API. */
 #define RUNTIME_VOLUMES_MAX   (POD_VOLUMES_MAX + 1)
 #define RUNTIME_MOUNTS_MAX    (POD_MOUNTS_MAX + 1)
 #define RUNTIME_PORTS_MAX     (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* published */
-#define RUNTIME_ENV_MAX       (POD_ENV_MAX + POD_IMAGE_WORDS_MAX + 3)
+#define RUNTIME_ENV_MAX       (POD_ENV_MAX + POD_IMAGE_WORDS_MAX + 3 + RUNTIME_LINKS_MAX)
 #define RUNTIME_ARGUMENTS_MAX (2 * POD_ARGUMENTS_MAX + POD_IMAGE_WORDS_MAX)
 #define RUNTIME_LAYERS_MAX    128
 #define RUNTIME_GROUPS_MAX    (POD_GROUPS_MAX + 1) /* and fsGroup */
 #define RUNTIME_CAPS_MAX      POD_CAPS_MAX
 #define RUNTIME_HEADERS_MAX   POD_HEADERS_MAX
+#define RUNTIME_DEVICES_MAX   64     /* device files, and names of devices */
+#define RUNTIME_FILES_MAX     256    /* of the machine */
+#define RUNTIME_USERS_COUNT   65536u /* ids of a pod with users of its own */
 /* Everything of one pod, encoded: POD_PROCESSES_BYTES_MAX, its images' words and layers. */
 #define RUNTIME_POD_BYTES_MAX     ((size_t)8 << 20)
 #define RUNTIME_REASON_BYTES_MAX  64
 #define RUNTIME_MESSAGE_BYTES_MAX 512
+#define RUNTIME_SAID_BYTES_MAX    4096 /* as in Kubernetes */
 /* The reason of a pod that was ended because of the disk. */
 #define RUNTIME_EVICTED "Evicted"
 /* Of one whose time was over (active_ms_max). */
@@ -73,6 +79,7 @@ struct runtime_action {
     const char *path; /* HTTP; NULL: "/". GRPC: the service; NULL: the server as a whole */
     const struct runtime_http_header *headers;
     size_t headers_count;
+    bool tls; /* HTTP: by TLS, whatever the certificate */
     uint32_t sleep_ms;
 };
 
@@ -102,6 +109,16 @@ enum runtime_volume_kind {
     RUNTIME_VOLUME_EMPTY_DIR = 0, /* a directory that lives as long as the pod */
     RUNTIME_VOLUME_MEMORY,        /* the same on tmpfs, shared by the pod's containers */
     RUNTIME_VOLUME_HOST_PATH,
+    RUNTIME_VOLUME_NFS,
+    RUNTIME_VOLUME_IMAGE, /* the files of an image, read-only */
+};
+
+/* A folder on a server, which the machine mounts for the pod alone. */
+struct runtime_nfs {
+    const char *server;  /* its name or address, for people */
+    const char *address; /* IPv4 or IPv6, without a port */
+    const char *path;    /* absolute, on the server */
+    const char *options; /* "hard,nfsvers=4.1", as in nfs(5); NULL: none */
 };
 
 enum runtime_host_path_kind {
@@ -122,7 +139,21 @@ struct runtime_volume {
      * evicted; 0: none. */
     uint64_t size_limit_bytes;
     const char *host_path; /* HOST_PATH: absolute */
+    bool persistent;       /* HOST_PATH: the pod's own data, of which fsGroup becomes the group */
+    /* HOST_PATH: its files have the ids of the node that stand for the pod's (users_base). */
+    bool has_node_ids;
     enum runtime_host_path_kind host_path_kind;
+    struct runtime_nfs nfs;
+    /* IMAGE: as those of a container. */
+    const char *const *layers;
+    size_t layers_count;
+};
+
+/* Who sees what a container mounts below a volume. */
+enum runtime_sharing {
+    RUNTIME_SHARING_NONE = 0,
+    RUNTIME_SHARING_POD,  /* the pod's containers, as long as the pod is there */
+    RUNTIME_SHARING_NODE, /* the machine and all its pods, until somebody unmounts it */
 };
 
 struct runtime_mount {
@@ -130,6 +161,23 @@ struct runtime_mount {
     const char *target;   /* absolute, in the container */
     const char *sub_path; /* relative, inside the volume; NULL: all of it */
     bool read_only;
+    enum runtime_sharing sharing; /* of privileged containers, in pods with the node's users */
+};
+
+/* A device file for a container's /dev, beside those that every container has. */
+struct runtime_device {
+    const char *path; /* "/dev/dri/card0" */
+    bool block;
+    uint32_t major, minor;
+    uint32_t mode; /* permissions */
+    uint32_t uid, gid;
+};
+
+/* A file or directory of the machine that belongs to a device, such as a driver's library. */
+struct runtime_file {
+    const char *source; /* absolute, on the machine */
+    const char *target; /* absolute, in the container */
+    bool writable;
 };
 
 /* Whose processes a container sees. */
@@ -142,7 +190,10 @@ enum runtime_pids {
 enum runtime_seccomp {
     RUNTIME_SECCOMP_DEFAULT = 0, /* an allow-list with the semantics of Docker's default profile */
     RUNTIME_SECCOMP_UNCONFINED,
+    RUNTIME_SECCOMP_OWN, /* a profile of the machine's own */
 };
+/* The folder of these profiles in the data directory. */
+#define RUNTIME_PROFILES_NAME "seccomp"
 
 struct runtime_container {
     const char *name;    /* unique in the pod, init containers included */
@@ -151,6 +202,10 @@ struct runtime_container {
     /* With init_container: keeps running. The next one starts when this one's startup probe has
      * passed; it ends after the main containers. */
     bool sidecar;
+    /* Of one that was added to a running pod (runtime_add_container): a text of the caller's, which
+     * comes back in the status. It runs once, and nothing waits for it. NULL: it is none. */
+    const char *ephemeral;
+    const char *target;       /* sees the processes of that container, too; NULL: see `pids` */
     const char *message_path; /* absolute, in the container: a file in which it can say why it ends;
                                  NULL: none */
     const char *image;        /* for people and status only */
@@ -178,14 +233,27 @@ struct runtime_container {
     enum runtime_pids pids;
     bool init_process; /* a reaper of ours is PID 1 and passes signals on */
     enum runtime_seccomp seccomp;
+    const char *seccomp_profile; /* OWN: a path in the folder of profiles, without ".." */
     const char *const *caps_add; /* "NET_ADMIN", "CAP_NET_ADMIN" or "ALL" */
     size_t caps_add_count;
     const char *const *caps_drop;
     size_t caps_drop_count;
     struct runtime_resources resources;
     int32_t oom_score_adj; /* -998..1000 */
+    /* What runtime_exec_attach reaches. Without `input`, the program reads nothing. */
+    bool input;
+    bool input_once; /* it ends with the first that attaches to it (not of a terminal) */
+    bool terminal;   /* one pseudo-terminal instead of pipes */
     const struct runtime_mount *mounts;
     size_t mounts_count;
+    const struct runtime_device *devices;
+    size_t devices_count;
+    const struct runtime_file *files;
+    size_t files_count;
+    /* Names of devices that no other pod gets meanwhile: "nvidia.com/gpu=GPU-8f6e". Kept for
+     * whoever gave them. */
+    const char *const *held;
+    size_t held_count;
     int stop_signal; /* 0: SIGTERM */
     struct runtime_probe startup_probe;
     struct runtime_probe readiness_probe;
@@ -219,6 +287,9 @@ struct runtime_pod {
     size_t tag_bytes;
     bool host_network;
     bool host_ipc;
+    /* Its ids from 0 on are those of the node from here on (runtime_choose_users), so that its root
+     * is nobody there; 0: the same. Not with a namespace of the node. */
+    uint32_t users_base;
     const struct runtime_env *sysctls; /* of the pod's own network and IPC: "net.ipv4.tcp_rmem" */
     size_t sysctls_count;
     bool has_fs_group;
@@ -272,7 +343,10 @@ struct runtime_termination {
 
 struct runtime_container_status {
     const char *name;
+    const char *const *held; /* as in the description */
+    size_t held_count;
     bool init_container;
+    const char *ephemeral; /* as in the description */
     enum runtime_container_state state;
     char reason[RUNTIME_REASON_BYTES_MAX];   /* WAITING */
     char message[RUNTIME_MESSAGE_BYTES_MAX]; /* WAITING; RUNNING and not ready: the last answer of
@@ -284,6 +358,9 @@ struct runtime_container_status {
     uint32_t restart_count;
     bool has_terminated; /* `last` holds the most recent end, also while it runs again */
     struct runtime_termination last; /* TERMINATED: this end */
+    /* TERMINATED, with exit code 0: what it wrote to message_path, at most RUNTIME_SAID_BYTES_MAX,
+     * of which last.message has the beginning; "": nothing. */
+    const char *said;
 };
 
 struct runtime_status {

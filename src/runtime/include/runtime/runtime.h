@@ -74,6 +74,10 @@ struct runtime_config {
      * does. */
     void (*keep_layer)(void *user, const char *pod_id, const char *folder);
     void *keep_layer_user;
+    /* The same of a pod whose containers will not run again: `folder` has its own volumes, by their
+     * names. */
+    void (*keep_volumes)(void *user, const char *pod_id, const char *folder);
+    void *keep_volumes_user;
     uint64_t log_file_bytes_max; /* 0: 10 MiB */
     uint32_t log_files_max;      /* per container attempt, the current one included; 0: 5 */
     const char *keeper_exe;      /* NULL: /proc/self/exe; run as `<argv0> keeper` */
@@ -142,21 +146,42 @@ int runtime_connect_edge(const struct runtime *runtime, struct error *error);
 
 /* How many pods it has, those that it took over included. */
 size_t runtime_pods_count(const struct runtime *runtime);
+/* Some pod has this hostPath as a volume. O(pods). */
+bool runtime_uses_path(struct runtime *runtime, const char *host_path);
 
 /* Stops all pods as if by runtime_stop_pod, then ends the keeper; `on_done` is called when nothing
  * is left. The runtime must still be closed. */
 void runtime_shutdown(struct runtime *runtime, uint32_t grace_ms, void (*on_done)(void *user),
                       void *user);
 
+/* Whether pods can have users of their own on this machine, with their files below `data_dir`.
+ * ERROR_UNSUPPORTED, ERROR_IO: no, and why. Before runtime_open, too. */
+int runtime_try_users(const char *data_dir, struct error *error);
+/* `users_base` for a pod that is to start now, or of one that is here. ERROR_LIMIT: all are taken.
+ * O(pods), and reads the machine's accounts. */
+int runtime_choose_users(struct runtime *runtime, const char *pod_id, uint32_t *ret_base,
+                         struct error *error);
+
 /* Copies the description; what follows is reported by on_status. ERROR_EXISTS: that id is here
  * already. ERROR_INVALID, ERROR_LIMIT: nothing was done. */
 int runtime_start_pod(struct runtime *runtime, const struct runtime_pod *pod, struct error *error);
+
+/* Runs one more container in a pod, in its namespaces and volumes; `ephemeral` must be set. Copies
+ * the description. ERROR_NOT_FOUND: no such pod or target; ERROR_CONFLICT: the pod does not run;
+ * ERROR_EXISTS: the name is taken; ERROR_LIMIT, ERROR_INVALID. */
+int runtime_add_container(struct runtime *runtime, const char *pod_id,
+                          const struct runtime_container *container, struct error *error);
 
 /* preStop, stop signal, after `grace_ms` SIGKILL; then everything of the pod is removed, and a
  * status with `gone` is the last. Again with a shorter grace: hurries. `reason` shows in the
  * status. ERROR_NOT_FOUND. */
 int runtime_stop_pod(struct runtime *runtime, const char *id, uint32_t grace_ms, const char *reason,
                      struct error *error);
+
+/* The pod's processes are killed at that time unless a later one is told before, also when this
+ * process hangs or is dead. They start again when a later one is told. Nothing happens if there is
+ * no such pod. */
+void runtime_limit_pod(struct runtime *runtime, const char *id, boot_ms_t until_boot_ms);
 
 /* Replaces the opaque bytes kept with the pod; durable some milliseconds later. */
 int runtime_set_tag(struct runtime *runtime, const char *id, const uint8_t *tag, size_t tag_bytes,
@@ -175,5 +200,10 @@ void runtime_each_pod(const struct runtime *runtime,
 void runtime_each_usage(struct runtime *runtime, bool traffic,
                         void (*each)(void *user, const struct pod_usage *usage), void *user);
 struct usage runtime_machine_usage(struct runtime *runtime);
+/* What the pod of that name used after `since_s` (wall clock), an hour at most, oldest first;
+ * `name` NULL: the machine. Returns the number of points. O(pods). */
+size_t runtime_usage_hour(const struct runtime *runtime, const char *namespace_name,
+                          const char *name, uint32_t since_s,
+                          struct usage_point ret_points[static USAGE_POINTS_MAX]);
 
 #endif

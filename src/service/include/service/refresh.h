@@ -5,6 +5,8 @@
 #ifndef SHOAL_SERVICE_REFRESH_H
 #define SHOAL_SERVICE_REFRESH_H
 
+#include "base/arena.h"
+#include "service/policy.h"
 #include "service/service.h"
 #include "store/store.h"
 
@@ -26,12 +28,19 @@ struct services_source {
      */
     struct bytes (*claim_body)(void *context, const struct wire_claim *claim);
     void *context;
+    uint16_t ingress_ports[2]; /* of the machines; 0: none */
 };
 /* Something is marked that readers may see. */
 bool services_stale(const struct services *services);
 /* Looks at no more than `steps_max` objects and workloads. True: nothing is marked any more. */
 bool services_refresh(struct services *services, const struct services_source *source,
                       size_t steps_max);
+
+/* What NetworkPolicies come to for the pods of the node. After services_refresh is through; the
+ * result lies in `arena`. O(pods of the cluster * peers that policies name). */
+struct policy_result services_fences(const struct services *services,
+                                     const struct services_source *source, uint64_t node,
+                                     struct arena *arena);
 
 /* A Service selects the claim's pod: others may be sending requests to it. As of the last refresh.
  */

@@ -21,11 +21,13 @@
 #include "base/buf.h"
 #include "spec/service.h"
 
+/* A pod, or an address that a user wrote into an Endpoints or EndpointSlice. */
 struct service_endpoint {
-    uint8_t pod_uid[16];
-    uint64_t node;
-    uint32_t ip;          /* IPv4, host order; never 0 */
-    const char *pod_name; /* in the Service's namespace */
+    uint8_t pod_uid[16];   /* of an address: only different from all others */
+    uint64_t node;         /* of an address: 0 */
+    uint32_t ip;           /* IPv4, host order; never 0 */
+    const char *pod_name;  /* in the Service's namespace; "" : an address */
+    const char *node_name; /* of an address, as its author wrote it; else "" */
     /* The pod is known as HOSTNAME.SERVICE.NAMESPACE.svc.cluster.local; "" : it has no name of its
      * own there. */
     const char *hostname;
@@ -48,12 +50,15 @@ struct service {
     uint32_t cluster_ip;
     bool address_taken;
     /* For each port: where the machines listen for it, host order; 0: nowhere. `balancer_ports` are
-     * those of type LoadBalancer. `port_taken`: an older Service has one of them; a node port is
-     * another one then, a balancer port 0. */
+     * those of type LoadBalancer. `port_taken`: an older Service, or the Ingresses if the oldest is
+     * older, have one of them; a node port is another one then, a balancer port 0. */
     const uint16_t *node_ports, *balancer_ports;
     bool port_taken;
     const struct service_endpoint *endpoints; /* in the order of their pods' uids */
     size_t endpoints_count;
+    /* Clients are shown EndpointSlices made from `endpoints`: of pods, or of Endpoints that a user
+     * wrote. False: they stand in EndpointSlices that a user wrote. */
+    bool makes_slices;
     uint64_t revision; /* of the last change of any of this */
 };
 
@@ -90,5 +95,12 @@ uint16_t services_choose_port(const struct services *services, enum spec_protoco
 const struct service *services_at(const struct services *services, uint32_t cluster_ip);
 const struct service *services_at_port(const struct services *services, enum spec_protocol protocol,
                                        uint16_t port);
+/* Where machines take requests for Ingresses: HTTP and HTTPS, 0: nowhere. If a Service is at such a
+ * port (services_at_port), it is older than all of them and has it alone. */
+const uint16_t *services_ingress_ports(const struct services *services);
+/* Appends which ports it wants and others have: "port 80 of the machines leads to Service a/b". */
+void service_ports_taken(const struct services *services, const struct service *service,
+                         struct buf *text);
+void services_ingress_ports_taken(const struct services *services, struct buf *text);
 
 #endif

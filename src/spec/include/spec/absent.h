@@ -23,4 +23,7 @@ const struct spec_absent *spec_absent_find_typed(const char *typed);
 const struct spec_absent *spec_absent_find_resource(const char *group, const char *version,
                                                     const char *plural);
 
+/* Why there is no such kind, and what does its work here: half a sentence. NULL: nothing to say. */
+const char *spec_absent_instead(const char *kind);
+
 #endif

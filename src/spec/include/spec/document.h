@@ -47,6 +47,16 @@ struct spec_path {
     bool map_key; /* key of a map that users fill: printed as labels[key] instead of labels.key */
 };
 
+#define SPEC_PATH_ROOT                                                                             \
+    (&(const struct spec_path){                                                                    \
+        .parent = NULL,                                                                            \
+    })
+#define SPEC_PATH_KEY(parent_, key_) (&(const struct spec_path){.parent = (parent_), .key = (key_)})
+#define SPEC_PATH_MAP_KEY(parent_, key_)                                                           \
+    (&(const struct spec_path){.parent = (parent_), .key = (key_), .map_key = true})
+#define SPEC_PATH_INDEX(parent_, index_)                                                           \
+    (&(const struct spec_path){.parent = (parent_), .index = (index_)})
+
 /* Appends "spec.containers[0].image". */
 void spec_path_format(const struct spec_path *path, struct buf *text);
 

@@ -13,6 +13,8 @@ int64_t field_number(const json_t *json, const char *path, int64_t otherwise);
 bool field_true(const json_t *json, const char *path);
 /* The first object of a list whose `key` is the text `value`; NULL: none. */
 json_t *field_find(const json_t *list, const char *key, const char *value);
+/* The labels by which a workload selects its pods; NULL: none. */
+json_t *field_selector(const json_t *workload);
 /* A condition of status.conditions: "True", "False", "Unknown"; "" when it has none. */
 const char *field_condition(const json_t *object, const char *type);
 

@@ -33,6 +33,16 @@ struct spec_ingress_certificate {
     size_t hosts_count;
 };
 
+/* Which requests go to the Services of a canary instead of those that another Ingress names for the
+ * same host and path. "" : there is no such rule (proxy/canary.h). */
+struct spec_ingress_canary {
+    const char *header, *header_value, *cookie;
+    uint32_t weight, weight_total; /* weight_total 0: the Ingress is no canary */
+    bool mirrors;                  /* it gets copies of the requests, and its answers are dropped */
+    uint32_t errors_max_percent;   /* 100: it is never stopped */
+    const char *stopped;           /* why, and the weight is 0 for it; "" : it is not */
+};
+
 struct spec_ingress {
     const char *namespace_name, *name;
     const char *class_name; /* "" : none */
@@ -41,14 +51,18 @@ struct spec_ingress {
     struct spec_ingress_certificate *certificates;
     size_t certificates_count;
     bool redirects;          /* http to https */
+    bool pods_speak_h2;      /* as gRPC servers do */
     uint64_t body_bytes_max; /* UINT64_MAX: any size */
     uint64_t silence_ms_max;
+    struct spec_ingress_canary canary;
 
     void *memory;
 };
 
 int spec_ingress_decode(struct bytes canonical, struct spec_ingress *ret_ingress,
                         struct error *error);
+/* The IngressClass, as canonical JSON, names this cluster as its controller. */
+bool spec_ingress_class_served(struct bytes body);
 void spec_ingress_fini(struct spec_ingress *ingress); /* zeroed structs are fine */
 
 /* "/api(/|$)(.*)": what people write for ingress-nginx to have the rest of a path as "$2". Returns
@@ -58,8 +72,20 @@ bool spec_ingress_pattern(const char *path, size_t *ret_path_bytes, int *ret_res
 /* What a rewrite-target puts in the place of the path; false: it is not one that fits `rest`.
  * `ret_bytes`: of its beginning; `ret_all`: nothing of the path stays. */
 bool spec_ingress_rewrite(const char *target, int rest, size_t *ret_bytes, bool *ret_all);
+/* "5%"; at most "100%". */
+bool spec_ingress_percent(const char *text, uint32_t *ret_percent);
 /* "8m", "512k", "1g", "100"; 0 is any size. */
 bool spec_ingress_size(const char *text, uint64_t *ret_bytes);
+
+/* Of canary-weight-total: what holds without one, and the least (ingress-nginx takes less for it).
+ */
+#define SPEC_INGRESS_WEIGHT_TOTAL 100
+
+/* "5%": with more errors the cluster stops the canary: it writes why into the second annotation.
+ * The canary goes on when that is taken off. */
+#define SPEC_ANNOTATION_CANARY_ERRORS  "shoal.dev/canary-max-errors"
+#define SPEC_ANNOTATION_CANARY_STOPPED "shoal.dev/canary-stopped"
+#define SPEC_ANNOTATION_CANARY_MIRROR  "shoal.dev/canary-mirror" /* true, false */
 
 #define SPEC_INGRESS_ANNOTATION "nginx.ingress.kubernetes.io/"
 

@@ -18,27 +18,43 @@
 #define SPEC_KINDS(X)                                                                              \
     X(POD, pod)                                                                                    \
     X(DEPLOYMENT, deployment)                                                                      \
+    X(STATEFULSET, statefulset)                                                                    \
     X(DAEMONSET, daemonset)                                                                        \
     X(REPLICASET, replicaset)                                                                      \
+    X(REPLICATIONCONTROLLER, replicationcontroller)                                                \
+    X(CONTROLLERREVISION, controllerrevision)                                                      \
     X(HORIZONTALPODAUTOSCALER, horizontalpodautoscaler)                                            \
     X(SCALEDECISION, scaledecision)                                                                \
     X(JOB, job)                                                                                    \
     X(JOBPROGRESS, jobprogress)                                                                    \
     X(CRONJOB, cronjob)                                                                            \
     X(CRONJOBPROGRESS, cronjobprogress)                                                            \
+    X(PIPELINE, pipeline)                                                                          \
+    X(PIPELINERUN, pipelinerun)                                                                    \
+    X(PIPELINERUNPROGRESS, pipelinerunprogress)                                                    \
+    X(LOADEDIMAGE, loadedimage)                                                                    \
     X(NAMESPACE, namespace)                                                                        \
+    X(LIMITRANGE, limitrange)                                                                      \
+    X(RESOURCEQUOTA, resourcequota)                                                                \
+    X(PODDISRUPTIONBUDGET, poddisruptionbudget)                                                    \
     X(CONFIGMAP, configmap)                                                                        \
     X(SERVICE, service)                                                                            \
     X(ENDPOINTS, endpoints)                                                                        \
     X(ENDPOINTSLICE, endpointslice)                                                                \
     X(INGRESS, ingress)                                                                            \
     X(INGRESSCLASS, ingressclass)                                                                  \
+    X(NETWORKPOLICY, networkpolicy)                                                                \
+    X(PRIORITYCLASS, priorityclass)                                                                \
     X(SECRET, secret)                                                                              \
     X(SERVICEACCOUNT, serviceaccount)                                                              \
     X(ROLE, role)                                                                                  \
     X(CLUSTERROLE, clusterrole)                                                                    \
     X(ROLEBINDING, rolebinding)                                                                    \
     X(CLUSTERROLEBINDING, clusterrolebinding)                                                      \
+    X(PERSISTENTVOLUMECLAIM, persistentvolumeclaim)                                                \
+    X(PERSISTENTVOLUME, persistentvolume)                                                          \
+    X(STORAGECLASS, storageclass)                                                                  \
+    X(VOLUMEBINDING, volumebinding)                                                                \
     X(NODE, node)                                                                                  \
     X(EVENT, event)
 
@@ -87,11 +103,18 @@ struct spec_kind_info {
     const char *plural;      /* "deployments" */
     const char *singular;    /* "deployment" */
     const char *short_name;  /* "deploy"; NULL: none */
-    const char *category;    /* "all": `get all` lists it; NULL: none */
+    bool by_group_only;   /* people type "images.shoal.dev": "images" alone means something else */
+    const char *category; /* "all": `get all` lists it; NULL: none */
     bool namespaced;
-    bool writable;        /* users may apply and delete it */
-    bool scalable;        /* has spec.replicas, and the subresource "scale" */
-    bool rolled_out;      /* its pods are replaced step by step when their template changes */
+    bool writable;   /* users may apply and delete it */
+    bool scalable;   /* has spec.replicas, and the subresource "scale" */
+    bool rolled_out; /* its pods are replaced step by step when their template changes */
+    /* Each version of its pod template is kept as an object of this kind, by which any client lists
+     * the history and goes back in it: &spec_kind_controllerrevision, or the ReplicaSets of a
+     * Deployment. Nothing else is to be done for it, but that `decode` reads
+     * revisionHistoryLimit. NULL: no versions are kept. */
+    const struct spec_kind_info *revisions;
+    bool places_pods;     /* where pods may run depends on its objects */
     bool sealed;          /* its values are sealed before they are stored (api/vault.h) */
     bool name_is_label;   /* its names are RFC 1123 labels: no dots, at most 63 characters */
     bool name_is_segment; /* its names may be all that fits into a URL: "system:auth-delegator" */
@@ -99,6 +122,9 @@ struct spec_kind_info {
      * SPEC_POD_KEYS_MAX. A Pod has none: it is that object. NULL: the kind makes no pods. */
     const char *const *pod_keys;
     bool pods_by_others; /* objects that it makes have these pods: a CronJob's Jobs */
+    /* The Jobs that its controller will make of an object, as users would write them: they must be
+     * allowed to whoever writes it. A new array. NULL: none, or those that `pod_keys` leads to. */
+    json_t *(*jobs)(const json_t *object);
     /* Reads what its controller needs of a canonical object's `spec`, beside the pod's. NULL:
      * nothing. */
     void (*decode)(struct spec_decoder *decoder, const json_t *spec,
@@ -108,6 +134,12 @@ struct spec_kind_info {
      * `metadata` (with labels and annotations) and `pod_spec` are the pod's own. NULL: nothing. */
     void (*individualize)(const json_t *object, const struct spec_pod_place *place,
                           json_t *metadata, json_t *pod_spec);
+    /* Those of them by which a Service may select a single pod: the labels with its name, and with
+     * the number of its slot. NULL: it has none. */
+    const char *name_label, *index_label;
+    /* The host name of each pod is the object's name and the number of its slot, unless the
+     * template has one. NULL: the pod's name is. */
+    bool (*numbers_hosts)(const json_t *object);
     const struct spec_schema_object *schema; /* NULL: nobody writes it */
     /* Reports what may not change from one canonical object to the next, and may change both.
      * NULL: everything may. */

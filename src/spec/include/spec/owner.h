@@ -27,6 +27,9 @@ void spec_progress_key(struct spec_key *key, enum spec_kind progress, const uint
 size_t spec_owners_of(struct bytes canonical, struct spec_owner ret_owners[static SPEC_OWNERS_MAX]);
 /* One more reference, as controllers write it. */
 json_t *spec_owner_reference(const struct spec_key *owner, const uint8_t uid[static 16]);
+/* The same object with one more owner, unless it has SPEC_OWNERS_MAX; as spec_disown. */
+void spec_own(struct bytes canonical, const struct spec_key *owner, const uint8_t uid[static 16],
+              struct buf *ret_body);
 /* The same object without its references to `uid`, as canonical JSON appended to `ret_body`. */
 void spec_disown(struct bytes canonical, const uint8_t uid[static 16], struct buf *ret_body);
 

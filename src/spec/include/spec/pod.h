@@ -86,12 +86,22 @@ struct spec_mount {
     const char *sub_path;  /* in the volume, relative, without ".."; "" : all of it */
     bool sub_path_expands; /* subPathExpr: $(NAME) stands for a variable of the container */
     bool read_only;
+    bool is_shared; /* mountPropagation: Bidirectional */
+};
+
+enum spec_pull_policy {
+    SPEC_PULL_IF_NOT_PRESENT = 0,
+    SPEC_PULL_ALWAYS,
+    SPEC_PULL_NEVER,
 };
 
 enum spec_volume_kind {
     SPEC_VOLUME_EMPTY_DIR = 0,
     SPEC_VOLUME_HOST_PATH,
     SPEC_VOLUME_FILES, /* configMap, secret, downwardAPI, projected */
+    SPEC_VOLUME_CLAIM, /* persistentVolumeClaim */
+    SPEC_VOLUME_NFS,
+    SPEC_VOLUME_IMAGE,
 };
 
 struct spec_volume_item {
@@ -119,6 +129,11 @@ struct spec_volume {
     uint64_t size_limit_bytes; /* emptyDir; 0: none */
     const char *host_path;     /* hostPath; absolute, without ".." */
     enum spec_host_path_type host_path_type;
+    const char *claim;                    /* name of the PersistentVolumeClaim */
+    const char *server, *path;            /* nfs */
+    const char *image;                    /* image */
+    enum spec_pull_policy pull_policy;    /* image */
+    bool read_only;                       /* of a claim or nfs: for all containers */
     const struct spec_volume_item *items; /* files; a later one hides an earlier one */
     size_t items_count;
     bool secret; /* files: some come from a Secret */
@@ -142,6 +157,7 @@ struct spec_action {
     const char *target;              /* http: the path as a request's first line has it */
     const struct spec_pair *headers; /* http; in the order given */
     size_t headers_count;
+    bool tls;               /* http: scheme HTTPS */
     const char *service;    /* grpc; "" : the server as a whole */
     uint32_t sleep_seconds; /* sleep */
 };
@@ -156,12 +172,6 @@ struct spec_probe {
     int64_t grace_seconds; /* liveness, startup: overrides the pod's; -1: not given */
 };
 
-enum spec_pull_policy {
-    SPEC_PULL_IF_NOT_PRESENT = 0,
-    SPEC_PULL_ALWAYS,
-    SPEC_PULL_NEVER,
-};
-
 struct spec_security {
     int64_t run_as_user;  /* SPEC_ID_NONE: the image's user */
     int64_t run_as_group; /* SPEC_ID_NONE: the image's, or the user's primary group */
@@ -169,7 +179,8 @@ struct spec_security {
     bool read_only_root;
     bool no_new_privileges; /* allowPrivilegeEscalation: false */
     bool privileged;
-    bool seccomp_unconfined;            /* false: the default profile */
+    bool seccomp_unconfined;            /* else the following, or the default profile */
+    const char *seccomp_profile;        /* a file of the node's; "": none */
     struct spec_texts capabilities_add; /* "NET_ADMIN", "ALL": upper case, without CAP_ */
     struct spec_texts capabilities_drop;
 };
@@ -187,10 +198,13 @@ struct spec_container {
     const char *name;
     const char *image;
     enum spec_pull_policy pull_policy;
-    bool sidecar;              /* an init container that runs beside the main ones, to their end */
-    const char *message_path;  /* where it writes why it ends */
-    struct spec_texts command; /* count 0: the image's entrypoint */
-    struct spec_texts args;    /* count 0: the image's, unless command is given */
+    bool sidecar; /* an init container that runs beside the main ones, to their end */
+    bool input,
+        input_once; /* people can attach to it and write; once: the first one's end ends it */
+    bool terminal;  /* its standard streams are one */
+    const char *message_path;             /* where it writes why it ends */
+    struct spec_texts command;            /* count 0: the image's entrypoint */
+    struct spec_texts args;               /* count 0: the image's, unless command is given */
     const char *working_directory;        /* "" : the image's */
     const struct spec_env_from *env_from; /* before `env` */
     size_t env_from_count;
@@ -204,6 +218,7 @@ struct spec_container {
     struct spec_security security; /* the pod's settings already folded in */
     struct spec_probe startup, readiness, liveness;
     struct spec_action post_start, pre_stop;
+    const char *stop_signal; /* "SIGINT"; "" : the image's */
 };
 
 /* Whom the containers ask for names. */
@@ -239,6 +254,7 @@ struct spec_pod {
     uint32_t grace_seconds;
     uint32_t active_deadline_seconds; /* so long it may run; 0: for ever */
     bool host_network, host_pid, host_ipc;
+    bool own_users;                  /* hostUsers: false */
     bool share_pids;                 /* its containers see each other's processes */
     const struct spec_pair *sysctls; /* in the order given */
     size_t sysctls_count;
@@ -246,6 +262,7 @@ struct spec_pod {
     const char *subdomain;       /* the Service under whose name the pod has one; "" : none */
     const char *service_account; /* "default" */
     enum spec_token_mount token_mount;
+    bool no_service_links;          /* enableServiceLinks: false */
     struct spec_texts pull_secrets; /* names of Secrets with passwords for registries */
     int64_t fs_group; /* owns the pod's volumes, and all containers are in it; or SPEC_ID_NONE */
     const int64_t *supplemental_groups;

@@ -19,4 +19,7 @@ bool spec_decision_target(const char *key, char ret_target[static SPEC_KEY_TEXT_
 /* `body`: of the decision, canonical; empty: there is none. */
 uint32_t spec_decided_replicas(struct bytes body, uint32_t replicas);
 
+/* The metric of an Ingress or a Service that an autoscaler may go by. */
+#define SPEC_METRIC_REQUESTS "requests-per-second"
+
 #endif

@@ -55,7 +55,8 @@ enum spec_format {
     SPEC_FORMAT_HEADER_NAME,
     SPEC_FORMAT_HEADER_VALUE,
     SPEC_FORMAT_CAPABILITY,
-    SPEC_FORMAT_RESOURCE,
+    SPEC_FORMAT_RESOURCE,     /* of a container */
+    SPEC_FORMAT_AMOUNT,       /* the same, or the storage of a volume claim */
     SPEC_FORMAT_PERCENT,      /* of int-or-string: "25%" */
     SPEC_FORMAT_PORT,         /* of int-or-string: 1-65535 or a port's name */
     SPEC_FORMAT_CONFIG_KEY,   /* a key of a ConfigMap: the name of a file */

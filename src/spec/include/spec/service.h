@@ -62,8 +62,12 @@ void spec_service_fini(struct spec_service *service); /* zeroed structs are fine
 /* What others see of the pods that one version of a workload makes. */
 struct spec_pod_face {
     struct spec_pairs labels;
-    const char *hostname;  /* "" : the pod's name */
-    const char *subdomain; /* the headless Service under whose name the pod has one; "" : none */
+    /* Labels that differ between these pods: their names, and the numbers of their slots. NULL:
+     * none does. */
+    const char *name_label, *index_label;
+    const char *hostname;    /* "" : the pod's name */
+    const char *host_prefix; /* before the number of its slot, of an Indexed Job's pods; "" : no */
+    const char *subdomain;   /* the headless Service under whose name the pod has one; "" : none */
     struct spec_pod_face_port {
         const char *name; /* never "" */
         enum spec_protocol protocol;

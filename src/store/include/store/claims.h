@@ -96,6 +96,7 @@ struct store_claim_brief {
     enum wire_claim_state state;
     bool ready;
     bool instead;
+    bool moves;
     uint32_t rank;
     uint32_t deaths;
     uint64_t object_generation, template_hash;

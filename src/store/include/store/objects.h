@@ -37,6 +37,7 @@ struct store_request {
     uint64_t precondition_hlc;
     const uint8_t *precondition_uid; /* 16 bytes or NULL */
     bool dry_run;                    /* checks everything, writes nothing */
+    bool no_client;                  /* no client ever writes this object: any clock will do */
 };
 
 /*

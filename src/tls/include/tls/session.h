@@ -1,7 +1,7 @@
 /*
- * The server's side of one TLS connection, without any I/O: sealed bytes of the client go in,
- * sealed bytes for it come out. One thread at a time, but not always the same: the handshake is 0.3
- * ms of arithmetic, which the agent leaves to a worker.
+ * One side of a TLS connection, without any I/O: sealed bytes of the peer go in, sealed bytes for
+ * it come out. One thread at a time, but not always the same: the handshake is 0.3 ms of
+ * arithmetic, which the agent leaves to a worker.
  */
 #ifndef SHOAL_TLS_SESSION_H
 #define SHOAL_TLS_SESSION_H
@@ -14,13 +14,17 @@
 struct tls_session;
 
 enum tls_state {
-    TLS_WAITING, /* for more bytes of the client */
+    TLS_WAITING, /* for more bytes of the peer */
     TLS_OPEN,    /* the handshake is done */
-    TLS_ENDED,   /* the client has said that it sends no more */
+    TLS_ENDED,   /* the peer has said that it sends no more */
     TLS_FAILED,  /* this is no TLS, or none that both understand; an alert may have to be sent */
 };
 
+/* The server's side. */
 struct tls_session *tls_session_new(struct tls_identity *identity);
+/* The client's side, whoever the server is: its certificate is not looked at, so this is for
+ * questions whose answers need no trust. */
+struct tls_session *tls_session_new_client(void);
 void tls_session_free(struct tls_session *session); /* NULL is fine */
 
 /* Sealed bytes that have arrived; they are kept until the next call of shake or read. */
@@ -33,7 +37,7 @@ enum tls_state tls_session_read(struct tls_session *session, struct buf *plain);
 bool tls_session_write(struct tls_session *session, struct bytes plain);
 /* Says that nothing more is sent. */
 void tls_session_end(struct tls_session *session);
-/* Moves the sealed bytes for the client to the end of `sealed`. */
+/* Moves the sealed bytes for the peer to the end of `sealed`. */
 void tls_session_take(struct tls_session *session, struct buf *sealed);
 
 #endif

@@ -1,4 +1,4 @@
-# Rules about nodes that say nothing, and rules about other pods.
+# Rules about nodes and other pods that say nothing, or too much.
 apiVersion: v1
 kind: Pod
 metadata: {name: affinity}
@@ -15,7 +15,10 @@ spec:
           - {key: cores, operator: Gt, values: ["1", "2"]}
           - {key: zone, operator: Like, values: [a]}
         - matchFields: [{key: metadata.name, operator: In, values: [m1]}]
-      preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1, preference: {}}]
+      preferredDuringSchedulingIgnoredDuringExecution: [{weight: 0, preference: {}}]
     podAntiAffinity:
-      requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: kubernetes.io/hostname}]
-      preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1}]
+      requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {}}, {topologyKey: a b, matchLabelKeys: [app]}]
+      preferredDuringSchedulingIgnoredDuringExecution: [{weight: 101}]
+  topologySpreadConstraints:
+  - {maxSkew: 0, topologyKey: zone, whenUnsatisfiable: Never}
+  - {maxSkew: 1, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway, minDomains: 2}

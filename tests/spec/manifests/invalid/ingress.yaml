@@ -32,3 +32,31 @@ spec:
   - http:
       paths:
       - {path: /api, pathType: Prefix, backend: {service: {name: a, port: {number: 80}}}}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: canary
+  annotations:
+    nginx.ingress.kubernetes.io/canary: "yes"
+    nginx.ingress.kubernetes.io/canary-weight: 20%
+    nginx.ingress.kubernetes.io/canary-weight-total: "10"
+    nginx.ingress.kubernetes.io/canary-by-header: "X-Canary:"
+    nginx.ingress.kubernetes.io/canary-by-header-value: " beta"
+    nginx.ingress.kubernetes.io/canary-by-header-pattern: "^v[0-9]+$"
+    nginx.ingress.kubernetes.io/canary-by-cookie: a=b
+    shoal.dev/canary-max-errors: "5"
+    shoal.dev/canary-mirror: "yes"
+spec:
+  defaultBackend: {service: {name: a, port: {number: 80}}}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: canary-together
+  annotations:
+    nginx.ingress.kubernetes.io/canary: "true"
+    nginx.ingress.kubernetes.io/canary-weight: "101"
+    nginx.ingress.kubernetes.io/canary-by-header-value: beta
+spec:
+  defaultBackend: {service: {name: a, port: {number: 80}}}

@@ -12,8 +12,8 @@ metadata: {name: a}
 apiVersion: v1
 kind: pod
 ---
-apiVersion: v1
-kind: ReplicationController
+apiVersion: certificates.k8s.io/v1
+kind: CertificateSigningRequest
 ---
 apiVersion: v1
 kind: Whatever

@@ -7,7 +7,7 @@ spec:
   securityContext: {sysctls: [{name: kernel.msgmax, value: "1"}, {name: net.ipv4.tcp_rmem, value: "1 2 3"}]}
   shareProcessNamespace: true
   activeDeadlineSeconds: 0
-  topologySpreadConstraints: [{maxSkew: 1}]
+  readinessGates: [{conditionType: x}]
   runtimeClassName: gvisor
   containers:
   - name: a
@@ -15,5 +15,5 @@ spec:
     tty: true
     envFrom: [{configMapRef: {name: a}}]
     env: [{name: A, valueFrom: {secretKeyRef: {name: a, key: b}}}]
-    securityContext: {seccompProfile: {type: Localhost, localhostProfile: a.json}, seLinuxOptions: {level: s0}}
+    securityContext: {seccompProfile: {type: Localhost, localhostProfile: ../a.json}, seLinuxOptions: {level: s0}}
   volumes: [{name: v}]

@@ -22,3 +22,23 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata: {name: mine}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: shop-next
+  annotations:
+    nginx.ingress.kubernetes.io/canary: "true"
+    nginx.ingress.kubernetes.io/canary-weight: "150"
+    nginx.ingress.kubernetes.io/canary-weight-total: "1000"
+    nginx.ingress.kubernetes.io/canary-by-header: X-Canary
+    nginx.ingress.kubernetes.io/canary-by-header-value: beta
+    nginx.ingress.kubernetes.io/canary-by-cookie: version
+spec:
+  defaultBackend: {service: {name: next, port: {number: 80}}}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: no-canary, annotations: {nginx.ingress.kubernetes.io/canary-weight: "20"}}
+spec:
+  defaultBackend: {service: {name: next, port: {number: 80}}}

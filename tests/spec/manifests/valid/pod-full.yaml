@@ -86,7 +86,7 @@ spec:
       httpGet:
         port: 8080
         path: "ready?of=a b%20c%"
-        scheme: HTTP
+        scheme: HTTPS
         httpHeaders:
         - {name: X-Probe, value: shoal}
       initialDelaySeconds: 2

@@ -1,0 +1,27 @@
+# A project of Docker Compose, on a cluster:
+#   shoal convert -f examples/compose/compose.yaml > visitors.yaml && shoal apply -f visitors.yaml
+# Each machine then counts its visitors at http://ANY-MACHINE:8080/cgi-bin/visits, all with the same number.
+name: visitors
+services:
+  web:
+    image: shoal.example/busybox:1
+    command: httpd -f -p 8000 -h /site
+    environment:
+      COUNTER: http://counter:9000/
+      GREETING: ${GREETING:-Welcome}
+    ports: ["8080:8000"]
+    volumes: ["./pages:/site/cgi-bin:ro"]
+    healthcheck: {test: nc 127.0.0.1 8000 </dev/null, interval: 5s}
+    init: true
+    deploy: {replicas: 3}
+
+  counter:
+    image: shoal.example/busybox:1
+    init: true
+    command: sh -c "while :; do nc -l -p 9000 -e /counter.sh; done"
+    volumes:
+    - numbers:/numbers
+    - ./counter.sh:/counter.sh
+
+volumes:
+  numbers:

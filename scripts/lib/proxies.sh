@@ -1,0 +1,80 @@
+# shellcheck shell=bash
+# The Ingress beside haproxy and nginx, for scripts/bench: one process each on m1, all before the same pod, asked by wrk on m2.
+# shellcheck source=scripts/lib/packages.sh
+source "$SHOAL_ROOT/scripts/lib/packages.sh"
+
+_proxies=$SHOAL_CACHE/proxies
+_proxies_run() { machine_spawn "$1" "$2" env LD_LIBRARY_PATH="$MACHINES_DIR/shared/proxies/usr/lib/x86_64-linux-gnu" "${@:3}"; }
+
+# proxies_start POD_ADDRESS: haproxy at port 8081 and nginx at 8082 of m1, each with one worker and connections that stay open.
+proxies_start() {
+    local folder=$MACHINES_DIR/shared/proxies
+    [[ -x $_proxies/usr/bin/wrk ]] ||
+        packages_unpack "$_proxies" haproxy liblua5.3-0 libopentracing-c-wrapper0 libopentracing1 nginx wrk libluajit2-5.1-2
+    cp -r -- "$_proxies" "$folder"
+    cat >"$folder/haproxy.cfg" <<CONFIG
+global
+    nbthread 1
+defaults
+    mode http
+    timeout connect 5s
+    timeout client 60s
+    timeout server 60s
+    http-reuse always
+    option forwardfor
+listen site
+    bind :8081
+    server pod $1:8080
+CONFIG
+    cat >"$folder/nginx.conf" <<CONFIG
+daemon off;
+user root root;
+worker_processes 1;
+pid /tmp/nginx.pid;
+error_log stderr crit;
+events { worker_connections 4096; }
+http {
+    access_log off;
+    client_body_temp_path /tmp/nginx-body;
+    proxy_temp_path /tmp/nginx-proxy;
+    fastcgi_temp_path /tmp/nginx-fastcgi;
+    uwsgi_temp_path /tmp/nginx-uwsgi;
+    scgi_temp_path /tmp/nginx-scgi;
+    upstream pod { server $1:8080; keepalive 64; }
+    server {
+        listen 8082;
+        location / {
+            proxy_pass http://pod;
+            proxy_http_version 1.1;
+            proxy_set_header Connection "";
+            proxy_set_header X-Forwarded-For \$remote_addr;
+        }
+    }
+}
+CONFIG
+    _proxies_run m1 haproxy "$folder/usr/sbin/haproxy" -db -f "$folder/haproxy.cfg"
+    _proxies_run m1 nginx "$folder/usr/sbin/nginx" -p /tmp -c "$folder/nginx.conf" -e stderr
+}
+
+# proxies_pid NAME: the process that passes requests on, as the host counts.
+proxies_pid() {
+    local pid name=$1
+    [[ $name != shoal ]] || name=shoal-edge
+    for pid in $(machine_pids m1); do
+        # Of nginx the worker, which has a parent of the same name.
+        [[ $(<"/proc/$pid/comm") == "$name" ]] || continue
+        [[ $name != nginx || $(<"/proc/$(awk '/^PPid/ { print $2 }' "/proc/$pid/status")/comm") == nginx ]] || continue
+        printf '%s' "$pid"
+        return 0
+    done
+    return 1
+}
+
+# proxies_load PORT SECONDS: from m2 over 32 connections; prints how many requests were answered with 200.
+proxies_load() {
+    _proxies_run m2 wrk "$MACHINES_DIR/shared/proxies/usr/bin/wrk" -t 1 -c 32 -d "$2" "http://$(machine_address m1):$1/"
+    await $(($2 + 30)) grep -q '^Transfer/sec' "$(machine_log m2 wrk)" || return 1
+    ! grep -E 'Non-2xx|Socket errors' "$(machine_log m2 wrk)" >&2 || return 1
+    sed -n 's/^ *\([0-9]*\) requests in .*/\1/p' "$(machine_log m2 wrk)"
+    : >"$(machine_log m2 wrk)"
+}

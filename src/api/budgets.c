@@ -1,0 +1,184 @@
+#include "budgets.h"
+#include "kinds.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "spec/field.h"
+
+/* Kubernetes' DeletionTimeout and MaxDisruptedPodSize: an eviction that never reached the pod's
+ * node is forgotten after that time. */
+#define EVICTED_MS  120000
+#define EVICTED_MAX 2000
+
+/* ---- pods that were evicted here, whose claims may not say so yet */
+
+bool budget_was_evicted(const struct api *api, const char *pod_uid)
+{
+    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    for (size_t i = 0; i < api->evicted_count; i++)
+        if (api->evicted[i].until_boot_ms > now_boot_ms &&
+            strcmp(api->evicted[i].pod_uid, pod_uid) == 0)
+            return true;
+    return false;
+}
+
+bool budget_note_evicted(struct api *api, const char *pod_uid)
+{
+    boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    size_t kept_count = 0;
+    for (size_t i = 0; i < api->evicted_count; i++)
+        if (api->evicted[i].until_boot_ms > now_boot_ms)
+            api->evicted[kept_count++] = api->evicted[i];
+    api->evicted_count = kept_count;
+    if (kept_count == EVICTED_MAX)
+        return false;
+    MEM_GROW(api->evicted, api->evicted_count, api->evicted_capacity);
+    struct evicted *evicted = &api->evicted[api->evicted_count++];
+    evicted->until_boot_ms = now_boot_ms + EVICTED_MS;
+    (void)snprintf(evicted->pod_uid, sizeof(evicted->pod_uid), "%s", pod_uid);
+    return true;
+}
+
+bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
+{
+    return strcmp(field_condition(pod, "Ready"), "True") == 0 &&
+           field_at(pod, "metadata.deletionTimestamp") == NULL &&
+           !budget_was_evicted(api, field_text(pod, "metadata.uid"));
+}
+
+/* ---- counting */
+
+struct tally {
+    struct api *api;
+    const struct spec_budget *budget;
+    struct spec_budget_pods pods;
+    json_t *owners; /* their uids -> [reference, how many pods of it are there] */
+};
+
+static void add_owned(struct tally *tally, const json_t *pod)
+{
+    json_t *owner = json_array_get(field_at(pod, "metadata.ownerReferences"), 0);
+    const char *uid = field_text(owner, "uid");
+    if (owner == NULL) {
+        tally->pods.wanted++;
+        return;
+    }
+    const json_t *before = json_object_get(tally->owners, uid);
+    json_int_t count = json_integer_value(json_array_get(before, 1)) + 1;
+    (void)json_object_set_new(tally->owners, uid, json_pack("[O, I]", owner, count));
+}
+
+static bool add_pod(void *context, json_t *pod)
+{
+    struct tally *tally = context;
+    if (pod != NULL && spec_budget_selects(tally->budget, pod)) {
+        tally->pods.count++;
+        tally->pods.healthy_count += budget_pod_is_healthy(tally->api, pod);
+        add_owned(tally, pod);
+    }
+    json_decref(pod);
+    return true;
+}
+
+/* What the owner is scaled to; of one that has no such number, its pods that are there. */
+static uint32_t wanted_of(struct api *api, const char *namespace_name, const json_t *entry)
+{
+    const json_t *owner = json_array_get(entry, 0);
+    const struct spec_kind_info *kind =
+        spec_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
+    json_int_t wanted = json_integer_value(json_array_get(entry, 1));
+    if (kind != NULL && kind->scalable) {
+        json_t *object =
+            object_find(api, &(struct resource_path){.kind = kind,
+                                                     .namespace_name = namespace_name,
+                                                     .name = field_text(owner, "name")});
+        wanted = field_number(object, "spec.replicas", wanted);
+        json_decref(object);
+    }
+    return (uint32_t)wanted;
+}
+
+static struct spec_budget_state state_of(struct api *api, const char *namespace_name,
+                                         const struct spec_budget *budget)
+{
+    struct tally tally = {.api = api, .budget = budget, .owners = json_object()};
+    struct list_place place = {.part = 0};
+    const char *uid = NULL;
+    json_t *entry = NULL;
+    (void)pods_each(api, namespace_name, &place, add_pod, &tally);
+    json_object_foreach(tally.owners, uid, entry)
+    {
+        tally.pods.wanted += wanted_of(api, namespace_name, entry);
+    }
+    json_decref(tally.owners);
+    return spec_budget_count(budget, &tally.pods);
+}
+
+/* ---- the budget of a pod */
+
+struct search {
+    const json_t *pod;
+    struct covering *covering;
+};
+
+static bool match_budget(void *context, const struct brain_object *object)
+{
+    struct search *search = context;
+    struct covering *covering = search->covering;
+    struct spec_budget budget;
+    struct spec_key key;
+    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    if (spec_key_parse(object->key, &key) && spec_budget_decode(json, &budget)) {
+        if (!spec_budget_selects(&budget, search->pod)) {
+            spec_budget_fini(&budget);
+        } else if (covering->count++ > 0) {
+            spec_budget_fini(&budget);
+        } else {
+            covering->budget = budget;
+            memcpy(covering->uid, object->uid, sizeof(covering->uid));
+            memcpy(covering->name, key.name, sizeof(covering->name));
+        }
+    }
+    json_decref(json);
+    return true;
+}
+
+void budget_covering(struct api *api, const json_t *pod, struct covering *ret_covering)
+{
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    const char *namespace_name = field_text(pod, "metadata.namespace");
+    struct search search = {.pod = pod, .covering = ret_covering};
+    *ret_covering = (struct covering){.count = 0};
+    brain_each_object(api->host.brain(api->host.context),
+                      spec_key_prefix(&spec_kind_poddisruptionbudget, namespace_name, prefix),
+                      match_budget, &search);
+    if (ret_covering->count > 0)
+        ret_covering->state = state_of(api, namespace_name, &ret_covering->budget);
+}
+
+void budget_covering_fini(struct covering *covering)
+{
+    spec_budget_fini(&covering->budget);
+}
+
+/* ---- status */
+
+json_t *budget_status(struct api *api, const struct brain_object *object)
+{
+    struct spec_budget budget;
+    struct spec_budget_state state = {.expected = 0};
+    struct spec_key key;
+    json_int_t generation = (json_int_t)object->generation;
+    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    if (spec_key_parse(object->key, &key) && spec_budget_decode(json, &budget)) {
+        state = state_of(api, key.namespace_name, &budget);
+        spec_budget_fini(&budget);
+    }
+    json_decref(json);
+    return json_pack("{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", generation,
+                     "disruptionsAllowed", (json_int_t)state.allowed, "currentHealthy",
+                     (json_int_t)state.healthy, "desiredHealthy", (json_int_t)state.desired_healthy,
+                     "expectedPods", (json_int_t)state.expected);
+}

@@ -1,0 +1,76 @@
+/* Stops canaries that fail too often: all proxies read the annotation that is written for it. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "recorder.h"
+#include "spec/canonical.h"
+#include "spec/ingress.h"
+
+/* Where another machine was faster, or the Ingress has changed, there is nothing left to do. */
+static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)user;
+    (void)code;
+    (void)message;
+    (void)object;
+}
+
+static void stop(struct api *api, const struct brain_object *object, const char *reason)
+{
+    struct error error = ERROR_INIT;
+    char *body = NULL;
+    size_t body_bytes;
+    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *annotations = json_object_get(json_object_get(json, "metadata"), "annotations");
+    (void)json_object_set_new(annotations, SPEC_ANNOTATION_CANARY_STOPPED, json_string(reason));
+    if (spec_canonicalize(json, &body, &body_bytes, &error) == 0) {
+        const struct brain_request request = {.verb = BRAIN_REPLACE,
+                                              .key = object->key,
+                                              .body = {(const uint8_t *)body, body_bytes},
+                                              .precondition_hlc = object->version.hlc};
+        record_stopped(api, object, reason);
+        api->host.submit(api->host.context, &request, ignore_reply, NULL);
+    }
+    mem_free(body);
+    json_decref(json);
+}
+
+static bool find_ingress(struct api *api, const char *name, struct brain_object *ret_object)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX], namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
+    struct spec_key key;
+    const char *slash = strchr(name, '/');
+    if (slash == NULL || (size_t)(slash - name) >= sizeof(namespace_name))
+        return false;
+    (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)(slash - name), name);
+    return spec_key_set(&key, SPEC_KIND_INGRESS, namespace_name, slash + 1) &&
+           brain_object(api->host.brain(api->host.context), spec_key_format(&key, text),
+                        ret_object);
+}
+
+bool api_canary_failed(struct api *api, const char *ingress, uint64_t requests_count,
+                       uint64_t failed_count)
+{
+    uint64_t count = requests_count > API_CANARY_REQUESTS ? requests_count : API_CANARY_REQUESTS;
+    struct brain_object object;
+    struct spec_ingress decoded;
+    struct error ignored = ERROR_INIT;
+    char reason[128];
+    if (!find_ingress(api, ingress, &object) ||
+        spec_ingress_decode(object.body, &decoded, &ignored) < 0)
+        return false;
+    uint32_t max_percent = decoded.canary.errors_max_percent;
+    bool stopped = decoded.canary.stopped[0] != '\0';
+    bool is_canary = decoded.canary.weight_total > 0;
+    spec_ingress_fini(&decoded);
+    if (!is_canary || stopped || 100 * failed_count <= max_percent * count)
+        return stopped;
+    (void)snprintf(reason, sizeof(reason),
+                   "%" PRIu64 " of %" PRIu64 " requests at one machine have failed; allowed are "
+                   "%" PRIu32 "%%",
+                   failed_count, requests_count, max_percent);
+    stop(api, &object, reason);
+    return true;
+}

@@ -1,0 +1,262 @@
+/*
+ * Endpoints and EndpointSlices as kinds: those that are made, and behind them in lists those that
+ * users wrote. A Service with a selector has Endpoints that are made; for one without, its author
+ * writes them, or EndpointSlices.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "endpoints.h"
+#include "kinds.h"
+#include "spec/field.h"
+
+static const struct services *table_of(struct api *api)
+{
+    return brain_services(api->host.brain(api->host.context));
+}
+
+static bool has_made_endpoints(const struct service *service)
+{
+    return service != NULL && service->spec != NULL &&
+           service->spec->type != SPEC_SERVICE_EXTERNAL_NAME && service->spec->selector.count > 0;
+}
+
+static size_t made_slices_count(const struct service *service)
+{
+    return service != NULL && service->spec != NULL && service->makes_slices
+               ? endpoints_slices_count(service)
+               : 0;
+}
+
+static size_t made_endpoints_count(const struct service *service)
+{
+    return has_made_endpoints(service) ? 1 : 0;
+}
+
+/* NULL: nobody wrote one of this name. */
+static json_t *find_written(struct api *api, const struct spec_kind_info *kind,
+                            const char *namespace_name, const char *name)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    struct brain_object object;
+    return spec_key_set(&key, kind->kind, namespace_name, name) &&
+                   brain_object(api->host.brain(api->host.context), spec_key_format(&key, text),
+                                &object)
+               ? present_object(api, &object, kind)
+               : NULL;
+}
+
+/* ---- lists */
+
+struct listing {
+    struct api *api;
+    struct list_place *place;
+    list_item add;
+    void *context;
+    json_t *(*present)(struct api *api, const struct service *service, size_t index);
+    size_t (*count)(const struct service *service);
+    bool stopped;
+};
+
+/* `place` has "namespace/name index" of the last one. */
+static bool is_behind(const struct list_place *place, const struct service *service, size_t index)
+{
+    char namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1] = "", name[SPEC_NAME_CHARS_MAX + 1] = "";
+    unsigned long last = 0;
+    if (sscanf(place->after, "%63[^/]/%253s %lu", namespace_name, name, &last) != 3)
+        return true;
+    int order = strcmp(service->namespace_name, namespace_name);
+    if (order == 0)
+        order = strcmp(service->name, name);
+    return order > 0 || (order == 0 && index > last);
+}
+
+static bool add_items(void *context, const struct service *service)
+{
+    struct listing *listing = context;
+    size_t count = listing->count(service);
+    for (size_t i = 0; i < count && !listing->stopped; i++) {
+        if (!is_behind(listing->place, service, i))
+            continue;
+        listing->stopped =
+            !listing->add(listing->context, listing->present(listing->api, service, i));
+        if (!listing->stopped)
+            (void)snprintf(listing->place->after, sizeof(listing->place->after), "%s/%s %zu",
+                           service->namespace_name, service->name, i);
+    }
+    return !listing->stopped;
+}
+
+/* Endpoints that a user wrote before the Service got a selector are those of its pods now. */
+static bool add_written(void *context, json_t *item)
+{
+    const struct listing *listing = context;
+    bool hidden = item != NULL && listing->count == made_endpoints_count &&
+                  has_made_endpoints(services_find(table_of(listing->api),
+                                                   field_text(item, "metadata.namespace"),
+                                                   field_text(item, "metadata.name")));
+    if (!hidden)
+        return listing->add(listing->context, item);
+    json_decref(item);
+    return listing->add(listing->context, NULL);
+}
+
+/* Part 0: made; part 1: written. */
+static bool each(struct listing *listing, const struct spec_kind_info *kind,
+                 const char *namespace_name)
+{
+    if (listing->place->part == 0)
+        services_each(table_of(listing->api), namespace_name[0] != '\0' ? namespace_name : NULL,
+                      add_items, listing);
+    if (listing->stopped)
+        return false;
+    if (listing->place->part == 0)
+        *listing->place = (struct list_place){.part = 1};
+    return objects_each(listing->api, kind, namespace_name, listing->place, add_written, listing);
+}
+
+bool endpoints_each(struct api *api, const char *namespace_name, struct list_place *place,
+                    list_item add, void *context)
+{
+    struct listing listing = {.api = api,
+                              .place = place,
+                              .add = add,
+                              .context = context,
+                              .present = endpoints_present,
+                              .count = made_endpoints_count};
+    return each(&listing, &spec_kind_endpoints, namespace_name);
+}
+
+bool endpointslices_each(struct api *api, const char *namespace_name, struct list_place *place,
+                         list_item add, void *context)
+{
+    struct listing listing = {.api = api,
+                              .place = place,
+                              .add = add,
+                              .context = context,
+                              .present = endpoints_present_slice,
+                              .count = made_slices_count};
+    return each(&listing, &spec_kind_endpointslice, namespace_name);
+}
+
+/* ---- one */
+
+json_t *endpoints_find(struct api *api, const char *namespace_name, const char *name)
+{
+    const struct service *service = services_find(table_of(api), namespace_name, name);
+    return has_made_endpoints(service)
+               ? endpoints_present(api, service, 0)
+               : find_written(api, &spec_kind_endpoints, namespace_name, name);
+}
+
+/* "web-0" */
+static json_t *find_made_slice(struct api *api, const char *namespace_name, const char *name)
+{
+    char service_name[SPEC_NAME_CHARS_MAX + 1];
+    const char *dash = strrchr(name, '-');
+    if (dash == NULL || dash[1] < '0' || dash[1] > '9' || strlen(dash) > 4)
+        return NULL;
+    (void)snprintf(service_name, sizeof(service_name), "%.*s", (int)(dash - name), name);
+    const struct service *service = services_find(table_of(api), namespace_name, service_name);
+    size_t index = strtoul(dash + 1, NULL, 10);
+    return index < made_slices_count(service) ? endpoints_present_slice(api, service, index) : NULL;
+}
+
+json_t *endpointslices_find(struct api *api, const char *namespace_name, const char *name)
+{
+    json_t *written = find_written(api, &spec_kind_endpointslice, namespace_name, name);
+    return written != NULL ? written : find_made_slice(api, namespace_name, name);
+}
+
+/* ---- writing */
+
+bool endpoints_choose(struct api_connection *connection, const struct resource_path *path,
+                      json_t *json)
+{
+    const char *name = field_text(json, "metadata.name");
+    if (!has_made_endpoints(services_find(table_of(connection->api), path->namespace_name, name)))
+        return true;
+    respond_failure(connection, 422, "Invalid", NULL,
+                    "metadata.name: the Service %s has a selector, so its endpoints are its pods; "
+                    "remove spec.selector there to write them by hand",
+                    name);
+    return false;
+}
+
+bool endpointslices_choose(struct api_connection *connection, const struct resource_path *path,
+                           json_t *json)
+{
+    const char *name = field_text(json, "metadata.name");
+    json_t *written =
+        find_written(connection->api, &spec_kind_endpointslice, path->namespace_name, name);
+    json_t *made =
+        written == NULL ? find_made_slice(connection->api, path->namespace_name, name) : NULL;
+    if (made != NULL)
+        respond_failure(connection, 409, "AlreadyExists", NULL,
+                        "endpointslices.discovery.k8s.io \"%s\" already exists: it is made by the "
+                        "cluster; take another name",
+                        name);
+    json_decref(written);
+    json_decref(made);
+    return made == NULL;
+}
+
+/* ---- what watches are told */
+
+/* `there`: it is shown now. */
+static void note(struct api *api, enum spec_kind kind, const char *namespace_name, const char *name,
+                 bool there)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    if (!spec_key_set(&key, kind, namespace_name, name))
+        return;
+    (void)spec_key_format(&key, text);
+    uint64_t hash = hash64(text, strlen(text), 0);
+    bool was = keyset_has(&api->endpoints, hash);
+    if (there != was)
+        keyset_set(&api->endpoints, hash, there);
+    if (api->services_known && (there || was))
+        (void)change_note(api, text,
+                          !there ? EFFECT_VANISHED
+                          : was  ? EFFECT_CHANGED
+                                 : EFFECT_APPEARED,
+                          (struct bytes){.data = NULL});
+}
+
+static bool note_service(void *context, const struct service *service)
+{
+    struct api *api = context;
+    size_t count = made_slices_count(service);
+    note(api, SPEC_KIND_ENDPOINTS, service->namespace_name, service->name,
+         has_made_endpoints(service));
+    for (size_t i = 0; i < ENDPOINTS_SLICES_MAX; i++) {
+        struct buf name = BUF_INIT;
+        buf_printf(&name, "%s-%zu", service->name, i);
+        note(api, SPEC_KIND_ENDPOINTSLICE, service->namespace_name, buf_text(&name), i < count);
+        buf_fini(&name);
+    }
+    /* Its machines, or its address. */
+    if (api->services_known && service->spec != NULL &&
+        (service->spec->type == SPEC_SERVICE_LOAD_BALANCER || service->address_taken ||
+         service->port_taken)) {
+        char text[SPEC_KEY_TEXT_BYTES_MAX];
+        struct spec_key key;
+        if (spec_key_set(&key, SPEC_KIND_SERVICE, service->namespace_name, service->name))
+            (void)change_note(api, spec_key_format(&key, text), EFFECT_CHANGED,
+                              (struct bytes){.data = NULL});
+    }
+    return true;
+}
+
+void api_services_changed(struct api *api)
+{
+    const struct services *services = brain_services(api->host.brain(api->host.context));
+    if (!services_each_changed(services, api->services_revision, note_service, api))
+        services_each(services, NULL, note_service, api);
+    api->services_revision = services_revision(services);
+    api->services_known = true;
+}

@@ -1,0 +1,180 @@
+/* pods/ephemeralcontainers, by which `kubectl debug` looks into running pods. The pod's node keeps
+ * what is added with the pod, and tells it in the pod's claim; nothing is stored elsewhere. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/memory.h"
+#include "kinds.h"
+#include "spec/field.h"
+#include "upgrade.h"
+
+struct addition {
+    struct api_connection *connection; /* NULL: the client is gone */
+    json_t *pod;                       /* as it will be shown */
+};
+
+static void abandon(void *state)
+{
+    ((struct addition *)state)->connection = NULL;
+}
+
+static void on_added(void *user, const struct error *error)
+{
+    struct addition *addition = user;
+    struct api_connection *connection = addition->connection;
+    if (connection != NULL) {
+        connection->ongoing = (struct ongoing){.state = NULL};
+        if (error != NULL)
+            respond_error(connection, error->code, error->message);
+        else
+            respond_json(connection, 200, json_incref(addition->pod));
+    }
+    json_decref(addition->pod);
+    mem_free(addition);
+}
+
+/* The one container that the body has and the pod has not. NULL: answered. */
+static json_t *find_new(struct api_connection *connection, const json_t *pod, const json_t *wanted)
+{
+    const json_t *there = field_at(pod, "spec.ephemeralContainers");
+    const json_t *list = field_at(wanted, "spec.ephemeralContainers");
+    json_t *found = NULL;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *container = json_array_get(list, i);
+        const char *name = field_text(container, "name");
+        if (field_find(there, "name", name) != NULL)
+            continue;
+        if (found != NULL || name[0] == '\0') {
+            respond_failure(connection, 422, "Invalid", NULL, "spec.ephemeralContainers: %s",
+                            found != NULL ? "add one at a time" : "each needs a name");
+            return NULL;
+        }
+        found = container;
+    }
+    if (found == NULL)
+        respond_json(connection, 200, json_incref((json_t *)(uintptr_t)pod));
+    return found;
+}
+
+/* What Kubernetes does not take either. False: answered. */
+static bool is_plain(struct api_connection *connection, const json_t *container)
+{
+    static const char *const unwanted[] = {"ports",        "livenessProbe", "readinessProbe",
+                                           "startupProbe", "lifecycle",     "restartPolicy"};
+    const char *field = NULL;
+    for (size_t i = 0; i < sizeof(unwanted) / sizeof(unwanted[0]); i++)
+        if (json_object_get(container, unwanted[i]) != NULL)
+            field = unwanted[i];
+    if (json_object_size(json_object_get(container, "resources")) > 0)
+        field = "resources";
+    if (field != NULL)
+        respond_failure(connection, 422, "Invalid", NULL,
+                        "spec.ephemeralContainers[].%s: cannot be set for Ephemeral Containers",
+                        field);
+    return field == NULL;
+}
+
+/* A Pod with this container alone, in the place of that one: what checks and starts pods checks and
+ * starts it. */
+static json_t *pod_around(const json_t *pod, const json_t *container)
+{
+    static const char *const others[] = {"containers", "initContainers", "ephemeralContainers",
+                                         "nodeName"};
+    json_t *spec = json_copy(json_object_get(pod, "spec"));
+    json_t *only = json_copy((json_t *)(uintptr_t)container);
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+        (void)json_object_del(spec, others[i]);
+    (void)json_object_del(only, "targetContainerName");
+    (void)json_object_set_new(spec, "containers", json_pack("[o]", only));
+    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "v1", "kind", "Pod", "metadata",
+                     "name", field_text(pod, "metadata.name"), "namespace",
+                     field_text(pod, "metadata.namespace"), "spec", spec);
+}
+
+/* As the pod will have it. */
+static void show(json_t *pod, json_t *container)
+{
+    json_t *spec = json_object_get(pod, "spec");
+    json_t *list = json_object_get(spec, "ephemeralContainers");
+    list = list != NULL ? json_copy(list) : json_array();
+    (void)json_array_append(list, container);
+    (void)json_object_set_new(spec, "ephemeralContainers", list);
+}
+
+static void add(struct api_connection *connection, const struct wire_claim *claim, json_t *pod,
+                json_t *container)
+{
+    const struct api_host *host = &connection->api->host;
+    struct spec_object object;
+    struct spec_issues issues;
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    json_t *around = pod_around(pod, container);
+    char *text = json_dumps(container, JSON_COMPACT);
+    int result = spec_load_json_as(around, NULL, SPEC_UNKNOWN_REFUSED, &object, &issues);
+    if (result < 0)
+        respond_issues(connection, 422, "Invalid", &issues);
+    else if (strlen(text) > WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX)
+        respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
+                        "an ephemeral container is described in at most %d bytes",
+                        WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX);
+    else if (admission_allows(connection, spec_key_format(&object.key, key), &object)) {
+        struct addition *addition = MEM_NEW(struct addition);
+        addition->connection = connection;
+        addition->pod = json_incref(pod);
+        show(pod, container);
+        connection->ongoing = (struct ongoing){.state = addition, .abandon = abandon};
+        (void)snprintf(key, sizeof(key), "%s/%s", object.key.namespace_name, object.key.name);
+        host->ephemeral_add(host->context, claim->pod_uid, key,
+                            (struct bytes){(const uint8_t *)object.canonical, object.size_bytes},
+                            field_text(container, "targetContainerName"), text, on_added, addition);
+    }
+    if (result == 0)
+        spec_object_fini(&object);
+    spec_issues_fini(&issues);
+    free(text);
+    json_decref(around);
+}
+
+static void serve(struct api_connection *connection, const struct wire_claim *claim)
+{
+    json_t *body = json_loadb(buf_text(&connection->request.body),
+                              connection->request.body.size_bytes, 0, NULL);
+    json_t *pod = pods_present(connection->api, claim);
+    if (!json_is_object(body) || pod == NULL)
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "the body is a Pod or a merge patch of one, in JSON");
+    else {
+        json_t *container = find_new(connection, pod, body);
+        if (container != NULL && is_plain(connection, container))
+            add(connection, claim, pod, container);
+    }
+    json_decref(body);
+    json_decref(pod);
+}
+
+void ephemeral_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    if (connection->request.method == HTTP_GET)
+        objects_handle(connection, &(struct resource_path){.kind = path->kind,
+                                                           .namespace_name = path->namespace_name,
+                                                           .name = path->name});
+    else
+        upgrade_lead(connection, path, "debug", "nothing can be added to it", serve);
+}
+
+void ephemeral_show(const struct wire_claim *claim, json_t *spec)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < claim->containers_count; i++) {
+        struct bytes text = claim->containers[i].ephemeral;
+        json_t *container = text.size_bytes > 0
+                                ? json_loadb((const char *)text.data, text.size_bytes, 0, NULL)
+                                : NULL;
+        if (container != NULL)
+            (void)json_array_append_new(list, container);
+    }
+    if (json_array_size(list) > 0)
+        (void)json_object_set(spec, "ephemeralContainers", list);
+    json_decref(list);
+}

@@ -1,0 +1,78 @@
+/* Logs of pods that are gone: the nodes where they ran keep the last ones, and are asked. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "base/memory.h"
+#include "gather.h"
+#include "kinds.h"
+
+struct search {
+    uint64_t node;
+    json_int_t ended; /* 0: nobody has it */
+};
+
+/* {"node": "0123456789abcdef", "ended": MILLISECONDS}; 0: nothing of it is here. */
+static json_t *answer(struct api *api, const char *namespace_name, const char *name)
+{
+    char node[20];
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, relay_self(api));
+    return json_pack("{s:s, s:I}", "node", node, "ended",
+                     (json_int_t)api->host.log_ended_when(api->host.context, namespace_name, name));
+}
+
+void logs_ended_handle(struct api_connection *connection)
+{
+    const char *namespace_name = request_query(&connection->request, "namespace");
+    const char *name = request_query(&connection->request, "name");
+    if (namespace_name == NULL || name == NULL)
+        respond_failure(connection, 400, "BadRequest", NULL, "name a pod and its namespace");
+    else
+        respond_json(connection, 200, answer(connection->api, namespace_name, name));
+}
+
+static void take(void *state, const json_t *answer)
+{
+    struct search *search = state;
+    json_int_t ended = json_integer_value(json_object_get(answer, "ended"));
+    const char *node = json_string_value(json_object_get(answer, "node"));
+    if (ended <= search->ended || node == NULL)
+        return;
+    search->ended = ended;
+    search->node = strtoull(node, NULL, 16);
+}
+
+static void finish(void *state, struct api_connection *connection)
+{
+    const struct search *search = state;
+    const struct resource_path *path = &connection->request.subject;
+    if (search->ended == 0)
+        pods_refuse_unplaced(connection, path, "it has no logs");
+    else if (search->node == relay_self(connection->api))
+        logs_serve_ended(connection, path);
+    else
+        relay(connection, search->node, "the node of this pod");
+}
+
+static const struct gather_handler handler = {.take = take, .finish = finish, .free = mem_free};
+
+void logs_find_ended(struct api_connection *connection, const struct resource_path *path)
+{
+    json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
+    json_decref(pod);
+    if (pod != NULL) {
+        pods_refuse_unplaced(connection, path, "it has no logs");
+        return;
+    }
+    if (connection->from_peer) {
+        logs_serve_ended(connection, path);
+        return;
+    }
+    /* Names of objects need no escaping (RFC 3986 2.3). */
+    struct buf url = BUF_INIT;
+    buf_printf(&url, "/shoal/v1/ended?namespace=%s&name=%s", path->namespace_name, path->name);
+    gather(connection, buf_text(&url), answer(connection->api, path->namespace_name, path->name),
+           &handler, MEM_NEW(struct search));
+    buf_fini(&url);
+}

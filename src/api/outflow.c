@@ -1,0 +1,66 @@
+#include "outflow.h"
+
+#include "base/memory.h"
+
+#define READ_BYTES ((size_t)64 << 10)
+
+struct outflow {
+    struct api_connection *connection;
+    struct outflow_source source;
+    void *handle;
+};
+
+struct outflow *outflow_new(struct api_connection *connection, const struct outflow_source *source)
+{
+    struct outflow *outflow = MEM_NEW(struct outflow);
+    *outflow = (struct outflow){.connection = connection, .source = *source};
+    return outflow;
+}
+
+void outflow_free(struct outflow *outflow)
+{
+    mem_free(outflow);
+}
+
+static void abandon(void *state)
+{
+    struct outflow *outflow = state;
+    outflow->source.close(outflow->connection->api->host.context, outflow->handle);
+    mem_free(outflow);
+}
+
+void outflow_on_more(void *state)
+{
+    struct outflow *outflow = state;
+    struct api_connection *connection = outflow->connection;
+    void *context = connection->api->host.context;
+    enum api_log_state next = API_LOG_MORE;
+    struct error error = ERROR_INIT;
+    struct buf data = BUF_INIT;
+    int result = 0;
+    while (result == 0 && next == API_LOG_MORE &&
+           connection->transport.queued_bytes(connection->transport.context) < WRITE_AHEAD_BYTES) {
+        buf_clear(&data);
+        result = outflow->source.read(context, outflow->handle, &data, READ_BYTES, &next, &error);
+        respond_chunk(connection, (struct bytes){data.data, data.size_bytes});
+    }
+    buf_fini(&data);
+    if (result == 0 && next != API_LOG_END)
+        return;
+    connection->ongoing = (struct ongoing){.state = NULL};
+    abandon(outflow);
+    if (result == 0)
+        respond_end(connection);
+    else
+        respond_raw_end(connection);
+}
+
+void outflow_begin(struct outflow *outflow, void *handle)
+{
+    struct api_connection *connection = outflow->connection;
+    outflow->handle = handle;
+    connection->ongoing =
+        (struct ongoing){.state = outflow, .abandon = abandon, .writable = outflow_on_more};
+    respond_begin(connection, 200, "application/octet-stream");
+    outflow_on_more(outflow);
+}

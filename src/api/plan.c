@@ -1,0 +1,23 @@
+/* POST .../{plural}/{name}/plan: what the workload in the body would do to pods, if it were
+ * written. Shoal's own. */
+#include "api_internal.h"
+
+void plan_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    const struct api_host *host = &connection->api->host;
+    struct spec_object object;
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    json_t *json = body_document(connection);
+    if (json == NULL)
+        return;
+    shown_leave_out(connection->api, path, json);
+    if (body_check(connection, path, json, &object)) {
+        const struct bytes body = {(const uint8_t *)object.canonical, object.size_bytes};
+        respond_json(connection, 200,
+                     json_pack("{s:s, s:o}", "kind", "Plan", "pods",
+                               brain_plan(host->brain(host->context),
+                                          spec_key_format(&object.key, key), body)));
+        spec_object_fini(&object);
+    }
+    json_decref(json);
+}

@@ -1,0 +1,71 @@
+/* PriorityClasses: the two that are always there, and those that users write. */
+#include <stdio.h>
+#include <string.h>
+
+#include "api_internal.h"
+#include "kinds.h"
+#include "spec/priority.h"
+
+static json_t *present_builtin(size_t index)
+{
+    const struct spec_priority_builtin *builtin = &spec_priority_builtins[index];
+    return json_pack("{s:s, s:s, s:{s:s, s:s}, s:I, s:s, s:s}", "apiVersion",
+                     spec_kind_priorityclass.api_version, "kind", spec_kind_priorityclass.name,
+                     "metadata", "name", builtin->name, "resourceVersion", "1", "value",
+                     (json_int_t)builtin->value, "description", builtin->description,
+                     "preemptionPolicy", "PreemptLowerPriority");
+}
+
+bool priorityclasses_is_builtin(const char *name)
+{
+    return spec_priority_builtin_find(name) < SPEC_PRIORITY_BUILTINS_COUNT;
+}
+
+bool priorityclasses_each(struct api *api, const char *namespace_name, struct list_place *place,
+                          list_item add, void *context)
+{
+    size_t first = place->after[0] != '\0' ? spec_priority_builtin_find(place->after) + 1 : 0;
+    for (size_t i = first; place->part == 0 && i < SPEC_PRIORITY_BUILTINS_COUNT; i++) {
+        if (!add(context, present_builtin(i)))
+            return false;
+        (void)snprintf(place->after, sizeof(place->after), "%s", spec_priority_builtins[i].name);
+    }
+    if (place->part == 0)
+        *place = (struct list_place){.part = 1};
+    return objects_each(api, &spec_kind_priorityclass, namespace_name, place, add, context);
+}
+
+static bool find_object(struct api *api, const char *name, struct brain_object *ret_object)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    return spec_key_set(&key, SPEC_KIND_PRIORITYCLASS, NULL, name) &&
+           brain_object(api->host.brain(api->host.context), spec_key_format(&key, text),
+                        ret_object);
+}
+
+json_t *priorityclasses_find(struct api *api, const char *namespace_name, const char *name)
+{
+    struct brain_object object;
+    size_t builtin = spec_priority_builtin_find(name);
+    (void)namespace_name;
+    if (builtin < SPEC_PRIORITY_BUILTINS_COUNT)
+        return present_builtin(builtin);
+    return find_object(api, name, &object) ? present_object(api, &object, &spec_kind_priorityclass)
+                                           : NULL;
+}
+
+void priorityclasses_check(struct api_connection *connection, const char *name)
+{
+    struct brain_object object;
+    struct buf warning = BUF_INIT;
+    if (name[0] == '\0' || priorityclasses_is_builtin(name) ||
+        find_object(connection->api, name, &object))
+        return;
+    buf_printf(
+        &warning,
+        "there is no PriorityClass %s yet; until there is, the pods have the default priority",
+        name);
+    respond_warning(connection, buf_text(&warning));
+    buf_fini(&warning);
+}

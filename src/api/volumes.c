@@ -1,0 +1,95 @@
+/* PersistentVolumeClaims and PersistentVolumes as clients see them: joined with what they are bound
+ * to (spec/volume.h). */
+#include <string.h>
+
+#include "api_internal.h"
+#include "kinds.h"
+#include "spec/field.h"
+#include "spec/owner.h"
+#include "spec/volume.h"
+
+static struct brain *brain_of(struct api *api)
+{
+    return api->host.brain(api->host.context);
+}
+
+static bool find_binding(struct api *api, const struct brain_object *claim,
+                         struct spec_binding *ret_binding)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    struct brain_object object;
+    return spec_binding_key(claim->key, claim->uid, key) &&
+           brain_object(brain_of(api), key, &object) && spec_binding_read(object.body, ret_binding);
+}
+
+void claim_enrich(struct api *api, const struct brain_object *object, json_t *json)
+{
+    struct spec_binding binding;
+    if (find_binding(api, object, &binding))
+        (void)json_object_set_new(json_object_get(json, "spec"), "volumeName",
+                                  json_string(binding.volume));
+}
+
+json_t *claim_status(struct api *api, const struct brain_object *object)
+{
+    struct spec_binding binding;
+    if (!find_binding(api, object, &binding))
+        return json_pack("{s:s}", "phase", "Pending");
+    json_t *json = present_body(api, object);
+    const char *node = binding.anywhere ? NULL : binding.node_name;
+    json_t *status =
+        json_pack("{s:s, s:O*, s:{s:O*}, s:{s:s*}}", "phase", "Bound", "accessModes",
+                  field_at(json, "spec.accessModes"), "capacity", "storage",
+                  field_at(json, "spec.resources.requests.storage"), "shoal", "node", node);
+    json_decref(json);
+    return status;
+}
+
+struct holder_search {
+    const char *volume;
+    bool found;
+};
+
+static bool note_holder(void *context, const struct brain_object *object)
+{
+    struct holder_search *search = context;
+    struct spec_binding binding;
+    search->found =
+        spec_binding_read(object->body, &binding) && strcmp(binding.volume, search->volume) == 0;
+    return !search->found;
+}
+
+/* Of one that a user has described: its claims say so. O(bindings). */
+static bool is_held(struct api *api, const char *volume)
+{
+    struct holder_search search = {.volume = volume};
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    brain_each_object(brain_of(api), spec_key_prefix(&spec_kind_volumebinding, NULL, prefix),
+                      note_holder, &search);
+    return search.found;
+}
+
+static bool has_claim(struct api *api, const json_t *volume)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct brain_object claim;
+    uint8_t uid[16];
+    return spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM,
+                        field_text(volume, "spec.claimRef.namespace"),
+                        field_text(volume, "spec.claimRef.name")) &&
+           brain_object(brain_of(api), spec_key_format(&key, text), &claim) &&
+           spec_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
+           memcmp(claim.uid, uid, sizeof(uid)) == 0;
+}
+
+json_t *volume_status(struct api *api, const struct brain_object *object)
+{
+    json_t *json = present_body(api, object);
+    bool named = field_text(json, "spec.claimRef.uid")[0] != '\0';
+    const char *phase = named ? (has_claim(api, json) ? "Bound" : "Released")
+                        : is_held(api, field_text(json, "metadata.name")) ? "Bound"
+                                                                          : "Available";
+    json_decref(json);
+    return json_pack("{s:s}", "phase", phase);
+}

@@ -1,0 +1,71 @@
+/* /shoal/v1/volumes: what the volumes of claims take of each machine's disk, and which ones are in
+ * the trash. /shoal/v1/volumes/here is what one machine knows. */
+#include "api_internal.h"
+#include "base/memory.h"
+#include "gather.h"
+
+struct listing {
+    struct api_connection *connection; /* NULL: the client is gone */
+    bool only_here;
+};
+
+static void abandon(void *state)
+{
+    ((struct listing *)state)->connection = NULL;
+}
+
+/* ---- of all machines */
+
+static void take(void *state, const json_t *answer)
+{
+    (void)json_array_append_new(state, json_deep_copy(answer));
+}
+
+static void finish(void *state, struct api_connection *connection)
+{
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:O}", "kind", "VolumeUsageList", "items", state));
+}
+
+static void release(void *state)
+{
+    json_decref(state);
+}
+
+static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
+
+/* ---- of this one */
+
+static void on_measured(void *user, json_t *volumes)
+{
+    struct listing *listing = user;
+    struct api_connection *connection = listing->connection;
+    if (connection != NULL)
+        connection->ongoing = (struct ongoing){.state = NULL};
+    if (connection == NULL)
+        json_decref(volumes);
+    else if (listing->only_here)
+        respond_json(connection, 200, volumes);
+    else
+        gather(connection, "/shoal/v1/volumes/here", volumes, &handler, json_array());
+    mem_free(listing);
+}
+
+static void begin(struct api_connection *connection, bool only_here)
+{
+    const struct api_host *host = &connection->api->host;
+    struct listing *listing = MEM_NEW(struct listing);
+    *listing = (struct listing){.connection = connection, .only_here = only_here};
+    connection->ongoing = (struct ongoing){.state = listing, .abandon = abandon, .times_out = true};
+    host->volumes_measure(host->context, on_measured, listing);
+}
+
+void volumes_list(struct api_connection *connection)
+{
+    begin(connection, false);
+}
+
+void volumes_here(struct api_connection *connection)
+{
+    begin(connection, true);
+}

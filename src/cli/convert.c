@@ -1,0 +1,314 @@
+/* shoal convert: a Compose file as Kubernetes manifests. This reads what the file refers to. */
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/base64.h"
+#include "base/memory.h"
+#include "composefile/composefile.h"
+#include "output.h"
+#include "spec/yaml_out.h"
+
+#define FILES_IN_FOLDER_MAX 50
+#define NAME_CHARS          "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+static const char *const usual_names[] = {"compose.yaml", "compose.yml", "docker-compose.yaml",
+                                          "docker-compose.yml"};
+
+static const struct cli_option options[] = {
+    {.name = "filename",
+     .letter = 'f',
+     .value = "FILE",
+     .help = "the Compose file, or - for stdin [compose.yaml or docker-compose.yml, here]"},
+    {.name = "profile",
+     .value = "NAME",
+     .help = "with the services of this profile, too",
+     .many = true},
+    {.name = "project-name",
+     .letter = 'p',
+     .value = "NAME",
+     .help = "for labels and images [the file's `name`, or its folder]"},
+    {.name = NULL},
+};
+
+struct converting {
+    struct cli *cli;
+    const char *name;  /* of the file, for messages */
+    char *folder;      /* where it is, absolute */
+    json_t *variables; /* of the file .env beside it */
+};
+
+/* ---- files */
+
+/* -1 with ERROR_LIMIT: it is too large to travel along. */
+static int read_small(const char *path, struct buf *text, struct error *error)
+{
+    char piece[65536];
+    size_t size_bytes = 0;
+    FILE *file = fopen(path, "rbe");
+    if (file == NULL)
+        return error_set_errno(error, errno, "cannot read %s", path);
+    while ((size_bytes = fread(piece, 1, sizeof(piece), file)) > 0 &&
+           text->size_bytes <= COMPOSEFILE_CARRIED_BYTES_MAX)
+        buf_append(text, piece, size_bytes);
+    int result = 0;
+    if (ferror(file) != 0)
+        result = error_set_errno(error, errno, "cannot read %s", path);
+    else if (text->size_bytes > COMPOSEFILE_CARRIED_BYTES_MAX)
+        result = error_set(error, ERROR_LIMIT, "%s has more than %zu bytes", path,
+                           COMPOSEFILE_CARRIED_BYTES_MAX);
+    (void)fclose(file);
+    return result;
+}
+
+static int add_file(const char *path, json_t *files, struct error *error)
+{
+    const char *name = strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path;
+    struct buf text = BUF_INIT, encoded = BUF_INIT;
+    int result = 0;
+    if (name[0] == '\0' || name[strspn(name, NAME_CHARS)] != '\0')
+        result = error_set(error, ERROR_LIMIT, "%s: no key of a ConfigMap can be called so", name);
+    else
+        result = read_small(path, &text, error);
+    if (result == 0) {
+        base64_encode((struct bytes){text.data, text.size_bytes}, &encoded);
+        (void)json_object_set_new(files, name, json_string(buf_text(&encoded)));
+    }
+    buf_fini(&text);
+    buf_fini(&encoded);
+    return result;
+}
+
+static int choose(const struct dirent *entry)
+{
+    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+}
+
+/* Few small files, and no folder among them. */
+static int add_folder(const char *folder, json_t *files, struct error *error)
+{
+    struct dirent **entries = NULL;
+    struct stat about;
+    size_t sum_bytes = 0;
+    int count = scandir(folder, &entries, choose, alphasort);
+    int result = count < 0 ? error_set_errno(error, errno, "cannot read %s", folder) : 0;
+    if (result == 0 && (count == 0 || count > FILES_IN_FOLDER_MAX))
+        result = error_set(error, ERROR_LIMIT, "%s has %d files", folder, count);
+    for (int i = 0; i < count; i++) {
+        struct buf path = BUF_INIT;
+        buf_printf(&path, "%s/%s", folder, entries[i]->d_name);
+        if (result == 0 && (stat(buf_text(&path), &about) < 0 || !S_ISREG(about.st_mode) ||
+                            (sum_bytes += (size_t)about.st_size) > COMPOSEFILE_CARRIED_BYTES_MAX))
+            result = error_set(error, ERROR_LIMIT, "%s: not few small files", folder);
+        if (result == 0)
+            result = add_file(buf_text(&path), files, error);
+        buf_fini(&path);
+        free(entries[i]);
+    }
+    free(entries);
+    return result;
+}
+
+static void resolve(void *context, const char *path, struct buf *ret_path)
+{
+    const struct converting *converting = context;
+    const char *home = converting->cli->io.environment("HOME");
+    while (strncmp(path, "./", 2) == 0)
+        path += 2;
+    if (path[0] == '~' && home != NULL)
+        buf_printf(ret_path, "%s%s", home, path + 1);
+    else if (path[0] == '/')
+        buf_append_text(ret_path, path);
+    else if (strcmp(path, ".") == 0)
+        buf_append_text(ret_path, converting->folder);
+    else
+        buf_printf(ret_path, "%s/%s", converting->folder, path);
+    while (ret_path->size_bytes > 1 && ret_path->data[ret_path->size_bytes - 1] == '/') {
+        ret_path->size_bytes--;
+        ret_path->data[ret_path->size_bytes] = '\0';
+    }
+}
+
+static int read_files(void *context, const char *path, bool *ret_folder, json_t **ret_files,
+                      struct error *error)
+{
+    struct buf full = BUF_INIT;
+    struct stat about;
+    json_t *files = json_object();
+    int result = 0;
+    resolve(context, path, &full);
+    if (stat(buf_text(&full), &about) < 0)
+        result = error_set_errno(error, errno, "cannot read %s", buf_text(&full));
+    else if (S_ISDIR(about.st_mode))
+        result = add_folder(buf_text(&full), files, error);
+    else if (S_ISREG(about.st_mode))
+        result = add_file(buf_text(&full), files, error);
+    else
+        result = error_set(error, ERROR_LIMIT, "%s is no file", buf_text(&full));
+    *ret_folder = result == 0 ? S_ISDIR(about.st_mode) : false;
+    buf_fini(&full);
+    if (result == 0)
+        *ret_files = files;
+    else
+        json_decref(files);
+    return result;
+}
+
+/* ---- variables */
+
+static const char *variable(void *context, const char *name)
+{
+    const struct converting *converting = context;
+    const char *value = converting->cli->io.environment(name);
+    return value != NULL ? value : json_string_value(json_object_get(converting->variables, name));
+}
+
+static json_t *read_variables(const char *folder)
+{
+    struct buf path = BUF_INIT, text = BUF_INIT;
+    struct error ignored = ERROR_INIT; /* most projects have none */
+    buf_printf(&path, "%s/.env", folder);
+    int result = read_small(buf_text(&path), &text, &ignored);
+    json_t *variables = composefile_variables(result == 0 ? buf_text(&text) : "");
+    buf_fini(&path);
+    buf_fini(&text);
+    return variables;
+}
+
+/* ---- the command */
+
+static void say(void *context, bool note, struct spec_position position, const char *path,
+                const char *message)
+{
+    const struct converting *converting = context;
+    struct buf plain = BUF_INIT;
+    output_plain(&plain, message);
+    (void)fprintf(converting->cli->io.err, "%s:", converting->name);
+    if (position.line > 0)
+        (void)fprintf(converting->cli->io.err, "%u:%u:", position.line, position.column);
+    (void)fprintf(converting->cli->io.err, " %s%s%s%s\n", note ? "note: " : "", path,
+                  path[0] != '\0' ? ": " : "", buf_text(&plain));
+    buf_fini(&plain);
+}
+
+static const char *find_file(const struct cli_arguments *arguments)
+{
+    const char *given = cli_value(arguments, "filename");
+    for (size_t i = 0; given == NULL && i < sizeof(usual_names) / sizeof(usual_names[0]); i++)
+        if (access(usual_names[i], F_OK) == 0)
+            given = usual_names[i];
+    return given;
+}
+
+static int read_text(struct cli *cli, const char *name, struct buf *text, struct error *error)
+{
+    char piece[65536];
+    size_t size_bytes = 0;
+    if (strcmp(name, "-") != 0)
+        return read_small(name, text, error);
+    while ((size_bytes = fread(piece, 1, sizeof(piece), cli->io.in)) > 0 &&
+           text->size_bytes <= COMPOSEFILE_CARRIED_BYTES_MAX)
+        buf_append(text, piece, size_bytes);
+    return 0;
+}
+
+/* The folder of the file, whose name is that of the project, too. */
+static char *find_folder(const char *name)
+{
+    struct buf folder = BUF_INIT;
+    const char *slash = strrchr(name, '/');
+    if (slash != NULL)
+        buf_append(&folder, name, (size_t)(slash - name) + 1);
+    char *real = realpath(slash != NULL ? buf_text(&folder) : ".", NULL);
+    char *copy = mem_strdup(real != NULL ? real : "/");
+    free(real);
+    buf_fini(&folder);
+    return copy;
+}
+
+static int print(struct cli *cli, const json_t *objects, struct error *error)
+{
+    struct buf text = BUF_INIT;
+    int result = 0;
+    for (size_t i = 0; i < json_array_size(objects) && result == 0; i++)
+        result = spec_yaml_write(json_array_get(objects, i), &text, error);
+    if (result == 0)
+        (void)fwrite(text.data, 1, text.size_bytes, cli->io.out);
+    buf_fini(&text);
+    return result;
+}
+
+/* A label takes letters, digits, "-", "_" and "."; a folder may be called anything. */
+static void clean_project(char *name)
+{
+    for (char *at = name; *at != '\0'; at++)
+        if (strchr(NAME_CHARS, *at) == NULL)
+            *at = '-';
+    if (strlen(name) > 50)
+        name[50] = '\0';
+    for (size_t length = strlen(name); length > 0 && strchr("._-", name[length - 1]) != NULL;
+         length--)
+        name[length - 1] = '\0';
+}
+
+static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct buf text = BUF_INIT;
+    json_t *objects = NULL;
+    const char *name = find_file(arguments);
+    if (name == NULL)
+        return cli_misused(cli, arguments, "say which Compose file: -f FILE");
+    struct converting converting = {.cli = cli, .name = name, .folder = find_folder(name)};
+    converting.variables = read_variables(converting.folder);
+    const char *folder = strrchr(converting.folder, '/');
+    const char *given = cli_value(arguments, "project-name");
+    char *project = mem_strdup(given != NULL ? given : folder + strspn(folder, "/._-"));
+    clean_project(project);
+    size_t profiles_count = cli_values_count(arguments, "profile");
+    const char **profiles = mem_alloc(profiles_count + 1, sizeof(*profiles));
+    for (size_t i = 0; i < profiles_count; i++)
+        profiles[i] = cli_value_at(arguments, "profile", i);
+    const struct composefile_world world = {.context = &converting,
+                                            .variable = variable,
+                                            .resolve = resolve,
+                                            .read = read_files,
+                                            .say = say};
+    const struct composefile_options wanted = {.project = project[0] != '\0' ? project : "project",
+                                               .profiles = profiles,
+                                               .profiles_count = profiles_count};
+    int result = read_text(cli, name, &text, &error);
+    int code = result < 0 ? cli_fail(cli, &error) : CLI_OK;
+    if (code == CLI_OK &&
+        composefile_convert(text.data, text.size_bytes, &wanted, &world, &objects) < 0)
+        code = CLI_FAILURE;
+    if (code == CLI_OK && print(cli, objects, &error) < 0)
+        code = cli_fail(cli, &error);
+    json_decref(objects);
+    json_decref(converting.variables);
+    mem_free(profiles);
+    mem_free(project);
+    mem_free(converting.folder);
+    buf_fini(&text);
+    return code;
+}
+
+const struct cli_command command_convert = {
+    .name = "convert",
+    .synopsis = "[-f FILE]",
+    .summary = "make Kubernetes manifests from a Compose file",
+    .description =
+        "Each service becomes a Deployment (a DaemonSet if it is global, a Job if it ends), with "
+        "a\n"
+        "Service of its name. Published ports are open at every machine, named volumes become\n"
+        "claims, and small files of the project travel along. Notes say what differs. Nothing is\n"
+        "applied: keep the manifests, they are what the cluster goes by from now on.",
+    .examples = "shoal convert > app.yaml; shoal apply -f app.yaml\n"
+                "docker compose config | shoal convert -f -   # with files that include others",
+    .options = options,
+    .operands = CLI_OPERANDS_NONE,
+    .run = run_convert,
+};

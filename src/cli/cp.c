@@ -1,0 +1,170 @@
+/* shoal cp: files between this machine and a container, as a tar stream. The files here are read or
+ * written by a thread, so that the loop is free for the stream. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "output.h"
+#include "resource.h"
+#include "session.h"
+#include "tarball/tarball.h"
+
+static const struct cli_option options[] = {
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the pod [default]"},
+    {.name = "container", .letter = 'c', .value = "NAME", .help = "which one, if it has several"},
+    {.name = NULL},
+};
+
+/* One end of a copy: "[NAMESPACE/]POD:PATH", "pod/POD:PATH" or "PATH". */
+struct spot {
+    char *namespace_name, *pod; /* pod NULL: here */
+    const char *path;
+};
+
+struct files {
+    struct cli *cli;
+    const char *path;
+    const char *name; /* of what comes */
+    int fd;           /* this side of the pipe */
+    bool packs;
+    int result;
+    struct error error;
+};
+
+/* A path that begins with '/' or '.' is one here, also with a colon. */
+static struct spot parse_spot(const char *text, const char *namespace_name)
+{
+    const char *colon = text[0] != '/' && text[0] != '.' ? strchr(text, ':') : NULL;
+    const char *slash = strchr(text, '/');
+    if (colon == NULL)
+        return (struct spot){.path = text};
+    if (strncmp(text, "pod/", 4) == 0) { /* as `get -o name` prints it */
+        text += 4;
+        slash = NULL;
+    }
+    if (slash == NULL || slash > colon)
+        return (struct spot){mem_strdup(namespace_name), mem_strndup(text, (size_t)(colon - text)),
+                             colon + 1};
+    return (struct spot){mem_strndup(text, (size_t)(slash - text)),
+                         mem_strndup(slash + 1, (size_t)(colon - slash - 1)), colon + 1};
+}
+
+static void spot_fini(struct spot *spot)
+{
+    mem_free(spot->namespace_name);
+    mem_free(spot->pod);
+}
+
+/* ---- the files here */
+
+static void say(void *user, const char *text)
+{
+    const struct cli *cli = user;
+    (void)fprintf(cli->io.err, "shoal: %s\n", text);
+}
+
+static void work(void *user)
+{
+    struct files *files = user;
+    const struct tarball_notes notes = {files->cli, say};
+    const struct tarball_target target = {.path = files->path, .name = files->name};
+    files->result = files->packs ? tarball_pack(files->fd, files->path, &notes, &files->error)
+                                 : tarball_unpack(files->fd, &target, &notes, &files->error);
+    close(files->fd);
+}
+
+/* The last part of the path in the container, which its files keep here. */
+static char *last_name(const char *path)
+{
+    size_t end = strlen(path);
+    while (end > 0 && path[end - 1] == '/')
+        end--;
+    size_t begin = end;
+    while (begin > 0 && path[begin - 1] != '/')
+        begin--;
+    bool is_name = end > begin && strncmp(path + begin, "..", end - begin) != 0;
+    return is_name ? mem_strndup(path + begin, end - begin) : mem_strdup(".");
+}
+
+static int copy(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
+                const struct spot *there, const struct spot *here, bool out, int *ret_code,
+                struct error *error)
+{
+    int fds[2];
+    uv_thread_t thread;
+    struct buf path = BUF_INIT;
+    char *name = last_name(there->path);
+    struct files files = {.cli = cli, .path = here->path, .name = name, .packs = !out};
+    if (pipe2(fds, O_CLOEXEC) < 0)
+        return error_set_errno(error, errno, "pipe");
+    (void)signal(SIGPIPE, SIG_IGN); /* either side may end first, and says why */
+    files.fd = fds[out ? 0 : 1];
+    FILE *stream = fdopen(fds[out ? 1 : 0], out ? "w" : "r");
+    int result = uv_thread_create(&thread, work, &files);
+    if (stream == NULL || result < 0)
+        abort(); /* no memory */
+    session_path(there->namespace_name, there->pod, "exec", !out, false,
+                 cli_value(arguments, "container"), &path);
+    buf_printf(&path, "&copy=%s&path=", out ? "out" : "in");
+    resource_escape(&path, there->path);
+    result = session_copy(cli, client, buf_text(&path), out ? NULL : stream, out ? stream : NULL,
+                          ret_code, error);
+    bool ended_here = ferror(stream) != 0;
+    (void)fclose(stream);
+    (void)uv_thread_join(&thread);
+    /* What went wrong there has been said, and is the reason for what did here. */
+    if (result == 0 && files.result < 0 && (*ret_code == 0 || ended_here)) {
+        *error = files.error;
+        result = -1;
+    }
+    buf_fini(&path);
+    mem_free(name);
+    return result;
+}
+
+static int run(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    int code = CLI_OK;
+    if (cli_operands_count(arguments) != 2)
+        return cli_misused(cli, arguments, "name what to copy, and where to");
+    struct spot from = parse_spot(cli_operand(arguments, 0), resource_namespace(arguments));
+    struct spot to = parse_spot(cli_operand(arguments, 1), resource_namespace(arguments));
+    bool out = from.pod != NULL;
+    if (out == (to.pod != NULL))
+        code = cli_misused(cli, arguments, "one of the two is POD:PATH, the other a path here");
+    else if (from.path[0] == '\0' || to.path[0] == '\0')
+        code = cli_misused(cli, arguments, "a path is missing");
+    else if (!out && access(from.path, R_OK) < 0)
+        code = (error_set_errno(&error, errno, "%s", from.path), cli_fail(cli, &error));
+    else if (cli_connect(cli, arguments, &client, &error) < 0 ||
+             copy(cli, client, arguments, out ? &from : &to, out ? &to : &from, out, &code,
+                  &error) < 0)
+        code = cli_fail(cli, &error);
+    spot_fini(&from);
+    spot_fini(&to);
+    return code;
+}
+
+const struct cli_command command_cp = {
+    .name = "cp",
+    .synopsis = "[NAMESPACE/]POD:PATH PATH | PATH [NAMESPACE/]POD:PATH",
+    .summary = "copy files and folders into a container or out of it",
+    .description = "The image needs no tar. Permissions and times stay; in the container, "
+                   "everything belongs to\n"
+                   "its user. A folder goes into one that is there; out of a container, its "
+                   "contents do. Links\n"
+                   "that lead out of what is copied stay behind.",
+    .examples = "shoal cp site web-0:/srv              # /srv/site, if /srv is there\n"
+                "shoal cp web-0:/etc/nginx ./nginx\n"
+                "shoal cp shop/db-0:/tmp/dump.sql . -c main",
+    .options = options,
+    .operands = CLI_OPERANDS_FILES,
+    .remote = true,
+    .run = run,
+};

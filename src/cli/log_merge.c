@@ -1,0 +1,335 @@
+#include "log_merge.h"
+
+#include <string.h>
+
+#include <bsd/sys/queue.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "http/response.h"
+#include "output.h"
+#include "resource.h"
+#include "spec/field.h"
+
+#define STAMP_CHARS 30 /* "2026-07-25T10:11:12.123456789Z", as of runtime/policy/log_lines.h */
+/* With --follow a line waits so long for older ones from other machines. */
+#define PATIENCE_MS 100
+/* A log that is ahead of the others by so much is not read until they have caught up. */
+#define AHEAD_BYTES_MAX ((size_t)1 << 20)
+#define COLOURS_COUNT   6
+
+struct source {
+    TAILQ_ENTRY(source) link;
+    struct log_merge *merge;
+    char *pod, *container;
+    unsigned number;
+    void *stream; /* NULL: it has ended */
+    struct http_response http;
+    struct buf text;            /* what is to be written, from `at` on */
+    size_t at;                  /* the beginning of a line */
+    size_t patient_at;          /* lines before it have waited long enough */
+    char last[STAMP_CHARS + 1]; /* of the last line that came; "": none yet */
+    char skip[STAMP_CHARS + 1]; /* up to there everything has been written, before it broke off */
+    bool is_paused, is_broken, has_answered;
+};
+
+TAILQ_HEAD(sources, source);
+
+struct log_merge {
+    struct cli *cli;
+    struct client *client;
+    struct log_merge_options options;
+    struct sources sources;
+    unsigned count;
+    uv_timer_t timer;
+};
+
+/* ---- lines */
+
+static bool has_stamp(const char *line, size_t size_bytes)
+{
+    return size_bytes > STAMP_CHARS && line[4] == '-' && line[10] == 'T' &&
+           line[STAMP_CHARS - 1] == 'Z' && line[STAMP_CHARS] == ' ';
+}
+
+/* The next whole line, or the rest of a log that has ended. False: there is none. */
+static bool next_line(const struct source *source, struct bytes *ret_line)
+{
+    const char *text = buf_text(&source->text) + source->at;
+    size_t left = source->text.size_bytes - source->at;
+    const char *end = left > 0 ? memchr(text, '\n', left) : NULL;
+    if (end == NULL && (left == 0 || source->stream != NULL))
+        return false;
+    *ret_line =
+        (struct bytes){(const uint8_t *)text, end != NULL ? (size_t)(end - text) + 1 : left};
+    return true;
+}
+
+static void hold(struct source *source, bool paused)
+{
+    const struct cli_transport *transport = client_transport(source->merge->client);
+    if (source->stream == NULL || source->is_paused == paused || transport->pause == NULL)
+        return;
+    source->is_paused = paused;
+    transport->pause(source->stream, paused);
+}
+
+static void consume(struct source *source, size_t size_bytes)
+{
+    source->at += size_bytes;
+    if (source->at < source->text.size_bytes && source->at < AHEAD_BYTES_MAX)
+        return;
+    buf_consume(&source->text, source->at);
+    source->patient_at -= source->patient_at < source->at ? source->patient_at : source->at;
+    source->at = 0;
+    hold(source, source->text.size_bytes >= AHEAD_BYTES_MAX);
+}
+
+static void write_line(struct source *source, struct bytes line)
+{
+    const struct log_merge *merge = source->merge;
+    const struct cli_io *io = &merge->cli->io;
+    const char *text = (const char *)line.data;
+    bool is_stamped = has_stamp(text, line.size_bytes);
+    if (is_stamped)
+        memcpy(source->last, text, STAMP_CHARS);
+    if (is_stamped && source->skip[0] != '\0' && memcmp(text, source->skip, STAMP_CHARS) <= 0)
+        return;
+    size_t from = is_stamped && !merge->options.timestamps ? STAMP_CHARS + 1 : 0;
+    if (merge->options.prefix && io->colour)
+        (void)fprintf(io->out, "\033[%um[pod/%s/%s]\033[0m ", 31 + source->number % COLOURS_COUNT,
+                      source->pod, source->container);
+    else if (merge->options.prefix)
+        (void)fprintf(io->out, "[pod/%s/%s] ", source->pod, source->container);
+    (void)fwrite(text + from, 1, line.size_bytes - from, io->out);
+    if (text[line.size_bytes - 1] != '\n')
+        (void)fputc('\n', io->out);
+}
+
+/* The source with the oldest line. `waits`: some that may still write have none. */
+static struct source *find_oldest(struct log_merge *merge, struct bytes *ret_line, bool *ret_waits)
+{
+    struct source *source = NULL, *oldest = NULL;
+    struct bytes line;
+    *ret_waits = false;
+    TAILQ_FOREACH (source, &merge->sources, link) {
+        if (!next_line(source, &line)) {
+            *ret_waits = *ret_waits || source->stream != NULL;
+            continue;
+        }
+        /* A line without a time of its own belongs to the one before, and goes at once. */
+        bool is_stamped = has_stamp((const char *)line.data, line.size_bytes);
+        if (!is_stamped || oldest == NULL || memcmp(line.data, ret_line->data, STAMP_CHARS) < 0) {
+            oldest = source;
+            *ret_line = line;
+        }
+        if (!is_stamped) {
+            *ret_waits = false;
+            break;
+        }
+    }
+    return oldest;
+}
+
+static void write_lines(struct log_merge *merge)
+{
+    struct bytes line = {.data = NULL};
+    struct source *source = NULL;
+    bool waits = false;
+    while ((source = find_oldest(merge, &line, &waits)) != NULL) {
+        if (waits && !(merge->options.follow && source->at < source->patient_at))
+            break;
+        write_line(source, line);
+        consume(source, line.size_bytes);
+    }
+    (void)fflush(merge->cli->io.out);
+}
+
+/* ---- streams */
+
+static void end_source(struct source *source)
+{
+    if (source->stream != NULL)
+        client_transport(source->merge->client)->close(source->stream);
+    source->stream = NULL;
+    write_lines(source->merge);
+}
+
+static void complain(struct source *source, const char *why)
+{
+    if (!source->is_broken)
+        (void)fprintf(source->merge->cli->io.err, "shoal: pod %s, container %s: %s\n", source->pod,
+                      source->container, why);
+    source->is_broken = true;
+}
+
+static void on_text(void *context, struct bytes data)
+{
+    struct source *source = context;
+    buf_append(&source->text, data.data, data.size_bytes);
+    if (source->text.size_bytes - source->at >= AHEAD_BYTES_MAX)
+        hold(source, true);
+}
+
+/* A Status says why there is none. */
+static void refuse(struct source *source)
+{
+    json_t *status = json_loadb(buf_text(&source->text), source->text.size_bytes, 0, NULL);
+    const char *message = field_text(status, "message");
+    complain(source, message[0] != '\0' ? message : "the agent has no log of it");
+    json_decref(status);
+    buf_clear(&source->text);
+}
+
+static void on_data(void *context, struct bytes data)
+{
+    struct source *source = context;
+    struct error error = ERROR_INIT;
+    int result = http_response_feed(&source->http, data, &error);
+    if (result < 0)
+        complain(source, error.message);
+    if (result == 0 && source->http.complete && source->http.status != 200)
+        refuse(source);
+    if (source->http.status == 200) {
+        source->has_answered = true;
+        source->is_broken = false;
+    }
+    if (result < 0 || source->http.complete)
+        end_source(source);
+    else if (source->http.status == 200)
+        write_lines(source->merge);
+}
+
+static void on_closed(void *context, const struct error *error)
+{
+    struct source *source = context;
+    source->stream = NULL;
+    complain(source, error != NULL ? error->message : "the agent hung up");
+    end_source(source);
+}
+
+static void on_writable(void *context)
+{
+    (void)context; /* the request is short */
+}
+
+static void open_source(struct source *source)
+{
+    const struct log_merge *merge = source->merge;
+    const struct cli_transport *transport = client_transport(merge->client);
+    const struct cli_stream_callbacks callbacks = {
+        .context = source, .on_data = on_data, .on_writable = on_writable, .on_closed = on_closed};
+    struct error error = ERROR_INIT;
+    struct buf head = BUF_INIT;
+    http_response_clear(&source->http);
+    source->is_paused = false;
+    if (transport->open(transport->context, &callbacks, &source->stream, &error) < 0) {
+        source->stream = NULL;
+        complain(source, error.message);
+        return;
+    }
+    buf_append_text(&head, "GET ");
+    resource_path(spec_kind_info(SPEC_KIND_POD), merge->options.namespace_name, source->pod, &head);
+    buf_printf(&head, "/log?%stimestamps=true&follow=%s&container=", merge->options.query,
+               merge->options.follow ? "true" : "false");
+    resource_escape(&head, source->container);
+    if (source->skip[0] != '\0') /* in whole seconds; what was written before is passed over */
+        buf_printf(&head, "&sinceTime=%.19sZ", source->skip);
+    buf_append_text(&head, " HTTP/1.1\r\nHost: shoal\r\nConnection: close\r\n\r\n");
+    transport->write(source->stream, (struct bytes){head.data, head.size_bytes});
+    buf_fini(&head);
+}
+
+void log_merge_add(struct log_merge *merge, const char *pod, const char *container)
+{
+    struct source *source = NULL;
+    TAILQ_FOREACH (source, &merge->sources, link)
+        if (strcmp(source->pod, pod) == 0 && strcmp(source->container, container) == 0)
+            break;
+    if (source == NULL) {
+        source = MEM_NEW(struct source);
+        source->merge = merge;
+        source->pod = mem_strdup(pod);
+        source->container = mem_strdup(container);
+        source->number = merge->count++;
+        http_response_init(&source->http);
+        source->http.on_body = on_text;
+        source->http.context = source;
+        TAILQ_INSERT_TAIL(&merge->sources, source, link);
+    } else if (!source->is_broken || source->stream != NULL) {
+        return;
+    }
+    memcpy(source->skip, source->last, sizeof(source->skip));
+    open_source(source);
+}
+
+/* ---- life */
+
+/* What has come by now has waited long enough next time. */
+static void on_tick(uv_timer_t *timer)
+{
+    struct log_merge *merge = timer->data;
+    struct source *source = NULL;
+    write_lines(merge);
+    TAILQ_FOREACH (source, &merge->sources, link)
+        source->patient_at = source->text.size_bytes;
+}
+
+struct log_merge *log_merge_new(struct cli *cli, struct client *client,
+                                const struct log_merge_options *options)
+{
+    struct log_merge *merge = MEM_NEW(struct log_merge);
+    merge->cli = cli;
+    merge->client = client;
+    merge->options = *options;
+    TAILQ_INIT(&merge->sources);
+    ASSERT(uv_timer_init(client_loop(client), &merge->timer) == 0);
+    merge->timer.data = merge;
+    (void)uv_timer_start(&merge->timer, on_tick, PATIENCE_MS, PATIENCE_MS);
+    return merge;
+}
+
+void log_merge_free(struct log_merge *merge)
+{
+    struct source *source = NULL;
+    if (merge == NULL)
+        return;
+    while ((source = TAILQ_FIRST(&merge->sources)) != NULL) {
+        if (source->stream != NULL)
+            client_transport(merge->client)->close(source->stream);
+        TAILQ_REMOVE(&merge->sources, source, link);
+        http_response_fini(&source->http);
+        buf_fini(&source->text);
+        mem_free(source->pod);
+        mem_free(source->container);
+        mem_free(source);
+    }
+    uv_close((uv_handle_t *)&merge->timer, NULL);
+    (void)uv_run(client_loop(merge->client), UV_RUN_NOWAIT);
+    mem_free(merge);
+}
+
+bool log_merge_is_live(const struct log_merge *merge)
+{
+    const struct source *source = NULL;
+    TAILQ_FOREACH (source, &merge->sources, link)
+        if (source->stream != NULL)
+            return true;
+    return false;
+}
+
+bool log_merge_has_failed(const struct log_merge *merge)
+{
+    const struct source *source = NULL;
+    TAILQ_FOREACH (source, &merge->sources, link)
+        if (source->has_answered)
+            return false;
+    return true;
+}
+
+void log_merge_run(struct log_merge *merge, uint32_t duration_ms)
+{
+    uint64_t end_ms = client_now_ms(merge->client) + duration_ms;
+    while (client_now_ms(merge->client) < end_ms && log_merge_is_live(merge))
+        (void)uv_run(client_loop(merge->client), UV_RUN_ONCE);
+}

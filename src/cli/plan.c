@@ -1,0 +1,143 @@
+/* shoal plan */
+#include <stdlib.h>
+#include <string.h>
+
+#include "apply.h"
+#include "resource.h"
+#include "spec/field.h"
+
+static const struct cli_option options[] = {
+    {.name = "filename",
+     .letter = 'f',
+     .value = "FILE",
+     .help = "a file, a folder (its *.yaml, *.yml and *.json), or - for stdin",
+     .many = true},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "for objects that name none"},
+    {.name = NULL},
+};
+
+/* ---- pods */
+
+/* "  2 are replaced on m1 m3" */
+static void show_action(const struct cli *cli, const json_t *pods, const char *action,
+                        const char *one, const char *many)
+{
+    struct buf where = BUF_INIT;
+    const char *reason = "";
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        if (strcmp(field_text(pod, "action"), action) != 0)
+            continue;
+        count++;
+        buf_printf(&where, " %s", field_text(pod, "node"));
+        reason = field_text(pod, "reason");
+    }
+    if (count > 0 && reason[0] != '\0')
+        (void)fprintf(cli->io.out, "  %zu %s: %s\n", count, count == 1 ? one : many, reason);
+    else if (count > 0)
+        (void)fprintf(cli->io.out, "  %zu %s on%s\n", count, count == 1 ? one : many,
+                      buf_text(&where));
+    buf_fini(&where);
+}
+
+static int plan_pods(const struct cli *cli, struct client *client, const struct spec_key *key,
+                     const json_t *wanted, struct error *error)
+{
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    char *body = json_dumps(wanted, 0);
+    resource_path(spec_kind_info(key->kind), key->namespace_name, key->name, &path);
+    buf_append_text(&path, "/plan");
+    const struct client_request request = {.method = "POST",
+                                           .path = buf_text(&path),
+                                           .content_type = "application/json",
+                                           .body = {(const uint8_t *)body, strlen(body)}};
+    int result = client_request(client, &request, &response, error);
+    if (result == 0) {
+        result = client_response_check(&response, error);
+        json_t *plan = result == 0
+                           ? json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL)
+                           : NULL;
+        const json_t *pods = field_at(plan, "pods");
+        show_action(cli, pods, "starts", "pod starts", "pods start");
+        show_action(cli, pods, "is replaced", "pod is replaced", "pods are replaced");
+        show_action(cli, pods, "stops", "pod stops", "pods stop");
+        show_action(cli, pods, "stays", "pod stays", "pods stay");
+        show_action(cli, pods, "waits", "pod waits", "pods wait");
+        json_decref(plan);
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    free(body);
+    return result;
+}
+
+/* ---- objects */
+
+static int plan_one(const struct cli *cli, struct client *client,
+                    const struct manifest_object *item, struct error *error)
+{
+    const struct spec_key *key = &item->object.key;
+    const struct spec_kind_info *kind = spec_kind_info(key->kind);
+    json_t *live = NULL, *wanted = NULL;
+    struct buf title = BUF_INIT;
+    int result = resource_get(client, kind, key->namespace_name, key->name, &live, error);
+    if (result < 0 && error->code == ERROR_NOT_FOUND) {
+        *error = (struct error)ERROR_INIT;
+        result = 0;
+    }
+    if (result == 0)
+        result = apply_foresee(client, item, &wanted, error);
+    if (result == 0) {
+        resource_title(kind, key->name, &title);
+        apply_strip(live);
+        apply_strip(wanted);
+        bool same = live != NULL && json_equal(live, wanted);
+        (void)fprintf(cli->io.out, "%s %s\n", buf_text(&title),
+                      live == NULL ? "would be created"
+                      : same       ? "would stay as it is"
+                                   : "would be changed");
+        if (spec_kind_is_workload(kind))
+            result = plan_pods(cli, client, key, wanted, error);
+    }
+    buf_fini(&title);
+    json_decref(live);
+    json_decref(wanted);
+    return result;
+}
+
+static int run_plan(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct manifests manifests;
+    struct client *client = NULL;
+    if (cli_values_count(arguments, "filename") == 0)
+        return cli_misused(cli, arguments, "say what to plan: -f FILE, a folder, or -");
+    int code = manifests_load(cli, arguments, &manifests);
+    if (code == CLI_OK && cli_connect(cli, arguments, &client, &error) < 0)
+        code = cli_fail(cli, &error);
+    for (size_t i = 0; client != NULL && i < manifests.count && code == CLI_OK; i++)
+        if (plan_one(cli, client, &manifests.items[i], &error) < 0) {
+            (void)error_prefix(&error, "%s:%u", manifests.items[i].file,
+                               manifests.items[i].object.position.line);
+            code = cli_fail(cli, &error);
+        }
+    manifests_fini(&manifests);
+    return code;
+}
+
+const struct cli_command command_plan = {
+    .name = "plan",
+    .synopsis = "-f FILE",
+    .summary = "show which pods `apply` would start, replace and stop, and on which nodes",
+    .description =
+        "Changes nothing. It holds for the cluster as it is now; of nodes that suit a new "
+        "workload\n"
+        "equally well another one may be taken. `shoal diff` shows the objects themselves.",
+    .examples = "shoal plan -f web.yaml",
+    .options = options,
+    .operands = CLI_OPERANDS_NONE,
+    .remote = true,
+    .run = run_plan,
+};

@@ -1,0 +1,115 @@
+#include "top_hour.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "spec/field.h"
+#include "spec/when.h"
+#include "table.h"
+
+#define BARS_MAX 40
+/* Below ten of the greater unit the smaller one says more. */
+#define SMALL 10240
+
+/* As an answer has them: the time comes first. */
+enum column { COLUMN_TIME, COLUMN_CPU, COLUMN_MEMORY, COLUMN_RECEIVED, COLUMN_SENT };
+
+struct summary {
+    uint64_t least, most, sum;
+    size_t count;
+};
+
+static uint64_t value_at(const json_t *point, enum column column)
+{
+    json_int_t value = json_integer_value(json_array_get(point, column));
+    return value > 0 ? (uint64_t)value : 0;
+}
+
+static void add(struct summary *summary, uint64_t value)
+{
+    summary->least = summary->count == 0 || value < summary->least ? value : summary->least;
+    summary->most = value > summary->most ? value : summary->most;
+    summary->sum += value;
+    summary->count++;
+}
+
+static uint64_t mean(const struct summary *summary)
+{
+    return summary->count > 0 ? summary->sum / summary->count : 0;
+}
+
+static void put_amount(struct table *table, enum column column, uint64_t value)
+{
+    if (column == COLUMN_CPU)
+        table_cell(table, TONE_NONE, "%" PRIu64 "m", value);
+    else if (column == COLUMN_MEMORY && value < SMALL)
+        table_cell(table, TONE_NONE, "%" PRIu64 "Ki", value);
+    else if (column == COLUMN_MEMORY)
+        table_cell(table, TONE_NONE, "%" PRIu64 "Mi", value >> 10);
+    else if (value < SMALL)
+        table_cell(table, TONE_NONE, "%" PRIu64 "/s", value);
+    else
+        table_cell(table, TONE_NONE, "%" PRIu64 "Ki/s", value >> 10);
+}
+
+/* A bar for each part of the time, as high as its mean beside the most; a gap where nothing ran. */
+static void put_bars(struct table *table, const json_t *points, enum column column, uint64_t most)
+{
+    static const char *const bars[] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
+    struct summary parts[BARS_MAX] = {{.count = 0}};
+    struct buf text = BUF_INIT;
+    size_t count = json_array_size(points);
+    uint64_t first_s = value_at(json_array_get(points, 0), COLUMN_TIME);
+    uint64_t length_s = value_at(json_array_get(points, count - 1), COLUMN_TIME) - first_s + 1;
+    size_t parts_count = count < BARS_MAX ? count : BARS_MAX;
+    for (size_t i = 0; i < count; i++) {
+        const json_t *point = json_array_get(points, i);
+        uint64_t at = (value_at(point, COLUMN_TIME) - first_s) * parts_count / length_s;
+        if (at < parts_count) /* a clock that was set back */
+            add(&parts[at], value_at(point, column));
+    }
+    for (size_t i = 0; i < parts_count; i++)
+        buf_append_text(
+            &text, parts[i].count == 0 ? " " : bars[most > 0 ? mean(&parts[i]) * 7 / most : 0]);
+    table_cell(table, TONE_NONE, "%s", buf_text(&text));
+    buf_fini(&text);
+}
+
+int top_hour_print(struct cli *cli, const json_t *metrics, bool headers)
+{
+    static const char *const names[] = {
+        [COLUMN_CPU] = "cpu",
+        [COLUMN_MEMORY] = "memory",
+        [COLUMN_RECEIVED] = "received",
+        [COLUMN_SENT] = "sent",
+    };
+    const json_t *points = json_object_get(metrics, "hour");
+    size_t count = json_array_size(points);
+    char duration[WHEN_TEXT_BYTES_MAX], last[WHEN_TEXT_BYTES_MAX + 8];
+    struct table table;
+    if (count == 0) {
+        (void)fprintf(cli->io.err, "Nothing was measured yet: it is every 15 seconds.\n");
+        return CLI_OK;
+    }
+    uint64_t length_s = value_at(json_array_get(points, count - 1), COLUMN_TIME) -
+                        value_at(json_array_get(points, 0), COLUMN_TIME);
+    (void)snprintf(last, sizeof(last), "LAST %s", when_format_duration(length_s * 1000, duration));
+    const char *const titles[] = {"USE", "LEAST", "MEAN", "MOST", last};
+    table_init(&table);
+    table.headers_plain = true;
+    for (size_t i = 0; i < sizeof(titles) / sizeof(titles[0]); i++)
+        table_column(&table, titles[i]);
+    for (enum column column = COLUMN_CPU; column <= COLUMN_SENT; column++) {
+        struct summary all = {.count = 0};
+        for (size_t i = 0; i < count; i++)
+            add(&all, value_at(json_array_get(points, i), column));
+        table_cell(&table, TONE_NONE, "%s", names[column]);
+        put_amount(&table, column, all.least);
+        put_amount(&table, column, mean(&all));
+        put_amount(&table, column, all.most);
+        put_bars(&table, points, column, all.most);
+    }
+    table_print(&table, cli, headers);
+    table_fini(&table);
+    return CLI_OK;
+}

@@ -1,0 +1,308 @@
+/* shoal doctor: can this machine be a member, and if not, what has to be done? */
+#include <errno.h>
+#include <limits.h>
+#include <linux/magic.h>
+#include <netinet/in.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/socket.h>
+#include <sys/statvfs.h>
+#include <sys/timex.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/buf.h"
+#include "cmd_internal.h"
+#include "loop/agent.h"
+#include "podnet/podnet.h"
+
+#define FREE_BYTES_MIN   ((uint64_t)2 << 30)
+#define KERNEL_MAJOR_MIN 5
+#define KERNEL_MINOR_MIN 10
+#define NFS_MAGIC        0x6969
+
+enum finding {
+    FINDING_GOOD,
+    FINDING_ODD,   /* Shoal runs, but something will not work */
+    FINDING_WRONG, /* it does not */
+};
+
+/* `text` says how it is, `advice` what to do. */
+struct report {
+    struct buf text, advice;
+};
+
+typedef enum finding (*check)(struct report *report);
+
+/* ---- the kernel */
+
+static enum finding check_kernel(struct report *report)
+{
+    struct utsname name;
+    int major = 0, minor = 0;
+    (void)uname(&name);
+    buf_printf(&report->text, "%s %s on %s", name.sysname, name.release, name.machine);
+    if (sscanf(name.release, "%d.%d", &major, &minor) == 2 &&
+        (major > KERNEL_MAJOR_MIN || (major == KERNEL_MAJOR_MIN && minor >= KERNEL_MINOR_MIN)))
+        return FINDING_GOOD;
+    buf_printf(&report->advice, "install a kernel of version %d.%d or later", KERNEL_MAJOR_MIN,
+               KERNEL_MINOR_MIN);
+    return FINDING_WRONG;
+}
+
+/* Whether the words of the file have this one; of /proc/cgroups, whose last column says so. */
+static bool has_controller(const char *path, const char *name, bool columns)
+{
+    char line[512], found[64];
+    int hierarchy = 0, count = 0, enabled = 0;
+    bool has = false;
+    FILE *file = fopen(path, "re");
+    while (file != NULL && fgets(line, sizeof(line), file) != NULL) {
+        char *rest = NULL;
+        if (columns) {
+            has = has || (sscanf(line, "%63s %d %d %d", found, &hierarchy, &count, &enabled) == 4 &&
+                          strcmp(found, name) == 0 && enabled == 1);
+            continue;
+        }
+        for (char *word = strtok_r(line, " \n", &rest); word != NULL;
+             word = strtok_r(NULL, " \n", &rest))
+            has = has || strcmp(word, name) == 0;
+    }
+    if (file != NULL)
+        (void)fclose(file);
+    return has;
+}
+
+static enum finding check_cgroups(struct report *report)
+{
+    static const char *const needed[] = {"cpu", "memory", "pids"};
+    struct statfs status;
+    struct buf missing = BUF_INIT;
+    if (statfs("/sys/fs/cgroup", &status) < 0 ||
+        (status.f_type != CGROUP2_SUPER_MAGIC && status.f_type != TMPFS_MAGIC)) {
+        buf_append_text(&report->text, "not mounted at /sys/fs/cgroup");
+        buf_append_text(&report->advice, "mount -t cgroup2 none /sys/fs/cgroup");
+        return FINDING_WRONG;
+    }
+    bool v2 = status.f_type == CGROUP2_SUPER_MAGIC;
+    for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++)
+        if (!has_controller(v2 ? "/sys/fs/cgroup/cgroup.controllers" : "/proc/cgroups", needed[i],
+                            !v2))
+            buf_printf(&missing, " %s", needed[i]);
+    buf_printf(&report->text, "version %d%s%s", v2 ? 2 : 1,
+               missing.size_bytes > 0 ? ", without" : "", buf_text(&missing));
+    if (missing.size_bytes > 0)
+        buf_append_text(&report->advice, "add cgroup_enable=memory to the kernel's command line "
+                                         "and restart the machine");
+    bool good = missing.size_bytes == 0;
+    buf_fini(&missing);
+    return good ? FINDING_GOOD : FINDING_WRONG;
+}
+
+/* An upgrade may have removed the modules of the kernel that still runs. */
+static void advise_modules(struct report *report, const char *names)
+{
+    struct utsname name;
+    char path[PATH_MAX];
+    (void)uname(&name);
+    (void)snprintf(path, sizeof(path), "/lib/modules/%s", name.release);
+    if (access(path, F_OK) == 0)
+        buf_printf(&report->advice, "modprobe -a %s", names);
+    else
+        buf_printf(&report->advice, "restart the machine: there is no %s, as after an upgrade",
+                   path);
+}
+
+/* The kernel knows the type, or loads it now, before it refuses to mount it without options. */
+static enum finding check_overlay(struct report *report)
+{
+    int failure = mount("overlay", "/", "overlay", MS_RDONLY, "lowerdir=/nowhere") < 0 ? errno : 0;
+    bool known = failure != ENODEV && failure != EPERM;
+    buf_append_text(&report->text, known ? "the kernel has it" : strerror(failure));
+    if (!known)
+        advise_modules(report, "overlay");
+    return known ? FINDING_GOOD : FINDING_WRONG;
+}
+
+/* ---- the network */
+
+/* All that an agent sets up, in a network namespace that ends with the process. */
+static int try_network(struct error *error)
+{
+    struct podnet *podnet = NULL;
+    struct podnet_config config = {.name = "shoal-doctor"};
+    if (unshare(CLONE_NEWNET) < 0)
+        return error_set_errno(error, errno, "no network namespace can be made");
+    if (podnet_parse_cidr("10.255.255.0/24", &config.subnet, &config.prefix_bits, error) < 0 ||
+        podnet_open(&config, &podnet, error) < 0)
+        return -1;
+    int result = podnet_settle(podnet, error);
+    podnet_close(podnet);
+    return result;
+}
+
+static enum finding check_network(struct report *report)
+{
+    int ends[2];
+    char said[ERROR_MESSAGE_BYTES_MAX] = "it cannot be tried";
+    if (pipe(ends) < 0)
+        return FINDING_WRONG;
+    pid_t child = fork();
+    if (child == 0) {
+        struct error error = ERROR_INIT;
+        int code = try_network(&error) < 0 ? 1 : 0;
+        (void)!write(ends[1], error.message, strlen(error.message) + 1);
+        _exit(code);
+    }
+    int status = 1;
+    (void)close(ends[1]);
+    if (read(ends[0], said, sizeof(said) - 1) < 0 || waitpid(child, &status, 0) < 0)
+        status = 1;
+    (void)close(ends[0]);
+    if (status == 0) {
+        buf_append_text(&report->text, "pods can have one");
+        return FINDING_GOOD;
+    }
+    buf_printf(&report->text, "%s", said);
+    advise_modules(report, "bridge veth nf_tables nft_chain_nat nft_nat nft_masq nft_ct");
+    return FINDING_WRONG;
+}
+
+static bool is_taken(int type, uint16_t port)
+{
+    struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
+    int fd = socket(AF_INET6, type | SOCK_CLOEXEC, 0), on = 1;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    bool taken =
+        bind(fd, (const struct sockaddr *)&address, sizeof(address)) < 0 && errno == EADDRINUSE;
+    if (!taken && type == SOCK_STREAM)
+        taken = listen(fd, 1) < 0 && errno == EADDRINUSE;
+    (void)close(fd);
+    return taken;
+}
+
+static enum finding check_ports(struct report *report)
+{
+    static const struct {
+        uint16_t port;
+        int type;
+        const char *needs; /* the option that chooses another */
+        bool must;
+    } ports[] = {
+        {7600, SOCK_STREAM, "--listen", true},     {7600, SOCK_DGRAM, "--listen", true},
+        {6443, SOCK_STREAM, "--api-port", false},  {80, SOCK_STREAM, "--http-port", false},
+        {443, SOCK_STREAM, "--https-port", false},
+    };
+    enum finding finding = FINDING_GOOD;
+    if (agent_answers()) {
+        buf_append_text(&report->text, "the agent has them; `shoal net check` tries the others");
+        return FINDING_GOOD;
+    }
+    for (size_t i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
+        if (!is_taken(ports[i].type, ports[i].port))
+            continue;
+        buf_printf(&report->text, "%s%s %u is taken", report->text.size_bytes > 0 ? ", " : "",
+                   ports[i].type == SOCK_DGRAM ? "UDP" : "TCP", ports[i].port);
+        buf_printf(&report->advice, "%sshoal agent %s ...",
+                   report->advice.size_bytes > 0 ? ", " : "", ports[i].needs);
+        if (finding != FINDING_WRONG)
+            finding = ports[i].must ? FINDING_WRONG : FINDING_ODD;
+    }
+    if (finding == FINDING_GOOD)
+        buf_append_text(&report->text, "7600, 6443, 80 and 443 are free");
+    else
+        buf_append_text(&report->advice, "; or stop what has them: ss -lntup");
+    return finding;
+}
+
+/* ---- disk and clock */
+
+static enum finding check_disk(struct report *report)
+{
+    const char *path =
+        access(AGENT_DATA_DIR_DEFAULT, F_OK) == 0 ? AGENT_DATA_DIR_DEFAULT : "/var/lib";
+    struct statvfs room;
+    struct statfs type;
+    if (statvfs(path, &room) < 0 || statfs(path, &type) < 0) {
+        buf_printf(&report->text, "%s: %s", path, strerror(errno));
+        return FINDING_WRONG;
+    }
+    uint64_t free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
+    buf_printf(&report->text, "%.1f GiB free below %s", (double)free_bytes / (1 << 30), path);
+    if (type.f_type == OVERLAYFS_SUPER_MAGIC || type.f_type == NFS_MAGIC) {
+        buf_append_text(&report->text, ", whose file system cannot carry containers");
+        buf_append_text(&report->advice, "shoal agent --data-dir DIR, on ext4, xfs or btrfs");
+        return FINDING_WRONG;
+    }
+    if (free_bytes >= FREE_BYTES_MIN)
+        return FINDING_GOOD;
+    buf_append_text(&report->advice, "make room, or name another disk: shoal agent --data-dir DIR");
+    return FINDING_ODD;
+}
+
+static enum finding check_clock(struct report *report)
+{
+    struct timex clock = {.modes = 0};
+    bool kept = adjtimex(&clock) != TIME_ERROR && (clock.status & STA_UNSYNC) == 0;
+    buf_append_text(&report->text, kept ? "kept right by the network" : "nothing keeps it right");
+    if (kept)
+        return FINDING_GOOD;
+    buf_append_text(&report->advice, "timedatectl set-ntp true: members refuse one whose clock is "
+                                     "minutes off");
+    return FINDING_ODD;
+}
+
+/* ---- the command */
+
+static const struct {
+    const char *name;
+    check run;
+} checks[] = {
+    {"kernel", check_kernel},   {"cgroups", check_cgroups}, {"overlay", check_overlay},
+    {"network", check_network}, {"ports", check_ports},     {"disk", check_disk},
+    {"clock", check_clock},
+};
+
+static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
+{
+    static const char *const marks[] = {"ok", "odd", "WRONG"};
+    struct error error = ERROR_INIT;
+    enum finding worst = FINDING_GOOD;
+    (void)arguments;
+    if (geteuid() != 0) {
+        (void)error_set(&error, ERROR_DENIED, "only root can try all of it: sudo shoal doctor");
+        return cli_fail(cli, &error);
+    }
+    for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
+        struct report report = {.text = BUF_INIT, .advice = BUF_INIT};
+        struct buf line = BUF_INIT;
+        enum finding finding = checks[i].run(&report);
+        buf_printf(&line, "%-6s %-8s %s", marks[finding], checks[i].name, buf_text(&report.text));
+        if (report.advice.size_bytes > 0)
+            buf_printf(&line, "\n                do: %s", buf_text(&report.advice));
+        cli_print(cli, buf_text(&line));
+        worst = finding > worst ? finding : worst;
+        buf_fini(&line);
+        buf_fini(&report.text);
+        buf_fini(&report.advice);
+    }
+    cli_print(cli, worst == FINDING_WRONG ? "\nShoal cannot run here before this is mended."
+                   : worst == FINDING_ODD ? "\nShoal runs here, with the limits above."
+                                          : "\nShoal runs here.");
+    return worst == FINDING_WRONG ? CLI_FAILURE : CLI_OK;
+}
+
+const struct cli_command command_doctor = {
+    .name = "doctor",
+    .synopsis = "",
+    .summary = "say whether this machine can be a member, and what to mend",
+    .description =
+        "Tries what an agent needs of the kernel, the network and the disk, and changes nothing.",
+    .operands = CLI_OPERANDS_NONE,
+    .run = run_doctor,
+};

@@ -1,0 +1,125 @@
+#include <string.h>
+
+#include "base/assert.h"
+#include "convert.h"
+#include "spec/field.h"
+
+/* ---- manifests */
+
+json_t *convert_object(const struct conversion *conversion, const char *api_version,
+                       const char *kind, const char *name, const char *app, json_t *body)
+{
+    json_t *labels = json_pack("{s:s}", "app.kubernetes.io/part-of", conversion->project);
+    if (app != NULL)
+        (void)json_object_set_new(labels, "app", json_string(app));
+    json_t *object = json_pack("{s:s, s:s, s:{s:s, s:o}}", "apiVersion", api_version, "kind", kind,
+                               "metadata", "name", name, "labels", labels);
+    ASSERT(object != NULL);
+    (void)json_object_update(object, body);
+    json_decref(body);
+    return object;
+}
+
+json_t *convert_section(const struct conversion *conversion, const char *section, const char *name)
+{
+    return json_object_get(json_object_get(conversion->file, section), name);
+}
+
+/* ---- the file as a whole */
+
+static bool is_wanted(const struct conversion *conversion, json_t *service)
+{
+    json_t *profiles = json_object_get(service, "profiles");
+    for (size_t i = 0; i < json_array_size(profiles); i++)
+        for (size_t j = 0; j < conversion->options->profiles_count; j++) {
+            const char *profile = json_string_value(json_array_get(profiles, i));
+            if (profile != NULL && strcmp(profile, conversion->options->profiles[j]) == 0)
+                return true;
+        }
+    return json_array_size(profiles) == 0;
+}
+
+static void convert_services(struct conversion *conversion)
+{
+    json_t *services = json_object_get(conversion->file, "services");
+    const struct spec_path *path = SPEC_PATH_KEY(SPEC_PATH_ROOT, "services");
+    const char *name = NULL;
+    json_t *service = NULL;
+    if (!json_is_object(services) || json_object_size(services) == 0) {
+        convert_refuse(conversion, json_is_object(services) ? path : SPEC_PATH_ROOT,
+                       "a Compose file has `services:`, a map with at least one");
+        return;
+    }
+    json_object_foreach(services, name, service)
+    {
+        const struct spec_path *at = SPEC_PATH_KEY(path, name);
+        if (is_wanted(conversion, service))
+            service_convert(conversion, name, service, at);
+        else
+            convert_note(conversion, SPEC_PATH_KEY(at, "profiles"),
+                         "left out; --profile adds services with a profile");
+    }
+}
+
+static void check_sections(struct conversion *conversion)
+{
+    static const struct convert_field sections[] = {
+        {.name = "name"},
+        {.name = "version"},
+        {.name = "services"},
+        {.name = "volumes"},
+        {.name = "configs"},
+        {.name = "secrets"},
+        {.name = "networks"},
+        {.name = "include",
+         .note = "`docker compose config` writes one file of all, which can be converted"},
+        {.name = "models", .note = "a model server is a service with an image of its own"},
+        {.name = NULL},
+    };
+    struct service none = {.conversion = conversion};
+    convert_fields(&none, conversion->file, SPEC_PATH_ROOT, sections);
+}
+
+static void convert_all(struct conversion *conversion)
+{
+    conversion->file = variables_expand(conversion, conversion->document->json, SPEC_PATH_ROOT);
+    const char *name = json_string_value(json_object_get(conversion->file, "name"));
+    if (name != NULL && name[0] != '\0')
+        conversion->project = name;
+    check_sections(conversion);
+    if (json_is_object(conversion->file))
+        convert_services(conversion);
+}
+
+int composefile_convert(const void *text, size_t size_bytes,
+                        const struct composefile_options *options,
+                        const struct composefile_world *world, json_t **ret_objects)
+{
+    struct spec_documents documents;
+    struct error error = ERROR_INIT;
+    struct spec_position nowhere = {0, 0};
+    if (spec_documents_parse(text, size_bytes, &SPEC_LIMITS_DEFAULT, &documents, &error) < 0) {
+        world->say(world->context, false, nowhere, "", error.message);
+        return -1;
+    }
+    if (documents.count != 1) {
+        world->say(world->context, false, nowhere, "", "a Compose file is one document");
+        spec_documents_fini(&documents);
+        return -1;
+    }
+    struct conversion conversion = {.options = options,
+                                    .world = world,
+                                    .documents = &documents,
+                                    .document = &documents.items[0],
+                                    .project = options->project,
+                                    .data = json_array(),
+                                    .workloads = json_array()};
+    convert_all(&conversion);
+    (void)json_array_extend(conversion.data, conversion.workloads);
+    *ret_objects = conversion.errors_count == 0 ? json_incref(conversion.data) : NULL;
+    json_decref(conversion.data);
+    json_decref(conversion.workloads);
+    json_decref(conversion.file);
+    spec_documents_fini(&documents);
+    return conversion.errors_count == 0 ? 0 : -1;
+}

@@ -1,0 +1,252 @@
+/*
+ * How others reach a service. In Compose every port of it is open to the other services, under the
+ * service's name; `ports` opens some to the world, perhaps under another number. So one Service
+ * leads pods to the ports of the container, and a second one (type LoadBalancer: at every machine)
+ * the world to the published ones.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "convert.h"
+#include "spec/field.h"
+
+#define PORTS_IN_RANGE_MAX 100
+
+struct port_range {
+    long first, last;
+};
+
+/* "80", "3000-3005" */
+static bool parse_range(const char *text, struct port_range *ret_range)
+{
+    char *end = NULL;
+    ret_range->first = strtol(text, &end, 10);
+    ret_range->last = ret_range->first;
+    if (end != text && *end == '-')
+        ret_range->last = strtol(end + 1, &end, 10);
+    return end != text && *end == '\0' && ret_range->first > 0 && ret_range->last <= 65535 &&
+           ret_range->last >= ret_range->first &&
+           ret_range->last - ret_range->first < PORTS_IN_RANGE_MAX;
+}
+
+/* Once each; Services name their ports. */
+static void add_port(json_t *ports, long port, long target, const char *protocol)
+{
+    char name[32];
+    bool udp = strcmp(protocol, "udp") == 0;
+    (void)snprintf(name, sizeof(name), "%s-%ld", udp ? "udp" : "tcp", port);
+    if (field_find(ports, "name", name) != NULL)
+        return;
+    json_t *made = json_pack("{s:s, s:I, s:I}", "name", name, "port", (json_int_t)port,
+                             "targetPort", (json_int_t)target);
+    if (udp)
+        (void)json_object_set_new(made, "protocol", json_string("UDP"));
+    (void)json_array_append_new(ports, made);
+}
+
+/* ---- what the file says */
+
+struct port_mapping {
+    const char *host, *published, *target, *protocol, *mode;
+};
+
+static void publish(struct service *service, const struct port_mapping *mapping,
+                    const struct spec_path *path)
+{
+    struct port_range target, published = {0, 0};
+    bool open = mapping->published[0] != '\0';
+    if (!parse_range(mapping->target, &target) ||
+        (open && (!parse_range(mapping->published, &published) ||
+                  published.last - published.first != target.last - target.first))) {
+        convert_refuse(service->conversion, path,
+                       "write it as PUBLISHED:CONTAINER, such as 8080:80");
+        return;
+    }
+    bool local = strcmp(mapping->host, "127.0.0.1") == 0 || strcmp(mapping->host, "[::1]") == 0;
+    if (local || !open)
+        convert_note(service->conversion, path,
+                     "%s. From a machine: shoal port-forward service/%s %ld",
+                     local ? "only pods reach it" : "without a published port only pods reach it",
+                     service->object_name, target.first);
+    for (long i = 0; i <= target.last - target.first; i++) {
+        add_port(service->inside_ports, target.first + i, target.first + i, mapping->protocol);
+        if (open && !local && strcmp(mapping->mode, "host") == 0)
+            convert_push(service->container, "ports",
+                         json_pack("{s:I, s:I, s:s}", "containerPort",
+                                   (json_int_t)(target.first + i), "hostPort",
+                                   (json_int_t)(published.first + i), "protocol",
+                                   strcmp(mapping->protocol, "udp") == 0 ? "UDP" : "TCP"));
+        else if (open && !local)
+            add_port(service->public_ports, published.first + i, target.first + i,
+                     mapping->protocol);
+    }
+}
+
+/* "HOST:PUBLISHED:CONTAINER/PROTOCOL", with fewer parts from the left */
+static void read_short(struct service *service, const char *text, const struct spec_path *path)
+{
+    const char *protocol = "tcp";
+    char *parts = convert_cut(text, '/', &protocol);
+    char *numbers = parts != NULL ? parts : mem_strdup(text);
+    struct port_mapping mapping = {
+        .host = "", .published = "", .target = numbers, .protocol = protocol, .mode = ""};
+    char *last = strrchr(numbers, ':');
+    if (last != NULL) {
+        *last = '\0';
+        mapping.target = last + 1;
+        mapping.published = numbers;
+        char *before = strrchr(numbers, ':');
+        if (before != NULL) {
+            *before = '\0';
+            mapping.host = numbers;
+            mapping.published = before + 1;
+        }
+    }
+    publish(service, &mapping, path);
+    mem_free(numbers);
+}
+
+static const char *text_or(struct service *service, json_t *object, const char *field,
+                           const struct spec_path *path, const char *otherwise)
+{
+    json_t *value = json_object_get(object, field);
+    const char *text =
+        value != NULL ? convert_text(service->conversion, value, SPEC_PATH_KEY(path, field)) : NULL;
+    return text != NULL ? text : otherwise;
+}
+
+void ports_published(struct service *service, json_t *value, const struct spec_path *path)
+{
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        json_t *item = json_array_get(value, i);
+        const struct spec_path *at = SPEC_PATH_INDEX(path, i);
+        const char *text =
+            json_is_object(item) ? NULL : convert_text(service->conversion, item, at);
+        if (text != NULL)
+            read_short(service, text, at);
+        else if (json_is_object(item))
+            publish(
+                service,
+                &(struct port_mapping){.host = text_or(service, item, "host_ip", at, ""),
+                                       .published = text_or(service, item, "published", at, ""),
+                                       .target = text_or(service, item, "target", at, ""),
+                                       .protocol = text_or(service, item, "protocol", at, "tcp"),
+                                       .mode = text_or(service, item, "mode", at, "")},
+                at);
+    }
+}
+
+void ports_exposed(struct service *service, json_t *value, const struct spec_path *path)
+{
+    json_t *list = convert_list(service->conversion, value, path);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *protocol = "tcp";
+        const char *text = json_string_value(json_array_get(list, i));
+        char *number = convert_cut(text, '/', &protocol);
+        struct port_range range;
+        if (parse_range(number != NULL ? number : text, &range))
+            for (long port = range.first; port <= range.last; port++)
+                add_port(service->inside_ports, port, port, protocol);
+        else
+            convert_refuse(service->conversion, SPEC_PATH_INDEX(path, i), "'%.40s' is no port",
+                           text);
+        mem_free(number);
+    }
+    json_decref(list);
+}
+
+/* ---- other names */
+
+static void add_name(json_t *names, const char *name)
+{
+    char plain[NAME_BYTES_MAX];
+    convert_name(name, plain);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (strcmp(json_string_value(json_array_get(names, i)), plain) == 0)
+            return;
+    (void)json_array_append_new(names, json_string(plain));
+}
+
+/* {backend: {aliases: [database]}}: others know the service by these, too. */
+void ports_networks(struct service *service, json_t *value, const struct spec_path *path)
+{
+    const char *name = NULL;
+    json_t *network = NULL;
+    (void)path;
+    json_object_foreach(value, name, network)
+    {
+        json_t *aliases = json_object_get(network, "aliases");
+        for (size_t i = 0; i < json_array_size(aliases); i++)
+            if (json_is_string(json_array_get(aliases, i)))
+                add_name(service->names, json_string_value(json_array_get(aliases, i)));
+    }
+}
+
+/* "SERVICE:ALIAS": this service knows another one by a name of its own. */
+void ports_links(struct service *service, json_t *value, const struct spec_path *path)
+{
+    json_t *list = convert_list(service->conversion, value, path);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *alias = NULL;
+        char *other = convert_cut(json_string_value(json_array_get(list, i)), ':', &alias);
+        if (other != NULL && strcmp(other, alias) != 0)
+            convert_note(service->conversion, SPEC_PATH_INDEX(path, i),
+                         "use the name %s, or give %s that alias under `networks`", other, other);
+        mem_free(other);
+    }
+    json_decref(list);
+}
+
+/* ---- the Services */
+
+static void add_service(const struct service *service, const char *name, const char *type,
+                        json_t *ports)
+{
+    json_t *spec = json_pack("{s:{s:s}}", "selector", "app", service->object_name);
+    if (type != NULL)
+        (void)json_object_set_new(spec, "type", json_string(type));
+    if (json_array_size(ports) > 0)
+        (void)json_object_set(spec, "ports", ports);
+    else /* all ports, by the addresses of the pods */
+        (void)json_object_set_new(spec, "clusterIP", json_string("None"));
+    (void)json_array_append_new(service->conversion->workloads,
+                                convert_object(service->conversion, "v1", "Service", name,
+                                               service->object_name,
+                                               json_pack("{s:o}", "spec", spec)));
+}
+
+/* Whether the world may use the very Service of the pods. */
+static bool all_public(const struct service *service)
+{
+    size_t index = 0;
+    json_t *port = NULL;
+    json_array_foreach(service->inside_ports, index, port)
+    {
+        json_t *open = field_find(service->public_ports, "name", field_text(port, "name"));
+        if (!json_equal(open, port))
+            return false;
+    }
+    return json_array_size(service->inside_ports) == json_array_size(service->public_ports);
+}
+
+void ports_finish(struct service *service)
+{
+    bool published = json_array_size(service->public_ports) > 0;
+    bool one = published && all_public(service);
+    if (service->kind == SERVICE_JOB && !published)
+        return; /* nobody asks a task */
+    add_service(service, service->object_name, one ? "LoadBalancer" : NULL, service->inside_ports);
+    if (published && !one) {
+        char name[NAME_BYTES_MAX];
+        struct buf full = BUF_INIT;
+        buf_printf(&full, "%.50s-public", service->object_name);
+        convert_name(buf_text(&full), name);
+        add_service(service, name, "LoadBalancer", service->public_ports);
+        buf_fini(&full);
+    }
+    for (size_t i = 0; i < json_array_size(service->names); i++)
+        if (strcmp(json_string_value(json_array_get(service->names, i)), service->object_name) != 0)
+            add_service(service, json_string_value(json_array_get(service->names, i)), NULL,
+                        service->inside_ports);
+}

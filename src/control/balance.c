@@ -1,0 +1,304 @@
+/*
+ * A machine that joins or comes back gets work. A node whose load is above the mean gives pods to
+ * it, one at a time: it marks its claim (`moves`) and offers the slot to that node, which takes it
+ * only as long as it stays below the mean itself. So no more pods move than it should have, though
+ * nobody counts for all, and none moves on. The new pod starts first.
+ *
+ * Only pods that lose nothing by it move: of Deployments that may have one pod more for a moment,
+ * without data in volumes, and not with the annotation `shoal.dev/rebalance: never`. Replicas stay
+ * as spread as they were.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+
+#include "control_internal.h"
+#include "where.h"
+
+/* After members came or went: a machine that restarts takes its pods again first. */
+#define BEGIN_MS 3000
+/* Between two pods that a node gives away. */
+#define STEP_MS 300
+/* A machine counts as new for so long. Later differences even out with the next rollouts. */
+#define SPAN_MS 30000
+/* Pods looked at in a step; each costs a look at all nodes at most. */
+#define LOOKS_MAX 16
+/* The other node answers within that, or has its share. */
+#define ANSWER_MS 1000
+/* The new pod is Ready within that, or the old one stays. */
+#define READY_MS 60000
+
+void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
+{
+    control->balance.members_changed = true;
+    if (control->balance.due_boot_ms > now_boot_ms + BEGIN_MS)
+        control->balance.due_boot_ms = now_boot_ms + BEGIN_MS;
+}
+
+/* ---- who is new */
+
+static int compare_lives(const void *left, const void *right)
+{
+    const struct life *a = left, *b = right;
+    if (a->node != b->node)
+        return a->node < b->node ? -1 : 1;
+    if (a->generation != b->generation)
+        return a->generation < b->generation ? -1 : 1;
+    return (int)a->cordoned - (int)b->cordoned;
+}
+
+static bool is_among(const struct life *lives, size_t count, const struct life *life)
+{
+    return count > 0 && bsearch(life, lives, count, sizeof(*life), compare_lives) != NULL;
+}
+
+static void note_newcomer(const struct scene *scene, uint64_t node)
+{
+    struct balance *balance = &scene->control->balance;
+    balance->newcomers[balance->newcomers_count++ % NEWCOMERS_MAX] =
+        (struct newcomer){.node = node, .until_boot_ms = scene->view->now.boot_ms + SPAN_MS};
+}
+
+/* Those that this node finds when it starts are not new. Who went or restarted is: it may have lost
+ * its pods, and be back at once. So is who was drained, and takes pods again. Members come in the
+ * order of their ids. */
+static void note_members(const struct scene *scene)
+{
+    struct balance *balance = &scene->control->balance;
+    const struct control_view *view = scene->view;
+    struct life *lives = mem_alloc(view->members_count + 1, sizeof(*lives));
+    for (size_t i = 0; i < view->members_count; i++) {
+        const struct wire_member *record = view->members[i].record;
+        lives[i] = (struct life){view->members[i].node, record->generation, record->unschedulable};
+        if (balance->has_begun && !is_among(balance->known, balance->known_count, &lives[i]))
+            note_newcomer(scene, lives[i].node);
+    }
+    for (size_t i = 0; i < balance->known_count; i++)
+        if (!is_among(lives, view->members_count, &balance->known[i]))
+            note_newcomer(scene, balance->known[i].node);
+    mem_free(balance->known);
+    balance->known = lives;
+    balance->known_count = view->members_count;
+    balance->members_changed = false;
+}
+
+static bool is_new(const struct scene *scene, uint64_t node)
+{
+    const struct balance *balance = &scene->control->balance;
+    for (size_t i = 0; i < NEWCOMERS_MAX; i++)
+        if (balance->newcomers[i].node == node &&
+            balance->newcomers[i].until_boot_ms > scene->view->now.boot_ms)
+            return true;
+    return false;
+}
+
+static bool any_is_new(const struct scene *scene)
+{
+    for (size_t i = 0; i < scene->view->members_count; i++)
+        if (is_new(scene, scene->view->members[i].node))
+            return true;
+    return false;
+}
+
+/* ---- loads, in parts per million of what there is */
+
+enum dimension { CPU, MEMORY, PODS, DIMENSIONS_COUNT };
+
+static uint64_t amount_of(const struct wire_resources *resources, enum dimension dimension)
+{
+    return dimension == CPU      ? resources->cpu_milli
+           : dimension == MEMORY ? resources->memory_bytes
+                                 : resources->pods;
+}
+
+static uint64_t share_ppm(uint64_t used, uint64_t capacity)
+{
+    return capacity == 0 ? 1000000 : (uint64_t)((unsigned __int128)used * 1000000 / capacity);
+}
+
+/* Of what the cluster is short of most. */
+struct loads {
+    enum dimension dimension;
+    uint64_t mean_ppm, own_ppm, least_ppm;
+    const struct control_member *self, *least; /* the emptiest new one; NULL: there is none */
+};
+
+/* What this node has booked is newer in its ledger. */
+static struct wire_resources used_by(const struct scene *scene, const struct control_member *member)
+{
+    const struct place_ledger *ledger = &scene->control->ledger;
+    if (member->node != scene->control->config.node)
+        return member->allocated;
+    return (struct wire_resources){
+        .cpu_milli = ledger->cpu_milli, .memory_bytes = ledger->memory_bytes, .pods = ledger->pods};
+}
+
+static void find_dimension(const struct scene *scene, struct loads *loads)
+{
+    for (enum dimension i = 0; i < DIMENSIONS_COUNT; i++) {
+        uint64_t used = 0, capacity = 0;
+        for (size_t j = 0; j < scene->view->members_count; j++) {
+            const struct control_member *member = &scene->view->members[j];
+            const struct wire_resources resources = used_by(scene, member);
+            used += amount_of(&resources, i);
+            capacity += amount_of(&member->record->capacity, i);
+        }
+        uint64_t mean_ppm = share_ppm(used, capacity);
+        if (i == 0 || mean_ppm > loads->mean_ppm) {
+            loads->dimension = i;
+            loads->mean_ppm = mean_ppm;
+        }
+    }
+}
+
+static struct loads loads_of(const struct scene *scene)
+{
+    struct loads loads = {.self = member_of(scene->view, scene->control->config.node)};
+    find_dimension(scene, &loads);
+    for (size_t i = 0; i < scene->view->members_count; i++) {
+        const struct control_member *member = &scene->view->members[i];
+        const struct wire_resources used = used_by(scene, member);
+        uint64_t ppm = share_ppm(amount_of(&used, loads.dimension),
+                                 amount_of(&member->record->capacity, loads.dimension));
+        if (member == loads.self)
+            loads.own_ppm = ppm;
+        else if (!member->record->unschedulable && is_new(scene, member->node) &&
+                 (loads.least == NULL || ppm < loads.least_ppm)) {
+            loads.least = member;
+            loads.least_ppm = ppm;
+        }
+    }
+    return loads;
+}
+
+static uint64_t pod_ppm(const struct loads *loads, const struct spec_requests *requests,
+                        const struct control_member *member)
+{
+    const struct wire_resources pod = {
+        .cpu_milli = requests->cpu_milli, .memory_bytes = requests->memory_bytes, .pods = 1};
+    return share_ppm(amount_of(&pod, loads->dimension),
+                     amount_of(&member->record->capacity, loads->dimension));
+}
+
+/* ---- giving */
+
+static bool may_move(const struct control_workload *workload)
+{
+    const struct spec_workload *spec = workload->spec;
+    uint32_t surge, unavailable;
+    spec_strategy_resolve(&spec->strategy, spec->replicas, &surge, &unavailable);
+    return surge > 0 && !spec->paused && !spec->packs && !spec->stays && !spec->has_data &&
+           !workload->controller->names_fixed && !workload->controller->ends &&
+           !workload->controller->everywhere;
+}
+
+static bool is_same_zone(const struct control_member *a, const struct control_member *b)
+{
+    const struct bytes zone = a->record->zone, other = b->record->zone;
+    return zone.size_bytes == other.size_bytes &&
+           (zone.size_bytes == 0 || memcmp(zone.data, other.data, zone.size_bytes) == 0);
+}
+
+/* The slot's chain has the other node, and there the pod is as good as here for its workload. */
+static bool suits(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
+                  uint64_t node)
+{
+    struct candidates candidates = {.found = false};
+    struct chain chain = slot_chain(scene, workload, &candidates, ordinal);
+    struct chain whole = slot_chain_whole(scene, workload, workload->spec, &candidates, ordinal);
+    const struct place_candidate *there = NULL, *here = NULL;
+    for (size_t i = 0; i < chain.count; i++)
+        there = chain.nodes[i].node == node ? &chain.nodes[i] : there;
+    for (size_t i = 0; i < whole.count; i++)
+        here = whole.nodes[i].node == scene->control->config.node ? &whole.nodes[i] : here;
+    const struct control_member *self = member_of(scene->view, scene->control->config.node);
+    const struct control_member *other = member_of(scene->view, node);
+    bool same_zone = other != NULL && self != NULL && is_same_zone(self, other);
+    bool good = there != NULL && here != NULL && there->points >= here->points &&
+                there->replicas < here->replicas &&
+                (same_zone || there->zone_replicas < here->zone_replicas);
+    chain_fini(&chain);
+    chain_fini(&whole);
+    candidates_fini(&candidates);
+    return good;
+}
+
+static bool give(const struct scene *scene, struct control_pod *pod, const struct loads *loads)
+{
+    struct control_workload *workload = pod->workload;
+    const uint64_t node = loads->least->node;
+    const struct wire_claim *claim =
+        store_claim(scene->view->store, scene->control->config.node, pod->uid);
+    if (pod->stopping || pod->finished || pod->given_boot_ms != 0 || !workload->settled ||
+        claim == NULL || !claim->ready)
+        return false;
+    workload_refresh(scene, workload);
+    bool gives = !workload->deleted && workload->spec_valid &&
+                 pod->ordinal < workload->slots_count && may_move(workload) &&
+                 loads->least_ppm + pod_ppm(loads, &workload->spec->requests, loads->least) <=
+                     loads->mean_ppm &&
+                 loads->least_ppm + pod_ppm(loads, &workload->spec->requests, loads->least) +
+                         pod_ppm(loads, &workload->spec->requests, loads->self) <=
+                     loads->own_ppm &&
+                 suits(scene, workload, pod->ordinal, node);
+    if (gives) {
+        pod->given_boot_ms = scene->view->now.boot_ms;
+        pod_mark_moves(scene, pod, true, node);
+        offer_to(scene, workload, pod->ordinal, node);
+        workload->settled = false;
+        workload_due(scene->control, workload, pod->given_boot_ms + ANSWER_MS);
+    }
+    workload_rest(scene->control, workload);
+    return gives;
+}
+
+void balance_run(const struct scene *scene)
+{
+    struct control *control = scene->control;
+    struct balance *balance = &control->balance;
+    const boot_ms_t now_boot_ms = scene->view->now.boot_ms;
+    if (balance->members_changed)
+        note_members(scene);
+    if (balance->due_boot_ms > now_boot_ms)
+        return;
+    balance->has_begun = true;
+    balance->due_boot_ms = any_is_new(scene) ? now_boot_ms + STEP_MS : BOOT_MS_NEVER;
+    if (!scene->view->may_heal || scene->view->leaving || scene->view->members_count < 2)
+        return;
+    const struct loads loads = loads_of(scene);
+    if (loads.self == NULL || loads.least == NULL || loads.own_ppm <= loads.mean_ppm ||
+        loads.least_ppm >= loads.mean_ppm)
+        return;
+    struct control_pod *pod = pods_after(control, balance->last_uid);
+    for (int i = 0; i < LOOKS_MAX; i++, pod = pods_after(control, balance->last_uid)) {
+        if (pod == NULL)
+            pod = pods_first(control);
+        if (pod == NULL)
+            return;
+        memcpy(balance->last_uid, pod->uid, sizeof(balance->last_uid));
+        if (give(scene, pod, &loads))
+            return;
+    }
+}
+
+/* ---- taking */
+
+bool balance_accepts(const struct scene *scene, const struct control_workload *workload)
+{
+    const struct loads loads = loads_of(scene);
+    return loads.self != NULL &&
+           loads.own_ppm + pod_ppm(&loads, &workload->spec->requests, loads.self) <= loads.mean_ppm;
+}
+
+/* ---- in the end */
+
+bool balance_is_over(const struct scene *scene, struct control_workload *workload,
+                     struct control_pod *pod, bool is_followed)
+{
+    boot_ms_t until_boot_ms = pod->given_boot_ms + (is_followed ? READY_MS : ANSWER_MS);
+    if (scene->view->now.boot_ms >= until_boot_ms)
+        return true;
+    workload_due(scene->control, workload, until_boot_ms);
+    return false;
+}

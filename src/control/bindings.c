@@ -1,0 +1,337 @@
+/*
+ * The first pod that uses a PersistentVolumeClaim binds it to its node: it asks a strong register,
+ * and starts only when that says so (proto/placement.md 11). Everybody then knows the binding as an
+ * object (spec/volume.h).
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "disks.h"
+#include "objects.h"
+#include "spec/canonical.h"
+#include "spec/field.h"
+#include "spec/owner.h"
+#include "spec/volume.h"
+#include "volumes.h"
+#include "where.h"
+
+/* Questions to registers that are out, or whose answers nobody has taken yet. A voter takes 256. */
+#define QUESTIONS_MAX 64
+/* After an answer that was none, and for pods that wait for another one's question. */
+#define ASK_AGAIN_MS 1000
+#define LOOK_MS      50
+/* A new claim is known everywhere by then, where a majority of the voters answers. */
+#define CLAIM_HEARD_MS 60000
+
+/* ---- questions to registers */
+
+#define VALUE_BYTES_MAX 512
+
+struct control_question {
+    TAILQ_ENTRY(control_question) link;
+    uint8_t subject_uid[16]; /* the claim, or the volume */
+    uint64_t number;
+    uint8_t workload_uid[16]; /* looks again when the answer has come */
+    bool answered;
+    bool decided; /* `value` is what the register says */
+    char value[VALUE_BYTES_MAX];
+    size_t value_bytes;
+    uint64_t sequence; /* of the value */
+    boot_ms_t answered_boot_ms;
+    boot_ms_t kept_boot_ms; /* when the value was last written down for all; 0: it was not */
+};
+
+static struct control_question *question_of(const struct control *control,
+                                            const uint8_t subject_uid[static 16])
+{
+    struct control_question *question = NULL;
+    TAILQ_FOREACH (question, &control->questions, link)
+        if (memcmp(question->subject_uid, subject_uid, sizeof(question->subject_uid)) == 0)
+            return question;
+    return NULL;
+}
+
+static void drop(struct control *control, struct control_question *question)
+{
+    if (question == NULL)
+        return;
+    TAILQ_REMOVE(&control->questions, question, link);
+    control->questions_count--;
+    mem_free(question);
+}
+
+void volumes_fini(struct control *control)
+{
+    while (!TAILQ_EMPTY(&control->questions))
+        drop(control, TAILQ_FIRST(&control->questions));
+}
+
+/* Writes `value`, which is taken, into the subject's register, if its value has that sequence (0:
+ * if there is none). */
+static void ask(const struct scene *scene, const struct control_workload *workload,
+                const struct store_object *subject, json_t *value, uint64_t sequence)
+{
+    struct control *control = scene->control;
+    struct control_question *first = TAILQ_FIRST(&control->questions);
+    char name[SPEC_BINDING_REGISTER_BYTES];
+    size_t size_bytes = 0;
+    char *text = spec_dump_made(value, &size_bytes);
+    json_decref(value);
+    if (control->questions_count == QUESTIONS_MAX && first->answered)
+        drop(control, first);
+    if (control->questions_count < QUESTIONS_MAX) {
+        struct control_question *question = MEM_NEW(struct control_question);
+        memcpy(question->subject_uid, subject->uid, sizeof(question->subject_uid));
+        memcpy(question->workload_uid, workload->uid, sizeof(question->workload_uid));
+        question->number = ++control->questions_made_count;
+        TAILQ_INSERT_TAIL(&control->questions, question, link);
+        control->questions_count++;
+        scene->output->write_register(scene->output->context, question->number,
+                                      spec_binding_register(subject->key, name),
+                                      (struct bytes){(const uint8_t *)text, size_bytes}, sequence);
+    }
+    mem_free(text);
+}
+
+void control_register_answered(struct control *control, const struct control_answer *answer,
+                               boot_ms_t now_boot_ms)
+{
+    struct control_question *question = NULL;
+    TAILQ_FOREACH (question, &control->questions, link) {
+        if (question->number != answer->number || question->answered)
+            continue;
+        question->answered = true;
+        question->answered_boot_ms = now_boot_ms;
+        question->decided = answer->kind != CONTROL_ANSWER_NONE && answer->value.size_bytes > 0 &&
+                            answer->value.size_bytes <= sizeof(question->value);
+        question->sequence = answer->sequence;
+        if (question->decided) {
+            question->value_bytes = answer->value.size_bytes;
+            memcpy(question->value, answer->value.data, answer->value.size_bytes);
+        }
+        struct control_workload *workload = workload_find(control, question->workload_uid);
+        if (workload != NULL)
+            workload_due(control, workload, now_boot_ms);
+        return;
+    }
+}
+
+/* ---- binding */
+
+/* Says in the pod's claim why it does not start; once. */
+static void tell_waiting(const struct scene *scene, const struct control_pod *pod)
+{
+    static const char message[] = "its volume is bound when a majority of the members that vote "
+                                  "can be reached";
+    const struct wire_claim *now =
+        store_claim(scene->view->store, scene->control->config.node, pod->uid);
+    if (now == NULL || (now->message.size_bytes == sizeof(message) - 1 &&
+                        memcmp(now->message.data, message, sizeof(message) - 1) == 0))
+        return;
+    struct wire_claim claim = *now;
+    claim.reason = text_bytes("VolumeBinding");
+    claim.message = text_bytes(message);
+    pod_publish(scene, &claim, NULL, 0);
+}
+
+/* What a pod does until all its claims are bound. */
+struct binder {
+    const struct scene *scene;
+    struct control_workload *workload;
+    const struct control_pod *pod;
+    boot_ms_t again_boot_ms; /* when to look again */
+};
+
+/* What the register of the subject says; a new reference. NULL: not known yet. `wanted` is written
+ * if there is nothing, and is taken. */
+static json_t *consult(struct binder *binder, const struct store_object *subject, json_t *wanted)
+{
+    struct control *control = binder->scene->control;
+    struct control_question *question = question_of(control, subject->uid);
+    boot_ms_t now_boot_ms = binder->scene->view->now.boot_ms;
+    binder->again_boot_ms = now_boot_ms + LOOK_MS;
+    if (question != NULL && question->decided) {
+        json_decref(wanted);
+        return json_loadb(question->value, question->value_bytes, 0, NULL);
+    }
+    if (question != NULL && question->answered) {
+        tell_waiting(binder->scene, binder->pod);
+        binder->again_boot_ms = question->answered_boot_ms + ASK_AGAIN_MS;
+        if (now_boot_ms >= binder->again_boot_ms) {
+            drop(control, question);
+            question = NULL;
+        }
+    }
+    if (question == NULL)
+        ask(binder->scene, binder->workload, subject, wanted, 0);
+    else
+        json_decref(wanted);
+    return NULL;
+}
+
+/* Takes the register over from somebody who has no right to it any more. */
+static void take_over(struct binder *binder, const struct store_object *subject, json_t *wanted)
+{
+    struct control_question *question = question_of(binder->scene->control, subject->uid);
+    uint64_t sequence = question->sequence;
+    drop(binder->scene->control, question);
+    ask(binder->scene, binder->workload, subject, wanted, sequence);
+}
+
+static void ask_later(struct binder *binder, const struct store_object *subject)
+{
+    drop(binder->scene->control, question_of(binder->scene->control, subject->uid));
+    binder->again_boot_ms = binder->scene->view->now.boot_ms + ASK_AGAIN_MS;
+}
+
+/* The claim that a register names has no use for the volume: it is deleted, or has another one. */
+static bool has_let_go(const struct control_view *view, const json_t *holder, const char *volume)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    uint8_t uid[16];
+    struct spec_binding binding;
+    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, field_text(holder, "namespace"),
+                      field_text(holder, "name")) ||
+        !spec_uid_parse(field_text(holder, "uid"), uid))
+        return true;
+    (void)spec_key_format(&key, text);
+    const struct store_object *claim = store_object(view->store, text);
+    if (claim == NULL || memcmp(claim->uid, uid, sizeof(uid)) != 0)
+        return store_is_deleted(view->store, text, uid);
+    return volumes_binding(view, claim, &binding) && strcmp(binding.volume, volume) != 0;
+}
+
+/* A volume that exists gets one claim only. False: not yet, or it has another one. */
+static bool hold_disk(struct binder *binder, const struct store_object *disk,
+                      const struct store_object *claim)
+{
+    struct spec_key key, volume;
+    char uid[SPEC_UID_TEXT_BYTES];
+    (void)spec_key_parse(claim->key, &key);
+    (void)spec_key_parse(disk->key, &volume);
+    json_t *wanted = json_pack("{s:s, s:s, s:s}", "namespace", key.namespace_name, "name", key.name,
+                               "uid", spec_uid_format(claim->uid, uid));
+    json_t *holder = consult(binder, disk, json_incref(wanted));
+    bool holds = holder != NULL && json_equal(holder, wanted);
+    if (holder != NULL && !holds && has_let_go(binder->scene->view, holder, volume.name))
+        take_over(binder, disk, json_incref(wanted));
+    else if (holder != NULL && !holds)
+        ask_later(binder, disk); /* soon its claim's binding is known here, too */
+    json_decref(holder);
+    json_decref(wanted);
+    return holds;
+}
+
+static void keep_binding(const struct scene *scene, const struct store_object *claim,
+                         const struct spec_binding *binding)
+{
+    char key_text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    if (!spec_binding_key(claim->key, claim->uid, key_text) || !spec_key_parse(key_text, &key))
+        return;
+    object_make(scene, claim,
+                json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "shoal.dev/v1", "kind",
+                          "VolumeBinding", "metadata", "name", key.name, "namespace",
+                          key.namespace_name, "spec", spec_binding_encode(binding)));
+}
+
+/* What this node wants the claim's register to say. */
+static json_t *wanted_binding(const struct scene *scene, const struct store_object *claim,
+                              const struct store_object *disk)
+{
+    const struct control_member *self = member_of(scene->view, scene->control->config.node);
+    struct spec_binding binding = {.claim_created_wall_ms = claim->created_wall_ms,
+                                   .node = scene->control->config.node};
+    struct spec_key key;
+    memcpy(binding.claim_uid, claim->uid, sizeof(binding.claim_uid));
+    binding.anywhere = disk != NULL && disk_is_remote(disk);
+    if (disk != NULL && spec_key_parse(disk->key, &key))
+        memcpy(binding.volume, key.name, sizeof(binding.volume));
+    else
+        spec_binding_volume_name(claim->uid, binding.volume);
+    if (self != NULL)
+        (void)snprintf(binding.node_name, sizeof(binding.node_name), "%.*s",
+                       (int)self->record->name.size_bytes, (const char *)self->record->name.data);
+    return spec_binding_encode(&binding);
+}
+
+/* Writes down for all what the claim's register says. False: that failed, for the store is full;
+ * other pods of the claim do not try sooner, either. */
+static bool keep_answer(struct binder *binder, const struct store_object *claim,
+                        const struct spec_binding *binding)
+{
+    const struct scene *scene = binder->scene;
+    struct control_question *question = question_of(scene->control, claim->uid);
+    struct spec_binding known;
+    boot_ms_t now_boot_ms = scene->view->now.boot_ms;
+    if (question->kept_boot_ms == 0 || now_boot_ms >= question->kept_boot_ms + ASK_AGAIN_MS) {
+        question->kept_boot_ms = now_boot_ms;
+        keep_binding(scene, claim, binding);
+    }
+    binder->again_boot_ms = question->kept_boot_ms + ASK_AGAIN_MS;
+    if (!volumes_binding(scene->view, claim, &known))
+        return false;
+    drop(scene->control, question);
+    return true;
+}
+
+/* True: the claim is bound, perhaps to another node. */
+static bool bind_claim(struct binder *binder, const struct store_object *claim)
+{
+    const struct scene *scene = binder->scene;
+    struct spec_binding binding;
+    struct disk_choice choice;
+    if (volumes_binding(scene->view, claim, &binding))
+        return true;
+    disk_choose(scene->view, claim, &choice);
+    if (choice.kind == DISK_FOUND && !hold_disk(binder, choice.object, claim))
+        return false;
+    json_t *said = consult(binder, claim, wanted_binding(scene, claim, choice.object));
+    bool valid = said != NULL && spec_binding_decode(said, &binding);
+    json_decref(said);
+    if (said == NULL)
+        return false;
+    if (valid && memcmp(binding.claim_uid, claim->uid, sizeof(claim->uid)) == 0) {
+        if (!keep_answer(binder, claim, &binding))
+            return false;
+        if (choice.object != NULL)
+            drop(scene->control, question_of(scene->control, choice.object->uid));
+        return true;
+    }
+    /* An earlier claim of the name had the register. If a later one has it, this node has yet to
+     * hear that this claim is gone; or two were made at once, and the later one has lost. */
+    wall_ms_t heard_wall_ms = binding.claim_created_wall_ms + CLAIM_HEARD_MS;
+    bool has_lost = scene->view->may_heal && scene->view->now.wall_ms > heard_wall_ms;
+    if (!valid || binding.claim_created_wall_ms <= claim->created_wall_ms || has_lost)
+        take_over(binder, claim, wanted_binding(scene, claim, choice.object));
+    else
+        ask_later(binder, claim);
+    return false;
+}
+
+bool volumes_ready(const struct scene *scene, struct control_workload *workload,
+                   struct control_pod *pod, const struct spec_workload *spec)
+{
+    struct binder binder = {.scene = scene, .workload = workload, .pod = pod};
+    const struct control_member *self = member_of(scene->view, scene->control->config.node);
+    /* In the order of their names, so that two pods with the same claims do not get one each. */
+    for (size_t i = 0; i <= spec->claims_count && spec->claims_count > 0; i++) {
+        struct volumes_place place;
+        char reason[PLACE_REASON_BYTES];
+        volumes_place(scene->view, spec, pod->ordinal, &place);
+        if (self != NULL && !volumes_allow(&place, self->record, reason)) {
+            pod_stop(scene, pod, reason, false);
+            return false;
+        }
+        if (i == spec->claims_count)
+            break;
+        if (!bind_claim(&binder, volumes_claim(scene->view, spec, i, pod->ordinal))) {
+            workload_due(scene->control, workload, binder.again_boot_ms);
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,45 @@
+/* ReplicaSets and ReplicationControllers that users write: as many pods as they have replicas. What
+ * runs stays when the template changes; pods that are made later follow it. */
+#include "../controller.h"
+
+static uint32_t slots(const struct spec_workload *spec)
+{
+    return spec->replicas;
+}
+
+static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *wishes)
+{
+    for (uint32_t i = 0; i < workload->slots_count; i++)
+        wishes[i].beside = workload->slots[i].best.moves;
+    return BOOT_MS_NEVER;
+}
+
+static void status(const struct workload_view *workload, json_t *status)
+{
+    const struct pod_counts *pods = &workload->pods;
+    json_t *counts = json_pack(
+        "{s:I, s:I, s:I, s:I, s:I}", "observedGeneration", (json_int_t)workload->generation,
+        "replicas", (json_int_t)pods->active, "fullyLabeledReplicas", (json_int_t)pods->active,
+        "readyReplicas", (json_int_t)pods->ready, "availableReplicas", (json_int_t)pods->available);
+    (void)json_object_update(status, counts);
+    json_decref(counts);
+}
+
+static const char *const status_numbers[] = {"replicas", NULL};
+
+const struct controller controller_replicaset = {
+    .kind = SPEC_KIND_REPLICASET,
+    .slots = slots,
+    .decide = decide,
+    .name_pod = name_from_workload,
+    .status = status,
+    .status_numbers = status_numbers,
+};
+const struct controller controller_replicationcontroller = {
+    .kind = SPEC_KIND_REPLICATIONCONTROLLER,
+    .slots = slots,
+    .decide = decide,
+    .name_pod = name_from_workload,
+    .status = status,
+    .status_numbers = status_numbers,
+};

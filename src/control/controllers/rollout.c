@@ -1,0 +1,205 @@
+/*
+ * What became of each rollout of a Deployment: "complete" when all pods had the new template and
+ * were available, "failed" when for progressDeadlineSeconds nothing got on. It is written down at
+ * the template's revision, because later nobody can tell: a Deployment whose rollout was complete
+ * may miss pods for other reasons.
+ *
+ * A Deployment that asks for it by an annotation gets the newest complete template back after a
+ * failed one. The status says so until its template is changed, or the mark is taken off.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "../control_internal.h"
+#include "../objects.h"
+#include "spec/field.h"
+#include "spec/revision.h"
+
+#define COMPLETE "complete"
+#define FAILED   "failed"
+
+static bool concerns(const struct object_view *view)
+{
+    const struct spec_kind_info *kind = spec_key_kind(view->object->key);
+    return kind != NULL && kind->revisions == &spec_kind_replicaset;
+}
+
+static json_t *parse(const struct store_object *object)
+{
+    return json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+}
+
+static const char *annotation(const json_t *object, const char *name)
+{
+    const char *text =
+        json_string_value(json_object_get(field_at(object, "metadata.annotations"), name));
+    return text != NULL ? text : "";
+}
+
+static void annotate(json_t *object, const char *name, const char *value)
+{
+    json_t *metadata = json_object_get(object, "metadata");
+    json_t *annotations = json_object_get(metadata, "annotations");
+    if (annotations == NULL) {
+        annotations = json_object();
+        (void)json_object_set_new(metadata, "annotations", annotations);
+    }
+    (void)json_object_set_new(annotations, name, json_string(value));
+}
+
+/* The object of the template that the workload has now; NULL: there is none yet. */
+static const struct store_object *
+revision_now(const struct store *store, const struct store_object *workload, uint64_t template_hash)
+{
+    struct spec_key key, revision;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    if (!spec_key_parse(workload->key, &key) || !spec_revision_key(&key, template_hash, &revision))
+        return NULL;
+    const struct store_object *object = store_object(store, spec_key_format(&revision, text));
+    return object != NULL && revision_is_of(workload->uid, object) ? object : NULL;
+}
+
+/* When the Deployment was written, or a pod of its template became Ready last. */
+static wall_ms_t progressed_wall_ms(const struct object_view *view)
+{
+    const struct workload_view *workload = view->workload;
+    wall_ms_t last_wall_ms = hlc_wall_ms(view->object->version.hlc);
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct held *held = &workload->slots[i].best;
+        if (held->present && held->ready && held->template_hash == workload->spec->template_hash &&
+            held->ready_wall_ms > last_wall_ms)
+            last_wall_ms = held->ready_wall_ms;
+    }
+    return last_wall_ms;
+}
+
+/* ---- undo */
+
+struct search {
+    const struct store *store;
+    const uint8_t *owner_uid;
+    long newest;
+    json_t *revision; /* the newest complete one */
+};
+
+static void find_complete(void *context, const char *key)
+{
+    struct search *search = context;
+    const struct store_object *object = store_object(search->store, key);
+    if (object == NULL || spec_key_kind(key) != &spec_kind_replicaset ||
+        !revision_is_of(search->owner_uid, object))
+        return;
+    json_t *revision = parse(object);
+    long number = spec_revision_of(revision);
+    if (number > search->newest &&
+        strcmp(annotation(revision, SPEC_ANNOTATION_ROLLOUT), COMPLETE) == 0) {
+        json_decref(search->revision);
+        search->revision = json_incref(revision);
+        search->newest = number;
+    }
+    json_decref(revision);
+}
+
+/* The Deployment with the newest complete template, marked with that template's hash; NULL: it is
+ * not asked for, or there is none. */
+static json_t *undo(const struct object_view *view, const struct object_writer *writer, long failed)
+{
+    struct search search = {.store = view->store, .owner_uid = view->object->uid};
+    json_t *deployment = parse(view->object);
+    if (strcmp(annotation(deployment, SPEC_ANNOTATION_UNDO), "true") == 0)
+        object_each_owned(writer, find_complete, &search);
+    if (search.revision == NULL) {
+        json_decref(deployment);
+        return NULL;
+    }
+    char mark[160];
+    const char *hash = json_string_value(json_object_get(
+        field_at(search.revision, "metadata.labels"), spec_revision_label(&spec_kind_deployment)));
+    (void)snprintf(mark, sizeof(mark), "%s revision %ld made no progress for %u s; %ld is back",
+                   hash != NULL ? hash : "", failed,
+                   view->workload->spec->progress_deadline_seconds, search.newest);
+    annotate(deployment, SPEC_ANNOTATION_UNDONE, mark);
+    (void)json_object_set_new(json_object_get(deployment, "spec"), "template",
+                              spec_revision_template(search.revision));
+    json_decref(search.revision);
+    return deployment;
+}
+
+/* ---- the controller */
+
+/* What is written down now; `ret_next_boot_ms`: when that may change. */
+static const char *result_of(const struct object_view *view, const char *before,
+                             boot_ms_t *ret_next_boot_ms)
+{
+    const struct workload_view *workload = view->workload;
+    wall_ms_t due_wall_ms =
+        progressed_wall_ms(view) + (wall_ms_t)workload->spec->progress_deadline_seconds * 1000;
+    if (rollout_complete(workload))
+        return COMPLETE;
+    if (before[0] != '\0' || workload->spec->paused)
+        return before;
+    if (due_wall_ms <= view->now.wall_ms)
+        return FAILED;
+    *ret_next_boot_ms = view->now.boot_ms + (due_wall_ms - view->now.wall_ms);
+    return before;
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    boot_ms_t next_boot_ms = BOOT_MS_NEVER;
+    if (view->workload == NULL)
+        return BOOT_MS_NEVER;
+    const struct store_object *object =
+        revision_now(view->store, view->object, view->workload->spec->template_hash);
+    if (object == NULL) /* it could not be written; if it can be, the engine tries again */
+        return BOOT_MS_NEVER;
+    json_t *revision = parse(object);
+    const char *before = annotation(revision, SPEC_ANNOTATION_ROLLOUT);
+    const char *result = result_of(view, before, &next_boot_ms);
+    if (strcmp(result, before) != 0) {
+        json_t *undone =
+            strcmp(result, FAILED) == 0 ? undo(view, writer, spec_revision_of(revision)) : NULL;
+        annotate(revision, SPEC_ANNOTATION_ROLLOUT, result);
+        if (undone != NULL)
+            object_change(writer, undone);
+        object_change(writer, revision);
+    } else {
+        json_decref(revision);
+    }
+    return next_boot_ms;
+}
+
+const struct object_controller object_controller_rollout = {.concerns = concerns,
+                                                            .reconcile = reconcile};
+
+/* ---- status */
+
+void rollout_status(const struct control_view *view, const struct control_workload *workload,
+                    json_t *status)
+{
+    json_t *progressing = field_find(json_object_get(status, "conditions"), "type", "Progressing");
+    if (progressing == NULL)
+        return; /* its kind has no rollouts, or none that can fail */
+    const struct store_object *object = store_object_by_uid(view->store, workload->uid);
+    const struct store_object *now =
+        object != NULL ? revision_now(view->store, object, workload->template_hash) : NULL;
+    if (now == NULL)
+        return;
+    json_t *deployment = parse(object);
+    json_t *revision = parse(now);
+    char hash[SPEC_REVISION_HASH_BYTES];
+    const char *mark = annotation(deployment, SPEC_ANNOTATION_UNDONE);
+    const char *message = NULL;
+    (void)spec_revision_hash(&spec_kind_deployment, workload->template_hash, hash);
+    if (strncmp(mark, hash, strlen(hash)) == 0 && mark[strlen(hash)] == ' ')
+        message = mark + strlen(hash) + 1;
+    else if (strcmp(annotation(revision, SPEC_ANNOTATION_ROLLOUT), FAILED) == 0)
+        message = "no new pod has become Ready for progressDeadlineSeconds";
+    if (message != NULL) {
+        (void)json_object_set_new(progressing, "status", json_string("False"));
+        (void)json_object_set_new(progressing, "reason", json_string("ProgressDeadlineExceeded"));
+        (void)json_object_set_new(progressing, "message", json_string(message));
+    }
+    json_decref(revision);
+    json_decref(deployment);
+}

@@ -1,0 +1,173 @@
+/*
+ * A StatefulSet: pods with lasting names, web-0, web-1 and so on. A slot's number is the one in its
+ * pod's name. The engine sees to it that no two pods of one name run at once (leases.c); this file
+ * says in which order they start, change and stop:
+ *
+ *   in order   a pod starts when all before it serve; of several that are to go the last stops
+ *              first, when all that remain serve
+ *   rollout    from the last slot down to spec.updateStrategy.rollingUpdate.partition; at most
+ *              maxUnavailable pods are missing at a time, 1 if it does not say
+ *
+ * A pod that serves nobody is replaced whatever is missing, so that a new template repairs a set
+ * that does not start. Kubernetes waits there until somebody deletes the pod.
+ */
+#include "../controller.h"
+
+/* More are no names (spec/kinds/statefulset.c). */
+#define ORDINALS_MAX 10000
+
+static uint32_t slots(const struct spec_workload *spec)
+{
+    uint64_t count = (uint64_t)spec->first_ordinal + spec->replicas;
+    return count < ORDINALS_MAX ? (uint32_t)count : ORDINALS_MAX;
+}
+
+static bool wants(const struct spec_workload *spec, uint32_t ordinal)
+{
+    return ordinal >= spec->first_ordinal && ordinal < slots(spec);
+}
+
+/* ---- order */
+
+/* Returns whether all members serve. */
+static bool fill(const struct workload_view *workload, struct slot_wish *wishes)
+{
+    bool all_serve = true;
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        bool wanted = wants(workload->spec, i);
+        if (!wanted || (workload->spec->in_order && !all_serve))
+            wishes[i].fill = SLOT_FILL_WAIT;
+        all_serve = all_serve && (!wanted || workload->slots[i].serves);
+    }
+    return all_serve;
+}
+
+static void dismiss(const struct workload_view *workload, bool all_serve, struct slot_wish *wishes)
+{
+    bool in_order = workload->spec->in_order;
+    bool may_stop = all_serve || !in_order;
+    for (uint32_t i = workload->slots_count; i > 0; i--) {
+        if (wants(workload->spec, i - 1) || workload->slots[i - 1].count == 0)
+            continue;
+        if (may_stop)
+            wishes[i - 1].stop = "the workload was scaled down";
+        may_stop = may_stop && !in_order;
+    }
+}
+
+/* ---- rollout */
+
+struct rollout {
+    uint32_t unavailable_max;
+    uint32_t missing;  /* members without a pod that serves */
+    uint32_t starting; /* members whose pod of the current template does not serve yet */
+    /* Of those that have been looked at, what may happen to them just now: */
+    uint32_t stopping;
+    uint32_t renewed;
+};
+
+static struct rollout rollout_of(const struct workload_view *workload)
+{
+    uint64_t max =
+        spec_share_resolve(workload->spec->strategy.unavailable, workload->spec->replicas, false);
+    struct rollout rollout = {.unavailable_max = max > 0 ? (uint32_t)max : 1};
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_claims *slot = &workload->slots[i];
+        if (!wants(workload->spec, i))
+            continue;
+        rollout.missing += !slot->serves;
+        rollout.starting += slot->current && !slot->done;
+    }
+    return rollout;
+}
+
+/* A member that keeps its template, and one that a user renews by deleting its pod, are replaced
+ * only where their node wants them to go. */
+static void advance(const struct workload_view *workload, uint32_t ordinal, struct rollout *rollout,
+                    struct slot_wish *wish)
+{
+    const struct spec_strategy *strategy = &workload->spec->strategy;
+    const struct slot_claims *slot = &workload->slots[ordinal];
+    bool keeps = ordinal - workload->spec->first_ordinal < strategy->partition;
+    bool turn = slot->serves ? rollout->missing + rollout->stopping < rollout->unavailable_max
+                             : rollout->starting + rollout->renewed < rollout->unavailable_max;
+    bool ran_other =
+        slot->past_template != 0 && slot->past_template != workload->spec->template_hash;
+    if (wish->fill == SLOT_FILL && ran_other && !strategy->on_delete && (keeps || !turn))
+        wish->fill = SLOT_FILL_PAST;
+    if ((keeps || strategy->on_delete) && !slot->best.moves)
+        return;
+    wish->instead = turn;
+    rollout->stopping += slot->serves;
+    rollout->renewed += !slot->serves;
+}
+
+static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *wishes)
+{
+    struct rollout rollout = rollout_of(workload);
+    dismiss(workload, fill(workload, wishes), wishes);
+    for (uint32_t i = workload->slots_count; i > 0; i--)
+        if (wants(workload->spec, i - 1) && !workload->slots[i - 1].current)
+            advance(workload, i - 1, &rollout, &wishes[i - 1]);
+    return BOOT_MS_NEVER;
+}
+
+/* ---- what users see */
+
+static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
+                     const uint8_t uid[static 16], struct buf *name)
+{
+    (void)uid;
+    buf_printf(name, "%s-%u", spec->name, ordinal);
+}
+
+/* The template that members run who have not got the newest one; that one if all have. */
+static uint64_t former_template(const struct workload_view *workload)
+{
+    for (uint32_t i = 0; i < workload->slots_count; i++) {
+        const struct slot_claims *slot = &workload->slots[i];
+        if (wants(workload->spec, i) && slot->best.present && !slot->current)
+            return slot->best.template_hash;
+    }
+    return workload->spec->template_hash;
+}
+
+static json_t *revision_name(const struct spec_workload *spec, uint64_t template_hash)
+{
+    struct buf name = BUF_INIT;
+    spec_revision_name(&spec_kind_statefulset, spec->name, template_hash, &name);
+    json_t *text = json_string(buf_text(&name));
+    buf_fini(&name);
+    return text;
+}
+
+static void status(const struct workload_view *workload, json_t *status)
+{
+    const struct pod_counts *pods = &workload->pods;
+    uint64_t former = former_template(workload);
+    bool complete = former == workload->spec->template_hash;
+    json_t *counts = json_pack(
+        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "observedGeneration",
+        (json_int_t)workload->generation, "replicas", (json_int_t)pods->active, "readyReplicas",
+        (json_int_t)pods->ready, "availableReplicas", (json_int_t)pods->available,
+        "currentReplicas", (json_int_t)(complete ? pods->updated : pods->active - pods->updated),
+        "updatedReplicas", (json_int_t)pods->updated, "collisionCount", (json_int_t)0,
+        "currentRevision", revision_name(workload->spec, former), "updateRevision",
+        revision_name(workload->spec, workload->spec->template_hash));
+    (void)json_object_update(status, counts);
+    json_decref(counts);
+}
+
+static const char *const status_numbers[] = {"replicas", "availableReplicas", NULL};
+
+const struct controller controller_statefulset = {
+    .kind = SPEC_KIND_STATEFULSET,
+    .names_fixed = true,
+    .leased = true,
+    .slots = slots,
+    .wants = wants,
+    .decide = decide,
+    .name_pod = name_pod,
+    .status = status,
+    .status_numbers = status_numbers,
+};

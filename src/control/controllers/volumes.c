@@ -1,0 +1,111 @@
+/*
+ * The PersistentVolumes of claims that are bound to a machine's disk: made once a claim is bound,
+ * for people to see and to keep, and deleted with the claim unless their reclaim policy is Retain.
+ * The data follows the object (src/volume).
+ */
+#include <string.h>
+
+#include "../objects.h"
+#include "spec/field.h"
+#include "spec/owner.h"
+#include "spec/volume.h"
+
+static json_t *parse(struct bytes body)
+{
+    return json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+}
+
+/* As the claim's StorageClass says; without one, the data goes with the claim. */
+static const char *reclaim_policy(const struct store *store, const json_t *claim)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    const char *name = field_text(claim, "spec.storageClassName");
+    const struct store_object *object = spec_key_set(&key, SPEC_KIND_STORAGECLASS, "", name)
+                                            ? store_object(store, spec_key_format(&key, text))
+                                            : NULL;
+    json_t *class = object != NULL ? parse(object->body) : NULL;
+    bool retains = strcmp(field_text(class, "reclaimPolicy"), "Retain") == 0;
+    json_decref(class);
+    return retains ? "Retain" : "Delete";
+}
+
+static json_t *volume_of(const struct store *store, const struct store_object *claim,
+                         const struct spec_binding *binding)
+{
+    struct spec_key key;
+    char uid[SPEC_UID_TEXT_BYTES];
+    json_t *json = parse(claim->body);
+    json_t *spec = json_object_get(json, "spec");
+    (void)spec_key_parse(claim->key, &key);
+    json_t *volume = json_pack(
+        "{s:s, s:s, s:{s:s}, s:{s:{s:O*}, s:O*, s:{s:s, s:s, s:s, s:s, s:s}, s:s, s:O*,"
+        " s:{s:s, s:s}, s:{s:{s:[{s:[{s:s, s:s, s:[s]}]}]}}}}",
+        "apiVersion", "v1", "kind", "PersistentVolume", "metadata", "name", binding->volume, "spec",
+        "capacity", "storage", field_at(spec, "resources.requests.storage"), "accessModes",
+        json_object_get(spec, "accessModes"), "claimRef", "apiVersion", "v1", "kind",
+        "PersistentVolumeClaim", "name", key.name, "namespace", key.namespace_name, "uid",
+        spec_uid_format(claim->uid, uid), "persistentVolumeReclaimPolicy",
+        reclaim_policy(store, json), "storageClassName", json_object_get(spec, "storageClassName"),
+        "csi", "driver", SPEC_VOLUME_DRIVER, "volumeHandle", binding->volume, "nodeAffinity",
+        "required", "nodeSelectorTerms", "matchExpressions", "key", "kubernetes.io/hostname",
+        "operator", "In", "values", binding->node_name);
+    json_decref(json);
+    return volume;
+}
+
+static boot_ms_t make_volume(const struct object_view *view, const struct object_writer *writer)
+{
+    struct spec_binding binding;
+    struct spec_owner owners[SPEC_OWNERS_MAX];
+    if (spec_owners_of(view->object->body, owners) == 0 ||
+        !spec_binding_read(view->object->body, &binding))
+        return BOOT_MS_NEVER;
+    const struct store_object *claim = store_object(view->store, owners[0].key);
+    char own[SPEC_NAME_CHARS_MAX + 1];
+    spec_binding_volume_name(binding.claim_uid, own);
+    if (claim != NULL && memcmp(claim->uid, owners[0].uid, sizeof(claim->uid)) == 0 &&
+        strcmp(binding.volume, own) == 0)
+        object_write_once(writer, volume_of(view->store, claim, &binding));
+    return BOOT_MS_NEVER;
+}
+
+/* Of a volume that was made for a claim. */
+static bool has_lost_claim(const struct object_view *view, const json_t *volume)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    uint8_t uid[16];
+    return spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM,
+                        field_text(volume, "spec.claimRef.namespace"),
+                        field_text(volume, "spec.claimRef.name")) &&
+           spec_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
+           store_is_deleted(view->store, spec_key_format(&key, text), uid);
+}
+
+static void reclaim(const struct object_view *view, const struct object_writer *writer)
+{
+    json_t *volume = parse(view->object->body);
+    bool own = strcmp(field_text(volume, "spec.csi.driver"), SPEC_VOLUME_DRIVER) == 0;
+    bool deletes = strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Delete") == 0;
+    if (own && deletes && has_lost_claim(view, volume))
+        object_delete(writer, view->object->key);
+    json_decref(volume);
+}
+
+static bool concerns(const struct object_view *view)
+{
+    const struct spec_kind_info *kind = spec_key_kind(view->object->key);
+    return kind == &spec_kind_volumebinding || kind == &spec_kind_persistentvolume;
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    if (spec_key_kind(view->object->key) == &spec_kind_volumebinding)
+        return make_volume(view, writer);
+    reclaim(view, writer);
+    return BOOT_MS_NEVER;
+}
+
+const struct object_controller object_controller_volumes = {.concerns = concerns,
+                                                            .reconcile = reconcile};

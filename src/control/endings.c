@@ -1,0 +1,124 @@
+/*
+ * What a Job's last pod left: its message and the images that it ran. The claim of a finished pod
+ * goes with its node, so this is written down together with the Job's end (controllers/job.c).
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "control_internal.h"
+#include "objects.h"
+#include "spec/grid.h"
+
+struct ending {
+    enum wire_claim_state state;
+    wall_ms_t created_wall_ms;
+    uint64_t node; /* 0: there is no such pod */
+    uint8_t pod_uid[16];
+};
+
+static bool note_newest(void *context, const struct store_claim_brief *claim)
+{
+    struct ending *ending = context;
+    if (claim->state != ending->state ||
+        (ending->node != 0 && claim->created_wall_ms <= ending->created_wall_ms))
+        return true;
+    ending->created_wall_ms = claim->created_wall_ms;
+    ending->node = claim->node;
+    memcpy(ending->pod_uid, claim->pod_uid, sizeof(ending->pod_uid));
+    return true;
+}
+
+static void append(struct buf *text, struct bytes bytes)
+{
+    buf_append(text, bytes.data, bytes.size_bytes);
+}
+
+/* What its programs wrote, or why the first of them failed: "Error (exit code 3): no such file". */
+static void describe(const struct wire_claim *claim, bool succeeded, struct buf *message)
+{
+    for (size_t i = 0; i < claim->containers_count; i++) {
+        const struct wire_container_status *container = &claim->containers[i];
+        bool failed = container->exit_code != 0;
+        if (failed == succeeded || (succeeded && container->init))
+            continue;
+        if (failed) {
+            append(message, container->reason);
+            buf_printf(message, " (exit code %d)%s", (int)container->exit_code,
+                       container->message.size_bytes > 0 ? ": " : "");
+        }
+        append(message, container->message);
+        append(message, container->message_rest);
+        if (failed)
+            return;
+    }
+    if (!succeeded)
+        append(message, claim->message); /* evicted, say */
+}
+
+/* ---- of each index */
+
+struct results {
+    const struct store *store;
+    json_t *messages; /* by index as text */
+};
+
+static bool note_message(void *context, const struct store_claim_brief *brief)
+{
+    struct results *results = context;
+    const struct wire_claim *claim = NULL;
+    struct buf message;
+    char index[12];
+    buf_init(&message, SPEC_GRID_OUTPUTS_BYTES_MAX);
+    (void)snprintf(index, sizeof(index), "%u", brief->ordinal);
+    if (brief->state == WIRE_CLAIM_STATE_SUCCEEDED &&
+        json_object_get(results->messages, index) == NULL)
+        claim = store_claim(results->store, brief->node, brief->pod_uid);
+    if (claim != NULL)
+        describe(claim, true, &message);
+    /* Of what is too long, whole lines. */
+    while (message.overflowed && message.size_bytes > 0 &&
+           message.data[message.size_bytes - 1] != '\n')
+        message.data[--message.size_bytes] = '\0';
+    if (message.size_bytes > 0)
+        (void)json_object_set_new(results->messages, index, json_string(buf_text(&message)));
+    buf_fini(&message);
+    return true;
+}
+
+void endings_write(const struct store *store, const struct spec_key *job,
+                   const uint8_t uid[static 16], json_t *document)
+{
+    json_t *before = job_progress(store, job, uid);
+    json_t *known = json_object_get(before, "messages");
+    struct results results = {.store = store,
+                              .messages = known != NULL ? json_incref(known) : json_object()};
+    store_each_claim_brief_of(store, uid, note_message, &results);
+    store_each_void_claim_brief_of(store, uid, note_message, &results);
+    (void)json_object_set_new(document, "messages", results.messages);
+    json_decref(before);
+}
+
+/* ---- of the last pod */
+
+void ending_write(const struct store *store, const uint8_t workload_uid[static 16], bool succeeded,
+                  json_t *document)
+{
+    struct ending ending = {.state =
+                                succeeded ? WIRE_CLAIM_STATE_SUCCEEDED : WIRE_CLAIM_STATE_FAILED};
+    struct buf message = BUF_INIT;
+    store_each_claim_brief_of(store, workload_uid, note_newest, &ending);
+    store_each_void_claim_brief_of(store, workload_uid, note_newest, &ending);
+    const struct wire_claim *claim =
+        ending.node != 0 ? store_claim(store, ending.node, ending.pod_uid) : NULL;
+    if (claim == NULL)
+        return;
+    json_t *images = json_array();
+    for (size_t i = 0; i < claim->containers_count; i++) {
+        const struct bytes id = claim->containers[i].image_id;
+        (void)json_array_append_new(images, json_stringn((const char *)id.data, id.size_bytes));
+    }
+    describe(claim, succeeded, &message);
+    (void)json_object_set_new(document, "images", images);
+    (void)json_object_set_new(document, "message", json_string(buf_text(&message)));
+    buf_fini(&message);
+}

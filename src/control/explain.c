@@ -1,0 +1,263 @@
+/*
+ * Where a slot's pod is, or why it has none: what each node says to it, in the order in which they
+ * are asked, and what comes next. All of it follows from what every peer knows, so that any of them
+ * gives the same answer.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "control_internal.h"
+#include "where.h"
+
+/* Slots listed of one workload; those that have no Ready pod come first. */
+#define SLOTS_SHOWN_MAX 50
+
+struct verdict {
+    const struct control_member *member;
+    size_t rank;     /* in the chain; SIZE_MAX: the node is not in it */
+    bool holds, may; /* has the pod; would take it */
+    char text[PLACE_REASON_BYTES];
+};
+
+static int compare_verdicts(const void *left, const void *right)
+{
+    const struct verdict *a = left, *b = right;
+    if (a->holds != b->holds)
+        return a->holds ? -1 : 1;
+    if (a->may != b->may)
+        return a->may ? -1 : 1;
+    if (a->rank != b->rank)
+        return a->rank < b->rank ? -1 : 1;
+    return a->member->node < b->member->node ? -1 : a->member->node > b->member->node;
+}
+
+struct explanation {
+    const struct scene *scene;
+    const struct control_workload *workload;
+    const struct spec_workload *spec;
+    struct wire_slot slot;
+    struct held held;
+    struct verdict *verdicts;
+    size_t count;
+};
+
+static bool is_stopping(const struct held *held)
+{
+    return held->state == WIRE_CLAIM_STATE_STOPPING;
+}
+
+static void judge(struct explanation *explanation, struct candidates *candidates,
+                  const struct chain *chain, struct verdict *verdict)
+{
+    const struct control_view *view = explanation->scene->view;
+    const struct held *held = &explanation->held;
+    uint32_t replicas = 0;
+    verdict->rank = SIZE_MAX;
+    for (size_t i = 0; i < chain->count; i++)
+        if (chain->nodes[i].node == verdict->member->node) {
+            verdict->rank = i;
+            replicas = chain->nodes[i].replicas;
+        }
+    verdict->holds = held->present && held->node == verdict->member->node;
+    verdict->may = !verdict->holds &&
+                   !why_not(view, explanation->workload, explanation->spec, &candidates->neighbours,
+                            &explanation->slot, verdict->member, verdict->text);
+    if (verdict->holds)
+        (void)snprintf(verdict->text, sizeof(verdict->text), "%s",
+                       held->ready           ? "runs the pod"
+                       : held->moves         ? "has the pod, which is to go elsewhere"
+                       : held_finished(held) ? "ran the pod to its end"
+                       : is_stopping(held)   ? "has the pod, which is stopping"
+                                             : "has the pod, which is not ready");
+    else if (verdict->may && replicas > 0)
+        (void)snprintf(verdict->text, sizeof(verdict->text),
+                       "can take it; has %u of the workload's pods already", replicas);
+    else if (verdict->may)
+        (void)snprintf(verdict->text, sizeof(verdict->text), "can take it");
+}
+
+/* In the order of the slot's chain: who has it, who would take it, who does not. */
+static void judge_all(struct explanation *explanation)
+{
+    const struct control_view *view = explanation->scene->view;
+    struct candidates candidates = {.found = false};
+    candidates_find(explanation->scene, explanation->workload, explanation->spec, &candidates);
+    struct chain chain =
+        slot_chain_whole(explanation->scene, explanation->workload, explanation->spec, &candidates,
+                         explanation->slot.ordinal);
+    explanation->verdicts = MEM_NEW_ARRAY(struct verdict, view->members_count + 1);
+    neighbours_leave_out(view, explanation->workload, explanation->slot.ordinal,
+                         &candidates.neighbours);
+    for (; explanation->count < view->members_count; explanation->count++) {
+        struct verdict *verdict = &explanation->verdicts[explanation->count];
+        verdict->member = &view->members[explanation->count];
+        judge(explanation, &candidates, &chain, verdict);
+    }
+    neighbours_put_back(&candidates.neighbours);
+    qsort(explanation->verdicts, explanation->count, sizeof(explanation->verdicts[0]),
+          compare_verdicts);
+    chain_fini(&chain);
+    candidates_fini(&candidates);
+}
+
+/* ---- what comes next */
+
+static const struct verdict *next_of(const struct explanation *explanation)
+{
+    for (size_t i = 0; i < explanation->count; i++)
+        if (explanation->verdicts[i].may)
+            return &explanation->verdicts[i];
+    return NULL;
+}
+
+static void describe_next(const struct explanation *explanation, struct buf *text)
+{
+    const struct control_view *view = explanation->scene->view;
+    const struct held *held = &explanation->held;
+    const struct verdict *next = next_of(explanation);
+    bool any_fits = false;
+    for (size_t i = 0; i < explanation->count; i++)
+        any_fits = any_fits || explanation->verdicts[i].rank != SIZE_MAX;
+    if (held->present && (held_finished(held) || explanation->workload->controller->everywhere)) {
+        buf_append_text(text, held_finished(held) ? "nothing: the pod has ended"
+                                                  : "nothing: each node has its own pod");
+    } else if (held->present && is_stopping(held) && !held->moves) {
+        buf_append_text(text, "when the pod has ended, another takes its place");
+        if (next != NULL) {
+            buf_append_text(text, " on ");
+            why_name_node(view, next->member->node, text);
+        }
+    } else if (held->present) {
+        buf_append_text(text, held->moves ? "another node starts it, then it stops on "
+                                          : "it stays; if it lost ");
+        why_name_node(view, held->node, text);
+        if (!held->moves && next != NULL) {
+            buf_append_text(text, ", it would start on ");
+            why_name_node(view, next->member->node, text);
+        } else if (!held->moves) {
+            buf_append_text(text, ", no other node could take it now");
+        }
+    } else if (next != NULL) {
+        why_name_node(view, next->member->node, text);
+        buf_append_text(text, " takes it");
+    } else if (any_fits) {
+        buf_append_text(text, "a node takes it as soon as what it says above has changed");
+    } else {
+        buf_append_text(text, "it waits for a node that fits, or for another spec");
+    }
+}
+
+/* ---- as JSON */
+
+static json_t *show_nodes(const struct explanation *explanation)
+{
+    json_t *nodes = json_array();
+    for (size_t i = 0; i < explanation->count; i++) {
+        const struct verdict *verdict = &explanation->verdicts[i];
+        struct buf name = BUF_INIT;
+        why_name_node(explanation->scene->view, verdict->member->node, &name);
+        (void)json_array_append_new(nodes, json_pack("{s:s, s:b, s:s}", "name", buf_text(&name),
+                                                     "fits", verdict->may || verdict->holds,
+                                                     "verdict", verdict->text));
+        buf_fini(&name);
+    }
+    return nodes;
+}
+
+static void show_held(const struct control_view *view, const struct held *held, json_t *slot)
+{
+    const struct wire_claim *claim = store_claim(view->store, held->node, held->pod_uid);
+    struct buf node = BUF_INIT;
+    if (claim == NULL)
+        return;
+    (void)json_object_set_new(
+        slot, "pod", json_stringn((const char *)claim->pod_name.data, claim->pod_name.size_bytes));
+    why_name_node(view, held->node, &node);
+    (void)json_object_set_new(slot, "node", json_string(buf_text(&node)));
+    buf_fini(&node);
+}
+
+static json_t *show_slot(const struct scene *scene, const struct control_workload *workload,
+                         const struct held *held, uint32_t ordinal)
+{
+    char why[512];
+    json_t *slot = json_pack(
+        "{s:I, s:b, s:s}", "slot", (json_int_t)ordinal, "ready",
+        held->present && (held->ready || held_finished(held)), "reason",
+        control_why(scene->control, scene->view, workload->uid, ordinal, why, sizeof(why)));
+    if (held->present)
+        show_held(scene->view, held, slot);
+    return slot;
+}
+
+static void explain_slot(const struct scene *scene, const struct control_workload *workload,
+                         const struct spec_workload *spec, const struct held *held,
+                         uint32_t ordinal, json_t *slot)
+{
+    struct explanation explanation = {
+        .scene = scene, .workload = workload, .spec = spec, .slot.ordinal = ordinal, .held = *held};
+    struct buf next = BUF_INIT;
+    memcpy(explanation.slot.workload_uid, workload->uid, sizeof(workload->uid));
+    judge_all(&explanation);
+    describe_next(&explanation, &next);
+    (void)json_object_set_new(slot, "nodes", show_nodes(&explanation));
+    (void)json_object_set_new(slot, "next", json_string(buf_text(&next)));
+    buf_fini(&next);
+    mem_free(explanation.verdicts);
+}
+
+static bool is_well(const struct held *held)
+{
+    return held->present && (held->ready || held_finished(held));
+}
+
+/* First those that wait, then the others. */
+static json_t *list_slots(const struct scene *scene, const struct control_workload *workload,
+                          const struct spec_workload *spec, const struct workload_view *view)
+{
+    json_t *slots = json_array();
+    for (int well = 0; well < 2; well++)
+        for (uint32_t i = 0; i < view->slots_count && json_array_size(slots) < SLOTS_SHOWN_MAX;
+             i++) {
+            const struct held *held = &view->slots[i].best;
+            if (is_well(held) != (well == 1))
+                continue;
+            json_t *slot = show_slot(scene, workload, held, view->nodes != NULL ? 0 : i);
+            if (json_array_size(slots) == 0)
+                explain_slot(scene, workload, spec, held, view->nodes != NULL ? 0 : i, slot);
+            (void)json_array_append_new(slots, slot);
+        }
+    return slots;
+}
+
+json_t *control_explain(struct control *control, const struct control_view *view,
+                        const uint8_t workload_uid[static 16], const struct wire_claim *pod)
+{
+    const struct scene scene = {.control = control, .view = view};
+    const struct control_workload *workload = workload_find(control, workload_uid);
+    struct version version = {.spec = NULL};
+    struct workload_view workload_view;
+    json_t *slots = NULL;
+    if (workload == NULL || !version_current(view, workload, &version))
+        return json_array();
+    workload_view_init(control, view, workload, version.spec, &workload_view);
+    uint32_t ordinal = pod != NULL ? pod->slot.ordinal : 0;
+    if (pod == NULL) {
+        slots = list_slots(&scene, workload, version.spec, &workload_view);
+    } else {
+        struct held held = {.present = true,
+                            .ready = pod->ready,
+                            .moves = pod->moves,
+                            .state = pod->state,
+                            .node = pod->node};
+        memcpy(held.pod_uid, pod->pod_uid, sizeof(held.pod_uid));
+        json_t *slot = show_slot(&scene, workload, &held, ordinal);
+        explain_slot(&scene, workload, version.spec, &held, ordinal, slot);
+        slots = json_pack("[o]", slot);
+    }
+    workload_view_fini(&workload_view);
+    version_fini(&version);
+    return slots;
+}

@@ -1,0 +1,288 @@
+/*
+ * Pods with lasting names (StatefulSets): of one name no two ever run at once, also when members do
+ * not hear each other. So such a pod starts only when this node has a lease on its name from a
+ * majority of the voters (proto/registers.md 5), and ends before it loses that lease:
+ *
+ *   claim -> lease -> start -> renewed every 3 s ... no majority answers any more
+ *         -> after 9 s the pod is asked to end, and the keeper, which also runs when the agent does
+ *            not, kills what is left 1 s before somebody else may get the lease
+ *
+ * The heir of a dead node claims the slot as always and waits for the lease, with a claim that says
+ * so. A pod that has ended gives its lease back, so that the next one starts at once.
+ *
+ * A pod with PersistentVolumeClaims needs no lease if one of them binds it to a machine: it runs
+ * nowhere but where its data is.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "control_internal.h"
+
+/* So long after a node died its heir may start. The shorter, the shorter a cut that is survived. */
+#define LEASE_MS 15000
+#define RENEW_MS 3000
+/* What is left of the lease when the pod is asked to end: for the program, then for the kernel. */
+#define STOP_MS 6000
+#define KILL_MS 1000
+/* How soon a lease that somebody else has is asked for again. It is given back in milliseconds,
+ * while an old pod ends, or runs out in seconds. */
+#define AGAIN_MS     50
+#define AGAIN_MS_MAX 1000
+
+/* ---- one lease */
+
+static struct bytes bytes_of(const struct buf *text)
+{
+    return (struct bytes){text->data, text->size_bytes};
+}
+
+/* pods/default/web-0 */
+static char *name_of(const struct control_pod *pod, const struct wire_claim *claim)
+{
+    const char *slash = strchr(pod->workload->key, '/');
+    struct buf name = BUF_INIT;
+    ASSERT(slash != NULL);
+    buf_append_text(&name, "pods");
+    buf_append(&name, slash, strcspn(slash + 1, "/") + 2);
+    buf_append(&name, claim->pod_name.data, claim->pod_name.size_bytes);
+    char *text = mem_strdup(buf_text(&name));
+    buf_fini(&name);
+    return text;
+}
+
+static struct control_lease *lease_new(const struct scene *scene, struct control_pod *pod,
+                                       const struct wire_claim *claim)
+{
+    struct control_lease *lease = MEM_NEW(struct control_lease);
+    lease->pod = pod;
+    lease->name = name_of(pod, claim);
+    memcpy(lease->pod_uid, pod->uid, sizeof(lease->pod_uid));
+    TAILQ_INSERT_TAIL(&scene->control->leases, lease, link);
+    pod->lease = lease;
+    return lease;
+}
+
+static void lease_free(struct control *control, struct control_lease *lease)
+{
+    TAILQ_REMOVE(&control->leases, lease, link);
+    mem_free(lease->name);
+    mem_free(lease);
+}
+
+void leases_free(struct control *control)
+{
+    while (!TAILQ_EMPTY(&control->leases))
+        lease_free(control, TAILQ_FIRST(&control->leases));
+}
+
+/* The holder begins with the node, so that others can say where the pod runs; each pod is a holder
+ * of its own, so that two of one name do not run on one node either. */
+static void ask(const struct scene *scene, struct control_lease *lease,
+                enum control_lease_verb verb)
+{
+    struct buf holder = BUF_INIT;
+    buf_printf(&holder, "%016" PRIx64 "/", scene->control->config.node);
+    for (int i = 0; i < 16; i++)
+        buf_printf(&holder, "%02x", lease->pod_uid[i]);
+    const struct control_lease_request request = {
+        .ticket = verb == CONTROL_LEASE_RELEASE ? 0 : ++scene->control->tickets_count,
+        .verb = verb,
+        .name = text_bytes(lease->name),
+        .holder = bytes_of(&holder),
+        .token = lease->token,
+        .duration_ms = LEASE_MS,
+    };
+    lease->ticket = request.ticket; /* before the answer, which may come at once */
+    scene->output->ask_lease(scene->output->context, &request);
+    buf_fini(&holder);
+}
+
+static struct control_lease *find_asked(struct control *control, uint64_t ticket)
+{
+    struct control_lease *lease = NULL;
+    TAILQ_FOREACH (lease, &control->leases, link)
+        if (lease->ticket == ticket)
+            return lease;
+    return NULL;
+}
+
+void control_leased(struct control *control, const struct control_lease_answer *answer,
+                    boot_ms_t now_boot_ms)
+{
+    struct control_lease *lease = find_asked(control, answer->ticket);
+    if (lease == NULL)
+        return;
+    lease->ticket = 0;
+    lease->outcome = answer->outcome;
+    (void)snprintf(lease->holder, sizeof(lease->holder), "%.*s", (int)answer->holder.size_bytes,
+                   (const char *)answer->holder.data);
+    if (answer->outcome == CONTROL_LEASE_GRANTED) {
+        lease->token = answer->token;
+        lease->until_boot_ms = answer->until_boot_ms;
+        lease->again_ms = 0;
+        lease->ask_boot_ms = now_boot_ms + RENEW_MS;
+    } else {
+        lease->again_ms = lease->again_ms == 0 ? AGAIN_MS : lease->again_ms * 2;
+        if (lease->again_ms > AGAIN_MS_MAX)
+            lease->again_ms = AGAIN_MS_MAX;
+        lease->ask_boot_ms = now_boot_ms + lease->again_ms;
+    }
+    if (lease->pod != NULL)
+        workload_due(control, lease->pod->workload, now_boot_ms);
+    else
+        control->leases_left = true;
+}
+
+void lease_leave(struct control *control, struct control_pod *pod)
+{
+    if (pod->lease == NULL)
+        return;
+    pod->lease->pod = NULL;
+    pod->lease = NULL;
+    control->leases_left = true;
+}
+
+void leases_give_back(const struct scene *scene)
+{
+    struct control_lease *lease = TAILQ_FIRST(&scene->control->leases);
+    scene->control->leases_left = false;
+    while (lease != NULL) {
+        struct control_lease *next = TAILQ_NEXT(lease, link);
+        if (lease->pod == NULL && lease->ticket == 0) { /* else its answer comes first */
+            if (lease->token != 0)
+                ask(scene, lease, CONTROL_LEASE_RELEASE);
+            lease_free(scene->control, lease);
+        }
+        lease = next;
+    }
+}
+
+/* ---- its pod */
+
+bool lease_allows(const struct scene *scene, const struct control_pod *pod)
+{
+    return (!pod->workload->leased && pod->lease == NULL) ||
+           (pod->lease != NULL && scene->view->now.boot_ms + STOP_MS < pod->lease->until_boot_ms);
+}
+
+/* A pod of an earlier version may have been started with a lease although new ones need none: their
+ * claims have data that binds them. */
+static bool was_leased(const struct scene *scene, const struct control_pod *pod,
+                       const struct wire_claim *claim)
+{
+    struct version version = {.spec = NULL};
+    bool leased = pod->workload->leased;
+    if (!leased && pod->workload->controller->leased &&
+        version_of(scene->view, pod->workload, claim->object_generation, claim->template_hash,
+                   &version))
+        leased = !volumes_hold(scene->view, version.spec, pod->ordinal);
+    version_fini(&version);
+    return leased;
+}
+
+/* The keeper knows how long an adopted pod may run; until the lease is renewed, this node does not.
+ */
+void lease_adopt(const struct scene *scene, struct control_pod *pod, const struct wire_claim *claim)
+{
+    if (pod->lease != NULL || !was_leased(scene, pod, claim))
+        return;
+    struct control_lease *lease = lease_new(scene, pod, claim);
+    lease->until_boot_ms = lease->told_boot_ms = scene->view->now.boot_ms + LEASE_MS;
+}
+
+/* Why the pod has not started; nothing while a first answer may come soon. */
+static void put_reason(const struct control_lease *lease, const struct wire_claim *claim,
+                       struct buf *text)
+{
+    int chars = (int)claim->pod_name.size_bytes;
+    const char *name = (const char *)claim->pod_name.data;
+    if (lease->again_ms <= AGAIN_MS || lease->outcome == CONTROL_LEASE_GRANTED)
+        return;
+    if (lease->outcome == CONTROL_LEASE_UNDECIDED) {
+        buf_printf(text,
+                   "%.*s may run elsewhere: no majority of the voters for leases answers, so "
+                   "nobody can tell (shoal lease list)",
+                   chars, name);
+        return;
+    }
+    buf_printf(
+        text,
+        "%.*s may still run on %s: it starts here when it has ended there, or %d s after the "
+        "others last heard of that node",
+        chars, name, lease->holder, LEASE_MS / 1000);
+}
+
+static void explain(const struct scene *scene, const struct control_pod *pod,
+                    const struct wire_claim *now)
+{
+    struct buf text = BUF_INIT;
+    put_reason(pod->lease, now, &text);
+    if (text.size_bytes > 0 && (text.size_bytes != now->message.size_bytes ||
+                                memcmp(text.data, now->message.data, text.size_bytes) != 0)) {
+        struct wire_claim claim = *now;
+        claim.reason = text_bytes("NameNotFree");
+        claim.message = bytes_of(&text);
+        (void)pod_publish(scene, &claim, NULL, 0);
+    }
+    buf_fini(&text);
+}
+
+/* Asked to end in time: what the keeper kills had no chance to save anything. */
+static void stop_unleased(const struct scene *scene, struct control_pod *pod)
+{
+    boot_ms_t kill_boot_ms = pod->lease->until_boot_ms - KILL_MS;
+    boot_ms_t now_boot_ms = scene->view->now.boot_ms;
+    uint64_t left_ms = kill_boot_ms > now_boot_ms ? kill_boot_ms - now_boot_ms : 1;
+    if (pod->grace_ms > left_ms)
+        pod->grace_ms = left_ms;
+    pod_stop(scene, pod,
+             "no majority of the voters for leases answers: another pod of its name may start "
+             "elsewhere",
+             false);
+}
+
+static void tend(const struct scene *scene, struct control_pod *pod)
+{
+    const struct wire_claim *claim =
+        store_claim(scene->view->store, scene->control->config.node, pod->uid);
+    if (claim == NULL)
+        return;
+    bool started = pod->intent_until_boot_ms == BOOT_MS_NEVER;
+    if (started) /* before its workload needed leases */
+        lease_adopt(scene, pod, claim);
+    struct control_lease *lease = pod->lease != NULL ? pod->lease : lease_new(scene, pod, claim);
+    if (lease->ticket == 0 && lease->ask_boot_ms <= scene->view->now.boot_ms)
+        ask(scene, lease,
+            lease->outcome == CONTROL_LEASE_GRANTED ? CONTROL_LEASE_RENEW : CONTROL_LEASE_ACQUIRE);
+    if (lease->ticket == 0)
+        workload_due(scene->control, pod->workload, lease->ask_boot_ms);
+    if (!started) {
+        explain(scene, pod, claim);
+        return;
+    }
+    if (lease->told_boot_ms != lease->until_boot_ms)
+        effects_pod_until(scene->output->effects, pod->uid, lease->until_boot_ms - KILL_MS);
+    lease->told_boot_ms = lease->until_boot_ms;
+    if (pod->stopping)
+        return; /* it needs the lease to its end */
+    if (lease_allows(scene, pod))
+        workload_due(scene->control, pod->workload, lease->until_boot_ms - STOP_MS);
+    else
+        stop_unleased(scene, pod);
+}
+
+void leases_tend(const struct scene *scene, struct control_workload *workload)
+{
+    struct control_pod *pod = workload_pods_first(workload);
+    while (pod != NULL) {
+        uint8_t uid[16];
+        memcpy(uid, pod->uid, sizeof(uid));
+        bool begun = pod->intent_until_boot_ms == BOOT_MS_NEVER ||
+                     (pod->sequence == 0 && pod->intent_until_boot_ms <= scene->view->now.boot_ms);
+        if (begun && !pod->finished && (workload->leased || pod->lease != NULL))
+            tend(scene, pod);
+        pod = workload_pods_after(workload, uid);
+    }
+}

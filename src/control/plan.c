@@ -1,0 +1,140 @@
+/*
+ * What a new version of a workload would do to its pods, and on which nodes: the same functions
+ * that place them, asked without doing anything. Nodes that suit a slot equally well are told apart
+ * by the uid of the workload, which a new one does not have yet, so that it may come to another of
+ * them.
+ */
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "volumes.h"
+#include "where.h"
+
+#define PODS_SHOWN_MAX 1000
+
+struct planning {
+    const struct scene *scene;
+    struct control_workload *workload; /* as it would be; known to nobody */
+    json_t *pods;
+};
+
+static void tell(const struct planning *planning, uint32_t ordinal, const char *action,
+                 uint64_t node, const char *reason)
+{
+    struct buf name = BUF_INIT;
+    if (json_array_size(planning->pods) >= PODS_SHOWN_MAX)
+        return;
+    if (node != 0)
+        why_name_node(planning->scene->view, node, &name);
+    (void)json_array_append_new(
+        planning->pods, json_pack("{s:I, s:s, s:s, s:s}", "slot", (json_int_t)ordinal, "action",
+                                  action, "node", buf_text(&name), "reason", reason));
+    buf_fini(&name);
+}
+
+/* Why a new pod would have to wait. */
+static void tell_waiting(const struct planning *planning, const struct candidates *candidates,
+                         uint32_t ordinal)
+{
+    const struct control_view *view = planning->scene->view;
+    char reason[PLACE_REASON_BYTES] = "no node has room for it now";
+    struct buf why = BUF_INIT;
+    if (volumes_why(view, planning->workload->spec, ordinal, &why)) {
+        tell(planning, ordinal, "waits", 0, buf_text(&why));
+        buf_fini(&why);
+        return;
+    }
+    for (size_t i = 0; i < view->members_count; i++)
+        if (place_explain(planning->workload->spec, view->members[i].record, reason) !=
+                PLACE_ELIGIBLE ||
+            neighbours_explain(&candidates->neighbours, i, reason))
+            break;
+        else
+            (void)snprintf(reason, sizeof(reason), "no node has room for it now");
+    tell(planning, ordinal, "waits", 0, reason);
+}
+
+static bool tell_surplus(void *context, const struct store_claim_brief *claim)
+{
+    const struct planning *planning = context;
+    if (claim->ordinal >= planning->workload->slots_count &&
+        claim->state != WIRE_CLAIM_STATE_STOPPING)
+        tell(planning, claim->ordinal, "stops", claim->node, "");
+    return true;
+}
+
+static void plan_pods(const struct planning *planning, const struct workload_view *view)
+{
+    struct control_workload *workload = planning->workload;
+    struct candidates candidates = {.found = false};
+    bool *vacant = MEM_NEW_ARRAY(bool, view->slots_count + 1);
+    uint64_t *nodes = MEM_NEW_ARRAY(uint64_t, view->slots_count + 1);
+    for (uint32_t i = 0; i < view->slots_count; i++)
+        vacant[i] = view->slots[i].running == 0;
+    candidates_find(planning->scene, workload, workload->spec, &candidates);
+    if (view->nodes != NULL)
+        memcpy(nodes, view->nodes, view->slots_count * sizeof(*nodes));
+    else
+        offers_foresee(planning->scene, workload, &candidates, vacant, nodes);
+    for (uint32_t i = 0; i < view->slots_count; i++) {
+        const struct held *held = &view->slots[i].best;
+        if (vacant[i] && nodes[i] != 0)
+            tell(planning, i, "starts", nodes[i], "");
+        else if (vacant[i])
+            tell_waiting(planning, &candidates, i);
+        else
+            tell(planning, i,
+                 held->template_hash == workload->template_hash ? "stays" : "is replaced",
+                 held->node, "");
+    }
+    if (view->nodes == NULL)
+        store_each_claim_brief_of(planning->scene->view->store, workload->uid, tell_surplus,
+                                  (void *)(uintptr_t)planning);
+    candidates_fini(&candidates);
+    mem_free(vacant);
+    mem_free(nodes);
+}
+
+/* By its key, where there is none. */
+static void take_uid(const struct control_view *view, const char *key, uint8_t ret_uid[static 16])
+{
+    const struct store_object *object = store_object(view->store, key);
+    const uint64_t halves[2] = {hash64(key, strlen(key), 5), hash64(key, strlen(key), 6)};
+    memcpy(ret_uid, halves, 16);
+    if (object != NULL)
+        memcpy(ret_uid, object->uid, 16);
+}
+
+json_t *control_plan(struct control *control, const struct control_view *view, const char *key,
+                     struct bytes body)
+{
+    const struct scene scene = {.control = control, .view = view};
+    struct spec_workload spec;
+    struct error ignored = ERROR_INIT;
+    json_t *pods = json_array();
+    if (spec_workload_decode(body, &spec, &ignored) < 0)
+        return pods;
+    workload_join_decision(view->store, key, &spec);
+    struct control_workload workload = {.key = mem_strdup(key),
+                                        .controller = controller_of(key),
+                                        .spec = &spec,
+                                        .spec_valid = true,
+                                        .generation = UINT64_MAX,
+                                        .template_hash = spec.template_hash,
+                                        .labels = spec.template_labels};
+    struct workload_view workload_view;
+    const struct planning planning = {.scene = &scene, .workload = &workload, .pods = pods};
+    take_uid(view, key, workload.uid);
+    uint32_t slots_count = workload.controller->slots(&spec);
+    workload.slots_count = slots_count < SLOTS_MAX ? slots_count : SLOTS_MAX;
+    workload_make_slots(&workload, workload.slots_count);
+    workload_view_init(control, view, &workload, &spec, &workload_view);
+    plan_pods(&planning, &workload_view);
+    workload_view_fini(&workload_view);
+    mem_free(workload.slots);
+    mem_free(workload.key);
+    spec_workload_fini(&spec);
+    return pods;
+}

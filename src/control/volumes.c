@@ -1,0 +1,187 @@
+/* PersistentVolumeClaims: a pod runs where the data of its claims is. */
+#include "volumes.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "control_internal.h"
+#include "disks.h"
+#include "spec/quantity.h"
+#include "spec/volume.h"
+#include "where.h"
+
+/* ---- what is known */
+
+const struct store_object *volumes_claim(const struct control_view *view,
+                                         const struct spec_workload *spec, size_t index,
+                                         uint32_t ordinal)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    return spec_claim_of_slot(spec, &spec->claims[index], ordinal, &key)
+               ? store_object(view->store, spec_key_format(&key, text))
+               : NULL;
+}
+
+bool volumes_binding(const struct control_view *view, const struct store_object *claim,
+                     struct spec_binding *ret_binding)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    const struct store_object *binding =
+        spec_binding_key(claim->key, claim->uid, key) ? store_object(view->store, key) : NULL;
+    return binding != NULL && spec_binding_read(binding->body, ret_binding);
+}
+
+static void forbid(struct volumes_place *place, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+static void forbid(struct volumes_place *place, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(place->reason, sizeof(place->reason), format, arguments);
+    va_end(arguments);
+    place->nowhere = true;
+}
+
+/* Data on a server binds no pod; its PersistentVolume may still say which machines reach it. */
+static void note_remote(const struct control_view *view, const struct spec_binding *binding,
+                        struct volumes_place *place)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    if (spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", binding->volume) && place->disk == NULL)
+        place->disk = store_object(view->store, spec_key_format(&key, text));
+}
+
+static void note_binding(struct volumes_place *place, const char *claim,
+                         const struct spec_binding *binding)
+{
+    if (binding->moving_to != 0) {
+        forbid(place, "the data of its claim \"%.60s\" is being moved from %.60s to %.60s", claim,
+               binding->node_name, binding->moving_to_name);
+        return;
+    }
+    if (place->node != 0 && place->node != binding->node) {
+        forbid(place, "its claims have their data on different machines, \"%.60s\" on %.60s", claim,
+               binding->node_name);
+        return;
+    }
+    place->node = binding->node;
+    (void)snprintf(place->reason, sizeof(place->reason),
+                   "the data of its claim \"%.60s\" is on %.60s", claim, binding->node_name);
+}
+
+/* The node that has the data of the claim `source` copies it and then binds the new claim. */
+static void note_copy(const struct control_view *view, const struct store_object *claim,
+                      const char *source, struct volumes_place *place)
+{
+    struct spec_key own, key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_binding binding;
+    const char *name = own.name;
+    const struct store_object *object =
+        spec_key_parse(claim->key, &own) &&
+                spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, own.namespace_name, source)
+            ? store_object(view->store, spec_key_format(&key, text))
+            : NULL;
+    if (object == NULL)
+        forbid(place, "its claim \"%.60s\" is to copy \"%.60s\", which is not there", name, source);
+    else if (!volumes_binding(view, object, &binding))
+        forbid(place, "its claim \"%.60s\" is to copy \"%.60s\", which has no data yet", name,
+               source);
+    else if (binding.anywhere)
+        forbid(place,
+               "its claim \"%.60s\" is to copy \"%.60s\", which is on a server: a pod that mounts "
+               "both volumes can do that",
+               name, source);
+    else
+        forbid(place, "the data of its claim \"%.60s\" is being copied from \"%.60s\"", name,
+               source);
+}
+
+/* A claim that is not bound yet: to a volume that a user has described, or to a new one. */
+static void note_free(const struct control_view *view, const struct store_object *claim,
+                      const char *name, struct volumes_place *place)
+{
+    struct disk_choice choice;
+    disk_choose(view, claim, &choice);
+    if (choice.kind == DISK_COPY)
+        note_copy(view, claim, choice.source, place);
+    else if (choice.kind == DISK_NONE)
+        forbid(place, "no PersistentVolume fits its claim \"%.100s\"", name);
+    else if (choice.kind == DISK_FOUND)
+        place->disk = choice.object;
+    else if (choice.size_bytes > place->size_bytes)
+        place->size_bytes = choice.size_bytes;
+}
+
+void volumes_place(const struct control_view *view, const struct spec_workload *spec,
+                   uint32_t ordinal, struct volumes_place *ret_place)
+{
+    *ret_place = (struct volumes_place){.node = 0};
+    for (size_t i = 0; i < spec->claims_count && !ret_place->nowhere; i++) {
+        struct spec_binding binding;
+        struct spec_key key = {.name = ""};
+        const struct store_object *claim = volumes_claim(view, spec, i, ordinal);
+        (void)spec_claim_of_slot(spec, &spec->claims[i], ordinal, &key);
+        if (claim == NULL) {
+            forbid(ret_place, "persistentvolumeclaim \"%.100s\" not found", key.name);
+        } else if (volumes_binding(view, claim, &binding) && binding.anywhere) {
+            note_remote(view, &binding, ret_place);
+        } else if (volumes_binding(view, claim, &binding)) {
+            note_binding(ret_place, key.name, &binding);
+        } else {
+            note_free(view, claim, key.name, ret_place);
+        }
+    }
+}
+
+bool volumes_allow(const struct volumes_place *place, const struct wire_member *member,
+                   char reason[static PLACE_REASON_BYTES])
+{
+    uint64_t disk_bytes = member->capacity.ephemeral_bytes;
+    if (place->nowhere || (place->node != 0 && place->node != member->node)) {
+        memcpy(reason, place->reason, sizeof(place->reason));
+        return false;
+    }
+    if (place->disk != NULL && !disk_is_at(place->disk, member)) {
+        (void)snprintf(reason, PLACE_REASON_BYTES, "it does not have the PersistentVolume %.60s",
+                       strchr(place->disk->key, '/') + 2);
+        return false;
+    }
+    if (disk_bytes == 0 || place->size_bytes <= disk_bytes)
+        return true;
+    char asked[SPEC_QUANTITY_TEXT_BYTES_MAX], has[SPEC_QUANTITY_TEXT_BYTES_MAX];
+    (void)snprintf(reason, PLACE_REASON_BYTES,
+                   "its disk is too small: a claim asks for %s, the disk has %s",
+                   spec_quantity_format_whole(place->size_bytes, asked),
+                   spec_quantity_format_whole(disk_bytes >> 20 << 20, has));
+    return false;
+}
+
+bool volumes_hold(const struct control_view *view, const struct spec_workload *spec,
+                  uint32_t ordinal)
+{
+    for (size_t i = 0; i < spec->claims_count; i++) {
+        struct spec_binding binding;
+        const struct store_object *claim = volumes_claim(view, spec, i, ordinal);
+        if (claim == NULL || !volumes_binding(view, claim, &binding) || !binding.anywhere)
+            return true;
+    }
+    return false;
+}
+
+bool volumes_why(const struct control_view *view, const struct spec_workload *spec,
+                 uint32_t ordinal, struct buf *why)
+{
+    struct volumes_place place;
+    volumes_place(view, spec, ordinal, &place);
+    bool away = place.node != 0 && member_of(view, place.node) == NULL;
+    if (!place.nowhere && !away)
+        return false;
+    buf_printf(why, "%s%s", place.reason,
+               away ? ", which is down; the pod starts there when it is back" : "");
+    return true;
+}

@@ -1,0 +1,16 @@
+/* The files of the page that `shoal dashboard` shows, as gzip (RFC 1952) each. */
+#ifndef SHOAL_DASHBOARD_FILES_H
+#define SHOAL_DASHBOARD_FILES_H
+
+#include <stddef.h>
+
+struct dashboard_file {
+    const char *path; /* "/", "/app.js"; NULL ends the list */
+    const char *type; /* Content-Type */
+    const unsigned char *data;
+    size_t size_bytes;
+};
+
+extern const struct dashboard_file dashboard_files[];
+
+#endif

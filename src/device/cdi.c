@@ -1,0 +1,239 @@
+/*
+ * Files of the Container Device Interface: JSON or YAML, each with the devices of one kind and what
+ * a container needs for them ("containerEdits"). Hooks, which are programs of the vendor, are not
+ * run: what NVIDIA's do (links to libraries) is done for every shared library here.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+
+#include "base/memory.h"
+#include "base/podrules.h"
+#include "internal.h"
+#include "spec/document.h"
+#include "spec/field.h"
+
+#define FILE_BYTES_MAX ((size_t)1 << 20)
+#define FILES_MAX      64
+#define PERMISSIONS    0666
+
+static uint32_t number_of(const json_t *json, const char *key, uint32_t otherwise)
+{
+    const json_t *value = json_object_get(json, key);
+    json_int_t number = json_integer_value(value);
+    return json_is_integer(value) && number >= 0 && number <= UINT32_MAX ? (uint32_t)number
+                                                                         : otherwise;
+}
+
+/* Type and numbers may be left out: then they are those of the machine's own file. */
+static int add_node(struct device_table *table, struct device_edits *edits, const char *root,
+                    const json_t *json, struct error *error)
+{
+    char path[DEVICE_PATH_BYTES_MAX];
+    struct stat status = {.st_mode = 0};
+    const char *target = field_text(json, "path"), *host = field_text(json, "hostPath");
+    const char *type = field_text(json, "type");
+    if (strncmp(target, "/dev/", 5) != 0 || !podrules_is_mount_path(target))
+        return error_set(error, ERROR_INVALID, "the device file \"%s\" is not below /dev", target);
+    (void)snprintf(path, sizeof(path), "%s%s", root, host[0] != '\0' ? host : target);
+    bool complete = type[0] != '\0' && json_object_get(json, "major") != NULL;
+    if (!complete &&
+        (stat(path, &status) < 0 || !(S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode))))
+        return error_set(error, ERROR_INVALID, "%s is not there, or no device file", path);
+    device_edits_node(table, edits,
+                      &(struct device_node){
+                          .path = target,
+                          .block = complete ? type[0] == 'b' : S_ISBLK(status.st_mode) != 0,
+                          .major = number_of(json, "major", major(status.st_rdev)),
+                          .minor = number_of(json, "minor", minor(status.st_rdev)),
+                          .mode = number_of(json, "fileMode", PERMISSIONS) & 0777,
+                          .uid = number_of(json, "uid", 0),
+                          .gid = number_of(json, "gid", 0),
+                      });
+    return 0;
+}
+
+static bool has_option(const json_t *json, const char *wanted)
+{
+    size_t index = 0;
+    json_t *option = NULL;
+    json_array_foreach(json_object_get(json, "options"), index, option)
+    {
+        if (json_is_string(option) && strcmp(json_string_value(option), wanted) == 0)
+            return true;
+    }
+    return false;
+}
+
+static int add_mount(struct device_table *table, struct device_edits *edits, const char *root,
+                     const json_t *json, struct error *error)
+{
+    const char *source = field_text(json, "hostPath"), *target = field_text(json, "containerPath");
+    char path[DEVICE_PATH_BYTES_MAX], found[PATH_MAX];
+    if (!podrules_is_path(source) || !podrules_is_mount_path(target))
+        return error_set(error, ERROR_INVALID, "cannot mount \"%s\" on \"%s\"", source, target);
+    const char *library = strstr(strrchr(source, '/'), ".so");
+    if (library != NULL) {
+        char *dir = mem_strndup(source, (size_t)(strrchr(source, '/') - source));
+        char *stem =
+            mem_strndup(source + strlen(dir) + 1, (size_t)(library - source) - strlen(dir) - 1);
+        bool there = device_edits_library(table, edits, root, dir, stem);
+        mem_free(stem);
+        mem_free(dir);
+        if (there)
+            return 0;
+    }
+    (void)snprintf(path, sizeof(path), "%s%s", root, source);
+    if (realpath(path, found) == NULL)
+        return error_set(error, ERROR_INVALID, "%s is not there", path);
+    device_edits_file(table, edits,
+                      &(struct device_file){
+                          .source = found, .target = target, .writable = has_option(json, "rw")});
+    return 0;
+}
+
+static int add_variable(struct device_table *table, struct device_edits *edits, const json_t *json,
+                        struct error *error)
+{
+    const char *text = json_is_string(json) ? json_string_value(json) : "";
+    const char *equals = strchr(text, '=');
+    if (equals == NULL || equals == text)
+        return error_set(error, ERROR_INVALID, "the variable \"%s\" is not NAME=VALUE", text);
+    char *name = mem_strndup(text, (size_t)(equals - text));
+    device_edits_variable(table, edits, name, equals + 1);
+    mem_free(name);
+    return 0;
+}
+
+static int add_edits(struct device_table *table, struct device_edits *edits, const char *root,
+                     const json_t *json, struct error *error)
+{
+    size_t index = 0;
+    json_t *item = NULL;
+    int result = 0;
+    json_array_foreach(json_object_get(json, "deviceNodes"), index, item)
+    {
+        result = result < 0 ? result : add_node(table, edits, root, item, error);
+    }
+    json_array_foreach(json_object_get(json, "mounts"), index, item)
+    {
+        result = result < 0 ? result : add_mount(table, edits, root, item, error);
+    }
+    json_array_foreach(json_object_get(json, "env"), index, item)
+    {
+        result = result < 0 ? result : add_variable(table, edits, item, error);
+    }
+    return result;
+}
+
+/* One device often has several names, such as its number and its UUID; "all" is several. */
+static bool is_alias(const struct device_kind *kind, const struct device *device)
+{
+    const struct device_edits *own = &device->edits;
+    if (strcmp(device->name, "all") == 0)
+        return true;
+    for (size_t i = 0; i + 1 < kind->count; i++) {
+        const struct device_edits *other = &kind->items[i].edits;
+        if (strcmp(kind->items[i].name, device->name) == 0)
+            return true;
+        if (own->nodes_count > 0 && other->nodes_count > 0 &&
+            own->nodes[0].major == other->nodes[0].major &&
+            own->nodes[0].minor == other->nodes[0].minor &&
+            own->nodes[0].block == other->nodes[0].block)
+            return true;
+    }
+    return false;
+}
+
+static void drop_last(struct device_kind *kind)
+{
+    struct device *device = &kind->items[--kind->count];
+    mem_free(device->edits.nodes);
+    mem_free(device->edits.files);
+    mem_free(device->edits.variables);
+}
+
+static int add_devices(struct device_table *table, const char *root, const json_t *json,
+                       struct error *error)
+{
+    const char *name = field_text(json, "kind");
+    size_t index = 0;
+    json_t *item = NULL;
+    if (strchr(name, '/') == NULL || strlen(name) > DEVICE_KIND_CHARS_MAX)
+        return error_set(error, ERROR_INVALID, "kind: \"%s\" is not VENDOR/CLASS", name);
+    /* What was found on the machine itself is right; the file may be older than the driver. */
+    const struct device_kind *known = device_table_get(table, name);
+    if (known != NULL && !known->described)
+        return 0;
+    struct device_kind *kind = device_kind_add(table, name);
+    if (kind == NULL)
+        return error_set(error, ERROR_LIMIT, "there are more than %d kinds of devices",
+                         DEVICE_KINDS_MAX);
+    kind->described = true;
+    int result =
+        add_edits(table, &kind->common, root, json_object_get(json, "containerEdits"), error);
+    json_array_foreach(json_object_get(json, "devices"), index, item)
+    {
+        if (result < 0 || kind->count == DEVICE_ITEMS_MAX)
+            break;
+        struct device *device = device_add(table, kind, field_text(item, "name"));
+        result =
+            add_edits(table, &device->edits, root, json_object_get(item, "containerEdits"), error);
+        if (result < 0 || is_alias(kind, device))
+            drop_last(kind);
+    }
+    return result;
+}
+
+static int read_file(struct device_table *table, const char *root, const char *path,
+                     struct error *error)
+{
+    struct spec_limits limits = SPEC_LIMITS_DEFAULT;
+    struct spec_documents documents = {.items = NULL};
+    char *text = mem_alloc(1, FILE_BYTES_MAX);
+    FILE *file = fopen(path, "re");
+    size_t size_bytes = file != NULL ? fread(text, 1, FILE_BYTES_MAX, file) : 0;
+    int result = file == NULL ? error_set_errno(error, errno, "cannot be read") : 0;
+    if (file != NULL)
+        (void)fclose(file);
+    if (result == 0 && size_bytes == FILE_BYTES_MAX)
+        result = error_set(error, ERROR_LIMIT, "is larger than %zu bytes", FILE_BYTES_MAX);
+    if (result == 0)
+        result = spec_documents_parse(text, size_bytes, &limits, &documents, error);
+    for (size_t i = 0; i < documents.count && result == 0; i++)
+        result = add_devices(table, root, documents.items[i].json, error);
+    spec_documents_fini(&documents);
+    mem_free(text);
+    return result;
+}
+
+static int is_spec(const struct dirent *entry)
+{
+    const char *end = strrchr(entry->d_name, '.');
+    return entry->d_name[0] != '.' && end != NULL &&
+           (strcmp(end, ".json") == 0 || strcmp(end, ".yaml") == 0 || strcmp(end, ".yml") == 0);
+}
+
+void device_find_cdi(struct device_table *table, const char *root)
+{
+    /* What is made anew at each start comes before what an administrator wrote once (SPEC.md). */
+    static const char *const dirs[] = {"/run/cdi", "/etc/cdi"};
+    char path[DEVICE_PATH_BYTES_MAX];
+    for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+        struct dirent **entries = NULL;
+        (void)snprintf(path, sizeof(path), "%s%s", root, dirs[i]);
+        int count = scandir(path, &entries, is_spec, alphasort);
+        for (int j = 0; j < count; j++) {
+            struct error error = ERROR_INIT;
+            (void)snprintf(path, sizeof(path), "%s%s/%s", root, dirs[i], entries[j]->d_name);
+            if (j < FILES_MAX && read_file(table, root, path, &error) < 0)
+                buf_printf(&table->troubles, "%s: %s\n", path, error.message);
+            free(entries[j]);
+        }
+        free(entries);
+    }
+}

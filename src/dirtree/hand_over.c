@@ -1,0 +1,53 @@
+#include <errno.h>
+
+#include "dirtree/dirtree.h"
+#include "open.h"
+#include "walk.h"
+
+struct heir {
+    gid_t group;
+    int errnum; /* of the first entry that could not be changed */
+};
+
+/* chown(2) clears the setuid and setgid bits of files, and so comes first. Through a descriptor, so
+ * that nobody puts a link there in between. */
+static int give(int fd, gid_t group, const struct stat *status)
+{
+    mode_t wanted = S_ISDIR(status->st_mode) ? S_ISGID | S_IRWXG : S_IRGRP | S_IWGRP;
+    if (status->st_gid != group && fchown(fd, (uid_t)-1, group) < 0)
+        return -1;
+    return (status->st_mode & wanted) == wanted && status->st_gid == group
+               ? 0
+               : fchmod(fd, (status->st_mode & 07777) | wanted);
+}
+
+static bool hand_over(void *context, int dir_fd, const char *name, const struct stat *status)
+{
+    struct heir *heir = context;
+    if (!S_ISREG(status->st_mode) && !S_ISDIR(status->st_mode))
+        return true; /* to open a device or a pipe could do something */
+    int fd = open_beneath(dir_fd, name, 0);
+    if (fd < 0) {
+        if (errno != ENOENT && errno != EXDEV && heir->errnum == 0)
+            heir->errnum = errno;
+        return true;
+    }
+    if (give(fd, heir->group, status) < 0 && heir->errnum == 0)
+        heir->errnum = errno;
+    (void)close(fd);
+    return true;
+}
+
+int dirtree_hand_over(int dir_fd, gid_t group)
+{
+    struct heir heir = {.group = group};
+    const struct tree_visitor visitor = {.visit = hand_over, .context = &heir};
+    struct stat status;
+    int fd = fcntl(dir_fd, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0 || fstat(dir_fd, &status) < 0)
+        return -1;
+    if (!tree_walk(fd, UINT64_MAX, &visitor) && heir.errnum == 0)
+        heir.errnum = EBUSY;
+    errno = heir.errnum;
+    return heir.errnum != 0 ? -1 : give(dir_fd, group, &status);
+}

@@ -1,0 +1,593 @@
+#include "h2.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "h2_text.h"
+
+/* Requests of one connection at a time, as most servers have it; browsers send no more at once. */
+#define REQUESTS_MAX 128
+/* Of a request's body, before the pod has taken it. */
+#define WINDOW_BYTES 65535
+/* Of an answer, before the pod is told to wait. */
+#define OUT_BYTES_MAX ((size_t)64 << 10)
+/* Between requests, as in downstream.c. */
+#define IDLE_MS 75000
+/* A finished answer that the client does not take is dropped after this. */
+#define UNREAD_MS 30000
+/* Requests that a client may take back at once, and then a second: more is a rapid reset
+ * (CVE-2023-44487). */
+#define RESETS_BURST      1000
+#define RESETS_PER_SECOND 33
+/* Frames over which a head may be spread (CVE-2024-28182). */
+#define CONTINUATIONS_MAX 8
+
+struct request {
+    LIST_ENTRY(request) entry;
+    struct h2 *h2;
+    int32_t id;
+    struct stream *stream; /* NULL: downstream.c has let go of it */
+    bool gone;             /* nghttp2 does not know it any more */
+    uint64_t moved_ms;     /* when the client took something last */
+
+    /* From the client: */
+    struct buf method, target, host, cookies, fields;
+    size_t head_bytes;
+    bool has_length, chunked, paused, all_came;
+    struct buf waiting; /* of the body */
+
+    /* To it: */
+    struct buf answer; /* the head, until it is whole */
+    struct http_framing body;
+    bool answered, ended, was_full;
+    struct buf out, trailers;
+};
+LIST_HEAD(request_list, request);
+
+struct h2 {
+    LIST_ENTRY(h2) entry;
+    struct http *http;
+    struct stream *stream;
+    nghttp2_session *session;
+    uv_timer_t later; /* to deliver what waits */
+    struct request_list requests;
+    bool secure, receiving, sending;
+    char address[46];
+    uint64_t idle_since_ms;
+};
+
+static uint64_t now_ms(const struct h2 *h2)
+{
+    return uv_now(h2->http->loop);
+}
+
+static void on_later(uv_timer_t *timer);
+
+/* ---- the life of a request */
+
+static void request_free(struct request *request)
+{
+    struct h2 *h2 = request->h2;
+    struct buf *const all[] = {&request->method,  &request->target, &request->host,
+                               &request->cookies, &request->fields, &request->waiting,
+                               &request->answer,  &request->out,    &request->trailers};
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+        buf_fini(all[i]);
+    LIST_REMOVE(request, entry);
+    mem_free(request);
+    if (LIST_EMPTY(&h2->requests))
+        h2->idle_since_ms = now_ms(h2);
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    mem_free(handle->data);
+}
+
+/* Without its connection. */
+static void h2_free(struct h2 *h2)
+{
+    h2->sending = true; /* nothing more */
+    while (!LIST_EMPTY(&h2->requests)) {
+        struct request *request = LIST_FIRST(&h2->requests);
+        request->gone = true;
+        if (request->stream != NULL)
+            stream_part_ended(request->stream); /* lets go of it, which frees the request */
+        else
+            request_free(request);
+    }
+    nghttp2_session_del(h2->session);
+    LIST_REMOVE(h2, entry);
+    h2->http->clients_count--;
+    uv_close((uv_handle_t *)&h2->later, on_timer_closed);
+}
+
+/* Sends what there is to be sent, as far as the client takes it. Not within a callback of nghttp2,
+ * which calls it again afterwards. */
+static void flush(struct h2 *h2)
+{
+    const uint8_t *data;
+    ssize_t size_bytes;
+    if (h2->receiving || h2->sending)
+        return;
+    h2->sending = true;
+    while (!stream_is_full(h2->stream) &&
+           (size_bytes = nghttp2_session_mem_send(h2->session, &data)) > 0)
+        stream_write(h2->stream, (struct bytes){data, (size_t)size_bytes});
+    h2->sending = false;
+}
+
+/* ---- what downstream.c does with a request's stream */
+
+static void let_go(struct request *request)
+{
+    request->stream = NULL;
+    request->moved_ms = now_ms(request->h2);
+    if (request->gone)
+        request_free(request);
+}
+
+/* gRPC tells by them whether a call has succeeded. */
+static void submit_trailers(struct request *request)
+{
+    struct h2_fields fields = {.count = 0};
+    h2_add_lines(&fields, &request->trailers);
+    (void)nghttp2_submit_trailer(request->h2->session, request->id, fields.all, fields.count);
+}
+
+static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, size_t size_bytes,
+                        uint32_t *ret_flags, nghttp2_data_source *source, void *user)
+{
+    struct request *request = source->ptr;
+    size_t count = request->out.size_bytes < size_bytes ? request->out.size_bytes : size_bytes;
+    (void)session;
+    (void)id;
+    (void)user;
+    if (count == 0 && !request->ended)
+        return NGHTTP2_ERR_DEFERRED;
+    if (count > 0)
+        memcpy(data, request->out.data, count);
+    buf_consume(&request->out, count);
+    request->moved_ms = now_ms(request->h2);
+    if (request->ended && request->out.size_bytes == 0) {
+        *ret_flags |= NGHTTP2_DATA_FLAG_EOF;
+        if (request->trailers.size_bytes > 0) {
+            *ret_flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
+            submit_trailers(request);
+        }
+    }
+    if (request->was_full && request->out.size_bytes < OUT_BYTES_MAX / 2) {
+        request->was_full = false;
+        if (request->stream != NULL)
+            stream_part_drained(request->stream);
+    }
+    return (ssize_t)count;
+}
+
+static void submit(struct request *request, const struct http_head *head)
+{
+    struct h2_fields fields = {.count = 0};
+    char status[4];
+    nghttp2_data_provider provider = {.source.ptr = request, .read_callback = read_out};
+    (void)snprintf(status, sizeof(status), "%03u", head->status % 1000);
+    h2_add_field(&fields, H2_TEXT(":status"), (struct bytes){(const uint8_t *)status, 3});
+    h2_add_head(&fields, head);
+    http_framing_init(&request->body, head);
+    request->answered = true;
+    request->ended = request->body.done;
+    (void)nghttp2_submit_response(request->h2->session, request->id, fields.all, fields.count,
+                                  request->ended ? NULL : &provider);
+}
+
+/* Takes the head off the answer. Returns false if it is not whole. 1xx is left out. */
+static bool take_head(struct request *request)
+{
+    static struct http_head head; /* large, and used by one at a time */
+    struct buf *answer = &request->answer;
+    struct bytes method = {request->method.data, request->method.size_bytes};
+    do {
+        if (http_read_response((struct bytes){answer->data, answer->size_bytes}, method, &head) !=
+            HTTP_COMPLETE)
+            return false; /* our own words are never refused */
+        if (head.status >= 200)
+            submit(request, &head);
+        buf_consume(answer, head.size_bytes);
+    } while (head.status < 200);
+    return true;
+}
+
+static void put_body(struct request *request, struct bytes data)
+{
+    size_t size_bytes;
+    (void)http_framing_decode(&request->body, data, &request->out, &request->trailers, &size_bytes);
+    request->ended = request->ended || request->body.done;
+    request->was_full = request->was_full || request->out.size_bytes > OUT_BYTES_MAX;
+    (void)nghttp2_session_resume_data(request->h2->session, request->id);
+}
+
+static void on_write(void *user, struct bytes data)
+{
+    struct request *request = user;
+    if (request->gone)
+        return;
+    if (request->answered) {
+        put_body(request, data);
+    } else {
+        buf_append(&request->answer, data.data, data.size_bytes);
+        if (!take_head(request))
+            return;
+        if (request->answer.size_bytes > 0)
+            put_body(request, (struct bytes){request->answer.data, request->answer.size_bytes});
+        buf_fini(&request->answer);
+    }
+    flush(request->h2);
+}
+
+static bool is_full(const void *user)
+{
+    return ((const struct request *)user)->out.size_bytes > OUT_BYTES_MAX;
+}
+
+static void on_pause(void *user)
+{
+    ((struct request *)user)->paused = true;
+}
+
+/* What waits is not delivered from here: whoever resumes is in the middle of something. */
+static void on_resume(void *user)
+{
+    struct request *request = user;
+    request->paused = false;
+    if (request->waiting.size_bytes > 0)
+        (void)uv_timer_start(&request->h2->later, on_later, 0, 0);
+}
+
+static void on_close(void *user)
+{
+    struct request *request = user;
+    struct h2 *h2 = request->h2;
+    if (!request->gone && !request->ended)
+        (void)nghttp2_submit_rst_stream(h2->session, NGHTTP2_FLAG_NONE, request->id,
+                                        NGHTTP2_INTERNAL_ERROR);
+    let_go(request);
+    flush(h2);
+}
+
+static void on_finish(void *user)
+{
+    struct request *request = user;
+    if (!request->gone && request->answered && request->body.body == HTTP_BODY_TO_END) {
+        request->ended = true;
+        (void)nghttp2_session_resume_data(request->h2->session, request->id);
+    }
+    on_close(user);
+}
+
+static const struct stream_part part = {.write = on_write,
+                                        .is_full = is_full,
+                                        .pause = on_pause,
+                                        .resume = on_resume,
+                                        .finish = on_finish,
+                                        .close = on_close};
+
+/* ---- from the client */
+
+/* As chunks, unless the client has said how long the body is. */
+static void deliver(struct request *request, struct bytes data)
+{
+    char size[20];
+    if (request->stream == NULL || data.size_bytes == 0)
+        return;
+    if (!request->chunked) {
+        stream_part_received(request->stream, data);
+        return;
+    }
+    struct buf chunk = BUF_INIT;
+    int size_bytes = snprintf(size, sizeof(size), "%zx\r\n", data.size_bytes);
+    buf_append(&chunk, size, (size_t)size_bytes);
+    buf_append(&chunk, data.data, data.size_bytes);
+    buf_append_text(&chunk, "\r\n");
+    stream_part_received(request->stream, (struct bytes){chunk.data, chunk.size_bytes});
+    buf_fini(&chunk);
+}
+
+/* The client may send as much more. */
+static void deliver_waiting(struct request *request)
+{
+    struct buf waiting = request->waiting;
+    request->waiting = BUF_INIT;
+    if (waiting.size_bytes > 0 && !request->gone)
+        (void)nghttp2_session_consume_stream(request->h2->session, request->id, waiting.size_bytes);
+    deliver(request, (struct bytes){waiting.data, waiting.size_bytes});
+    buf_fini(&waiting);
+    if (request->all_came && request->chunked && request->stream != NULL) {
+        request->chunked = false;
+        stream_part_received(request->stream, (struct bytes){(const uint8_t *)"0\r\n\r\n", 5});
+    }
+}
+
+static void on_later(uv_timer_t *timer)
+{
+    struct h2 *h2 = timer->data;
+    struct request *request, *next;
+    h2->receiving = true; /* one of them may end, but none is freed */
+    LIST_FOREACH (request, &h2->requests, entry)
+        if (!request->paused)
+            deliver_waiting(request);
+    h2->receiving = false;
+    LIST_FOREACH_SAFE(request, &h2->requests, entry, next)
+    if (request->gone && request->stream == NULL)
+        request_free(request);
+    flush(h2);
+}
+
+static void put(struct buf *out, struct bytes text)
+{
+    buf_append(out, text.data, text.size_bytes);
+}
+
+static void put_head(struct request *request, bool has_body, struct buf *head)
+{
+    put(head, (struct bytes){request->method.data, request->method.size_bytes});
+    buf_append_text(head, " ");
+    put(head, (struct bytes){request->target.data, request->target.size_bytes});
+    /* The stream ends with its only request. */
+    buf_append_text(head, " HTTP/1.1\r\nconnection: close\r\nhost: ");
+    put(head, (struct bytes){request->host.data, request->host.size_bytes});
+    buf_append_text(head, "\r\n");
+    put(head, (struct bytes){request->fields.data, request->fields.size_bytes});
+    if (request->cookies.size_bytes > 0) {
+        buf_append_text(head, "cookie: ");
+        put(head, (struct bytes){request->cookies.data, request->cookies.size_bytes});
+        buf_append_text(head, "\r\n");
+    }
+    request->chunked = has_body && !request->has_length;
+    buf_append_text(head, request->chunked ? "transfer-encoding: chunked\r\n\r\n" : "\r\n");
+}
+
+static void begin(struct request *request, bool has_body)
+{
+    struct h2 *h2 = request->h2;
+    struct buf head = BUF_INIT;
+    request->all_came = !has_body;
+    request->stream = stream_new_part(h2->http->loop, &part, request);
+    if (!downstream_begin(h2->http, request->stream, h2->secure, h2->address)) {
+        stream_close(request->stream);
+        return;
+    }
+    put_head(request, has_body, &head);
+    stream_part_received(request->stream, (struct bytes){head.data, head.size_bytes});
+    buf_fini(&head);
+}
+
+/* ---- callbacks of nghttp2, which has checked what RFC 9113 8 demands of fields */
+
+static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
+{
+    struct h2 *h2 = user;
+    if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
+        return 0;
+    struct request *request = MEM_NEW(struct request);
+    request->h2 = h2;
+    request->id = frame->hd.stream_id;
+    LIST_INSERT_HEAD(&h2->requests, request, entry);
+    (void)nghttp2_session_set_stream_user_data(session, request->id, request);
+    return 0;
+}
+
+static void take_field(struct request *request, struct bytes name, struct bytes value)
+{
+    if (http_text_is(name, ":method")) {
+        put(&request->method, value);
+    } else if (http_text_is(name, ":path")) {
+        put(&request->target, value);
+    } else if (http_text_is(name, ":authority") ||
+               (http_text_is(name, "host") && request->host.size_bytes == 0)) {
+        put(&request->host, value);
+    } else if (http_text_is(name, "cookie")) { /* RFC 9113 8.2.3 */
+        buf_append_text(&request->cookies, request->cookies.size_bytes > 0 ? "; " : "");
+        put(&request->cookies, value);
+    } else if (name.data[0] != ':' && !http_text_is(name, "host")) {
+        request->has_length |= http_text_is(name, "content-length");
+        put(&request->fields, name);
+        buf_append_text(&request->fields, ": ");
+        put(&request->fields, value);
+        buf_append_text(&request->fields, "\r\n");
+    }
+}
+
+/* A few bytes on the wire can be a large head (HPACK): it is counted as it comes out. */
+static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
+                     size_t name_bytes, const uint8_t *value, size_t value_bytes, uint8_t flags,
+                     void *user)
+{
+    struct request *request = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+    (void)flags;
+    (void)user;
+    if (request == NULL || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
+        return 0; /* trailers */
+    request->head_bytes += name_bytes + value_bytes + 4;
+    if (request->head_bytes > HTTP_HEAD_BYTES_MAX)
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    take_field(request, (struct bytes){name, name_bytes}, (struct bytes){value, value_bytes});
+    return 0;
+}
+
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
+{
+    struct request *request = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+    bool ends = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
+    (void)user;
+    if (request == NULL || (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA))
+        return 0;
+    if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
+        begin(request, !ends);
+    } else if (ends) {
+        request->all_came = true;
+        if (!request->paused)
+            deliver_waiting(request);
+    }
+    return 0;
+}
+
+static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *data,
+                   size_t size_bytes, void *user)
+{
+    struct request *request = nghttp2_session_get_stream_user_data(session, id);
+    (void)flags;
+    (void)user;
+    (void)nghttp2_session_consume_connection(session, size_bytes); /* others go on */
+    if (request == NULL)
+        return 0;
+    buf_append(&request->waiting, data, size_bytes);
+    if (!request->paused)
+        deliver_waiting(request);
+    return 0;
+}
+
+static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, void *user)
+{
+    struct h2 *h2 = user;
+    struct request *request = nghttp2_session_get_stream_user_data(session, id);
+    (void)code;
+    if (request == NULL)
+        return 0;
+    request->gone = true;
+    if (request->stream == NULL)
+        request_free(request);
+    else if (h2->receiving) /* the client has taken it back */
+        stream_part_ended(request->stream);
+    return 0; /* else downstream.c lets go of it in a moment */
+}
+
+/* ---- the connection */
+
+/* Returns false if it has ended. */
+static bool go_on(struct h2 *h2)
+{
+    flush(h2);
+    if (nghttp2_session_want_read(h2->session) != 0 || nghttp2_session_want_write(h2->session) != 0)
+        return true;
+    struct stream *stream = h2->stream;
+    h2_free(h2);
+    stream_finish(stream);
+    return false;
+}
+
+static void end(struct h2 *h2)
+{
+    struct stream *stream = h2->stream;
+    h2_free(h2);
+    stream_close(stream);
+}
+
+static void on_received(void *user, struct bytes data)
+{
+    struct h2 *h2 = user;
+    h2->receiving = true;
+    ssize_t taken_bytes = nghttp2_session_mem_recv(h2->session, data.data, data.size_bytes);
+    h2->receiving = false;
+    if (taken_bytes < 0)
+        end(h2);
+    else
+        (void)go_on(h2);
+}
+
+static void on_drained(void *user)
+{
+    (void)go_on(user);
+}
+
+static void on_ended(void *user)
+{
+    end(user);
+}
+
+static nghttp2_session *session_new(struct h2 *h2)
+{
+    nghttp2_session_callbacks *callbacks;
+    nghttp2_option *option;
+    nghttp2_session *session;
+    ASSERT(nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&option) == 0);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin_headers);
+    nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
+    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
+    nghttp2_option_set_no_auto_window_update(option, 1);
+    nghttp2_option_set_stream_reset_rate_limit(option, RESETS_BURST, RESETS_PER_SECOND);
+    nghttp2_option_set_max_continuations(option, CONTINUATIONS_MAX);
+    ASSERT(nghttp2_session_server_new2(&session, callbacks, h2, option) == 0);
+    nghttp2_session_callbacks_del(callbacks);
+    nghttp2_option_del(option);
+    const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, REQUESTS_MAX},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW_BYTES},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP_HEAD_BYTES_MAX}};
+    (void)nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings,
+                                  sizeof(settings) / sizeof(settings[0]));
+    return session;
+}
+
+void h2_open(struct downstream *client)
+{
+    struct h2 *h2 = MEM_NEW(struct h2);
+    const struct stream_events events = {
+        .user = h2, .received = on_received, .drained = on_drained, .ended = on_ended};
+    struct buf input = client->input;
+    h2->http = client->http;
+    h2->stream = client->stream;
+    h2->secure = client->secure;
+    memcpy(h2->address, client->address, sizeof(h2->address));
+    h2->idle_since_ms = now_ms(h2);
+    h2->session = session_new(h2);
+    ASSERT(uv_timer_init(h2->http->loop, &h2->later) == 0);
+    h2->later.data = h2;
+    LIST_INIT(&h2->requests);
+    LIST_INSERT_HEAD(&h2->http->h2s, h2, entry);
+    h2->http->clients_count++;
+    client->stream = NULL;
+    client->input = BUF_INIT;
+    downstream_free(client);
+    stream_set_events(h2->stream, &events);
+    stream_resume(h2->stream);
+    on_received(h2, (struct bytes){input.data, input.size_bytes});
+    buf_fini(&input);
+}
+
+static void stop(struct h2 *h2)
+{
+    (void)nghttp2_submit_goaway(h2->session, NGHTTP2_FLAG_NONE,
+                                nghttp2_session_get_last_proc_stream_id(h2->session),
+                                NGHTTP2_NO_ERROR, NULL, 0);
+    (void)go_on(h2);
+}
+
+static void check_time(struct h2 *h2, uint64_t time_ms)
+{
+    struct request *request;
+    LIST_FOREACH (request, &h2->requests, entry)
+        if (request->stream == NULL && !request->gone && time_ms > request->moved_ms + UNREAD_MS)
+            (void)nghttp2_submit_rst_stream(h2->session, NGHTTP2_FLAG_NONE, request->id,
+                                            NGHTTP2_CANCEL);
+    if (LIST_EMPTY(&h2->requests) && time_ms > h2->idle_since_ms + IDLE_MS)
+        stop(h2);
+    else
+        (void)go_on(h2);
+}
+
+void h2_check_time(struct http *http)
+{
+    struct h2 *h2, *next;
+    LIST_FOREACH_SAFE(h2, &http->h2s, entry, next)
+    check_time(h2, uv_now(http->loop));
+}
+
+void h2_stop(struct http *http)
+{
+    struct h2 *h2, *next;
+    LIST_FOREACH_SAFE(h2, &http->h2s, entry, next)
+    stop(h2);
+}

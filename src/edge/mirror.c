@@ -1,0 +1,61 @@
+/* Copies of requests for a version whose answers nobody gets. Each is a client of its own, with a
+ * stream that drops what is written to it. */
+#include "http_internal.h"
+
+/* At once, each with at most 64 KB: a version that is too slow for all copies gets fewer. */
+#define MIRRORS_MAX 256
+
+static void drop(void *user, struct bytes data)
+{
+    (void)user;
+    (void)data;
+}
+
+static bool is_full(const void *user)
+{
+    (void)user;
+    return false;
+}
+
+static void ignore(void *user)
+{
+    (void)user;
+}
+
+static void on_end(void *user)
+{
+    struct http *http = user;
+    http->mirrors_count--;
+}
+
+static const struct stream_part part = {.write = drop,
+                                        .is_full = is_full,
+                                        .pause = ignore,
+                                        .resume = ignore,
+                                        .finish = on_end,
+                                        .close = on_end};
+
+void mirror_request(const struct downstream *client, struct target *version)
+{
+    struct http *http = client->http;
+    if (http->mirrors_count >= MIRRORS_MAX || http->stopping)
+        return;
+    struct stream *stream = stream_new_part(http->loop, &part, http);
+    http->mirrors_count++;
+    struct downstream *copy = downstream_begin(http, stream, client->secure, client->address);
+    if (copy == NULL) {
+        stream_close(stream);
+        return;
+    }
+    copy->closes = true;
+    copy->safe = client->safe;
+    copy->head_only = client->head_only;
+    copy->request = downstream_number(http);
+    copy->started_ms = uv_now(http->loop);
+    copy->sent_is_whole = true;
+    buf_append(&copy->sent, client->sent.data, client->sent.size_bytes);
+    version->references++;
+    copy->target = version;
+    exchange_choose(copy, version);
+    exchange_begin(copy);
+}

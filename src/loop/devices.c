@@ -1,0 +1,238 @@
+#include "devices.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+
+#define HELD_NAME_BYTES 512 /* "nvidia.com/gpu=GPU-8f6e..." */
+#define HELD_MAX        4096
+
+/* ---- what there is */
+
+static bool same_devices(const struct device_table *a, const struct device_table *b)
+{
+    bool same = a->kinds_count == b->kinds_count &&
+                strcmp(buf_text(&a->troubles), buf_text(&b->troubles)) == 0;
+    for (size_t i = 0; i < a->kinds_count && same; i++) {
+        const struct device_kind *left = &a->kinds[i], *right = &b->kinds[i];
+        same = strcmp(left->name, right->name) == 0 && left->count == right->count;
+        for (size_t j = 0; j < left->count && same; j++)
+            same = strcmp(left->items[j].name, right->items[j].name) == 0;
+    }
+    return same;
+}
+
+static void tell(struct agent *agent)
+{
+    const struct device_table *table = &agent->devices->table;
+    for (size_t i = 0; i < table->kinds_count; i++)
+        agent_log(agent, "this node has %s: %zu", table->kinds[i].name, table->kinds[i].count);
+    char *troubles = mem_strdup(buf_text(&table->troubles));
+    char *rest = NULL;
+    for (char *line = strtok_r(troubles, "\n", &rest); line != NULL;
+         line = strtok_r(NULL, "\n", &rest))
+        agent_log(agent, "devices: %s", line);
+    mem_free(troubles);
+}
+
+static void use(struct agent *agent, struct devices *devices)
+{
+    for (size_t i = 0; i < devices->table.kinds_count; i++) {
+        const struct device_kind *kind = &devices->table.kinds[i];
+        devices->counts[i] =
+            (struct wire_device_count){.name = {(const uint8_t *)kind->name, strlen(kind->name)},
+                                       .count = (uint32_t)kind->count};
+    }
+    agent->devices = devices;
+    tell(agent);
+}
+
+void devices_open(struct agent *agent)
+{
+    struct devices *devices = MEM_NEW(struct devices);
+    device_table_find("", &devices->table);
+    use(agent, devices);
+}
+
+void devices_close(struct agent *agent)
+{
+    if (agent->devices != NULL)
+        device_table_fini(&agent->devices->table);
+    mem_free(agent->devices);
+    agent->devices = NULL;
+}
+
+void devices_look_again(struct agent *agent)
+{
+    struct devices *now = MEM_NEW(struct devices);
+    device_table_find("", &now->table);
+    if (same_devices(&agent->devices->table, &now->table)) {
+        device_table_fini(&now->table);
+        mem_free(now);
+        return;
+    }
+    devices_close(agent);
+    use(agent, now);
+    marks_tell(agent);
+}
+
+void devices_offer(const struct agent *agent, struct wire_resources *capacity)
+{
+    capacity->devices = agent->devices->counts;
+    capacity->devices_count = agent->devices->table.kinds_count;
+}
+
+/* ---- what a pod gets */
+
+struct held {
+    const char *names[HELD_MAX]; /* in the runtime */
+    size_t count;
+};
+
+static void add_held(void *user, const struct runtime_status *status)
+{
+    struct held *held = user;
+    for (size_t i = 0; i < status->containers_count; i++)
+        for (size_t j = 0; j < status->containers[i].held_count && held->count < HELD_MAX; j++)
+            held->names[held->count++] = status->containers[i].held[j];
+}
+
+static const char *name_of(struct podspec *podspec, const struct device_kind *kind,
+                           const struct device *device)
+{
+    char name[HELD_NAME_BYTES];
+    (void)snprintf(name, sizeof(name), "%s=%s", kind->name, device->name);
+    return (const char *)arena_copy(&podspec->arena, name, strlen(name)).data;
+}
+
+static bool is_held(const struct held *held, const char *name)
+{
+    for (size_t i = 0; i < held->count; i++)
+        if (strcmp(held->names[i], name) == 0)
+            return true;
+    return false;
+}
+
+/* How many of the kind the container asks for. */
+static size_t asked_of(const struct spec_container *container, const char *kind)
+{
+    for (size_t i = 0; i < container->resources.extended_count; i++)
+        if (strcmp(container->resources.extended[i].name, kind) == 0)
+            return container->resources.extended[i].count;
+    return 0;
+}
+
+/*
+ * Which part of the pod's devices each container has: [begins[i], begins[i] + asked). An init
+ * container shares those of the containers that start after it has ended. Returns how many the pod
+ * needs.
+ */
+static size_t divide(const struct podspec *podspec, const char *kind,
+                     size_t begins[static RUNTIME_CONTAINERS_MAX])
+{
+    size_t taken = 0, needed = 0;
+    for (size_t i = 0; i < podspec->images_count; i++) {
+        const struct spec_container *container = podspec_container(podspec, i);
+        size_t asked = asked_of(container, kind);
+        bool ends = i < podspec->spec.init_containers_count && !container->sidecar;
+        begins[i] = taken;
+        needed = taken + asked > needed ? taken + asked : needed;
+        taken += ends ? 0 : asked;
+    }
+    return needed;
+}
+
+static void add_edits(struct podspec *podspec, struct podspec_grant *grant,
+                      const struct device_edits *edits, const char *library_dir)
+{
+    for (size_t i = 0; i < edits->nodes_count && grant->devices_count < RUNTIME_DEVICES_MAX; i++) {
+        const struct device_node *node = &edits->nodes[i];
+        grant->devices[grant->devices_count++] = (struct runtime_device){
+            .path = podspec_keep(podspec, node->path),
+            .block = node->block,
+            .major = node->major,
+            .minor = node->minor,
+            .mode = node->mode,
+            .uid = node->uid,
+            .gid = node->gid,
+        };
+    }
+    for (size_t i = 0; i < edits->files_count && grant->files_count < RUNTIME_FILES_MAX; i++) {
+        const struct device_file *file = &edits->files[i];
+        struct buf target = BUF_INIT;
+        buf_printf(&target, "%s%s%s", file->library ? library_dir : "", file->library ? "/" : "",
+                   file->target);
+        grant->files[grant->files_count++] =
+            (struct runtime_file){.source = podspec_keep(podspec, file->source),
+                                  .target = podspec_keep(podspec, buf_text(&target)),
+                                  .writable = file->writable};
+        buf_fini(&target);
+    }
+    for (size_t i = 0; i < edits->variables_count && grant->env_count < PODSPEC_GRANT_ENV_MAX; i++)
+        grant->env[grant->env_count++] =
+            (struct runtime_env){.name = podspec_keep(podspec, edits->variables[i].name),
+                                 .value = podspec_keep(podspec, edits->variables[i].value)};
+}
+
+static void give(struct podspec *podspec, size_t index, const struct device_kind *kind,
+                 const struct device *const *devices, size_t count)
+{
+    if (podspec->grants[index] == NULL)
+        podspec->grants[index] = arena_alloc(&podspec->arena, 1, sizeof(*podspec->grants[index]));
+    struct podspec_grant *grant = podspec->grants[index];
+    const struct image *image = podspec->images[index];
+    const char *library_dir =
+        device_library_dir((const char *const *)image->lowerdirs.items, image->lowerdirs.count);
+    struct buf list = BUF_INIT;
+    for (size_t i = 0; i < count && grant->held_count < RUNTIME_DEVICES_MAX; i++) {
+        add_edits(podspec, grant, &devices[i]->edits, library_dir);
+        grant->held[grant->held_count++] = name_of(podspec, kind, devices[i]);
+        buf_printf(&list, "%s%s", i > 0 ? "," : "", devices[i]->name);
+    }
+    add_edits(podspec, grant, &kind->common, library_dir);
+    if (kind->list_variable != NULL && grant->env_count < PODSPEC_GRANT_ENV_MAX)
+        grant->env[grant->env_count++] =
+            (struct runtime_env){.name = podspec_keep(podspec, kind->list_variable),
+                                 .value = podspec_keep(podspec, buf_text(&list))};
+    buf_fini(&list);
+}
+
+static int grant_kind(const struct device_kind *kind, const struct held *held,
+                      struct podspec *podspec, struct error *error)
+{
+    size_t begins[RUNTIME_CONTAINERS_MAX], free_count = 0;
+    size_t needed = divide(podspec, kind->name, begins);
+    const struct device **chosen = arena_alloc(&podspec->arena, kind->count + 1, sizeof(*chosen));
+    for (size_t i = 0; i < kind->count && needed > 0; i++)
+        if (!is_held(held, name_of(podspec, kind, &kind->items[i])))
+            chosen[free_count++] = &kind->items[i];
+    if (needed > free_count)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "the pod needs %zu %s and %zu of %zu are free; others are with pods that "
+                         "have not ended yet",
+                         needed, kind->name, free_count, kind->count);
+    for (size_t i = 0; i < podspec->images_count; i++) {
+        size_t asked = asked_of(podspec_container(podspec, i), kind->name);
+        if (asked > 0)
+            give(podspec, i, kind, chosen + begins[i], asked);
+    }
+    return 0;
+}
+
+int devices_grant(const struct devices *devices, struct runtime *runtime, struct podspec *podspec,
+                  struct error *error)
+{
+    if (devices->table.kinds_count == 0)
+        return 0;
+    struct held *held = MEM_NEW(struct held);
+    int result = 0;
+    runtime_each_pod(runtime, add_held, held);
+    for (size_t i = 0; i < devices->table.kinds_count && result == 0; i++)
+        result = grant_kind(&devices->table.kinds[i], held, podspec, error);
+    mem_free(held);
+    return result;
+}

@@ -1,0 +1,68 @@
+#include "memberget.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <sys/socket.h>
+
+#include "bridge.h"
+#include "spec/field.h"
+
+/* Of an answer that is none. */
+#define REFUSAL_BYTES_MAX 4096
+
+struct connection_question {
+    uint64_t node;
+    int fd; /* the loop's end of the connection */
+};
+
+static void answer_connect(void *owner, void *context)
+{
+    const struct connection_question *question = context;
+    bridge_open(owner, question->node, question->fd);
+}
+
+static int connect_to(struct jobs *jobs, uint64_t node, struct error *error)
+{
+    int fds[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0)
+        return error_set(error, ERROR_UNAVAILABLE, "no connection");
+    struct connection_question question = {.node = node, .fd = fds[1]};
+    jobs_ask(jobs, answer_connect, &question);
+    return fds[0];
+}
+
+static int refuse(struct http_exchange *exchange, struct error *error)
+{
+    struct buf body = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    json_t *json = http_read_all(exchange, REFUSAL_BYTES_MAX, &body, &ignored) == 0
+                       ? json_loadb(buf_text(&body), body.size_bytes, 0, NULL)
+                       : NULL;
+    const char *message = field_text(json, "message");
+    (void)error_set(error, ERROR_NOT_FOUND, "%s",
+                    message[0] != '\0' ? message : "it does not have it");
+    json_decref(json);
+    buf_fini(&body);
+    http_end(exchange);
+    return -1;
+}
+
+int member_get(struct jobs *jobs, uint64_t node, const char *path, uint32_t head_ms_max,
+               const atomic_bool *cancelled, struct http_exchange **ret_exchange,
+               struct error *error)
+{
+    struct http_exchange *exchange = NULL;
+    struct http_url url = {.host = "member", .port = 80};
+    (void)snprintf(url.target, sizeof(url.target), "%s", path);
+    int fd = connect_to(jobs, node, error);
+    if (fd < 0)
+        return -1;
+    const struct http_request request = {
+        .url = &url, .connected_fd = fd, .silence_ms_max = head_ms_max, .cancelled = cancelled};
+    if (http_begin(&request, &exchange, error) < 0)
+        return -1;
+    if (http_status(exchange) != 200)
+        return refuse(exchange, error);
+    *ret_exchange = exchange;
+    return 0;
+}

@@ -1,0 +1,153 @@
+#include "nfsservers.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "edge_entries.h"
+#include "spec/field.h"
+
+#define SERVERS_MAX 64
+/* An answer is used for so long, a failure until the pod is tried again. */
+#define KNOWN_MS  30000
+#define FAILED_MS 5000
+
+struct server {
+    char name[SPEC_NAME_CHARS_MAX + 1];
+    struct net_resolve *resolve;          /* under way; NULL: it has ended */
+    char address[ADDRESS_TEXT_BYTES_MAX]; /* "": `error` says why there is none */
+    struct error error;
+    boot_ms_t until_boot_ms;
+    struct agent *agent;
+};
+
+struct nfsservers {
+    struct server servers[SERVERS_MAX]; /* name "": free */
+};
+
+/* "10.0.0.1", "fd00::1": as inet_pton(3) takes it. */
+static void format_ip(const struct address *address, char text[static ADDRESS_TEXT_BYTES_MAX])
+{
+    char both[ADDRESS_TEXT_BYTES_MAX];
+    (void)address_format(address, both);
+    *strrchr(both, ':') = '\0';
+    bool bracketed = both[0] == '[';
+    both[strcspn(both, "]")] = '\0';
+    (void)snprintf(text, ADDRESS_TEXT_BYTES_MAX, "%s", both + bracketed);
+}
+
+static void on_resolved(void *context, const struct address *addresses, size_t addresses_count,
+                        const struct error *error)
+{
+    struct server *server = context;
+    server->resolve = NULL;
+    server->until_boot_ms = agent_now().boot_ms + (error == NULL ? KNOWN_MS : FAILED_MS);
+    if (addresses_count > 0)
+        format_ip(&addresses[0], server->address);
+    else
+        server->error = *error;
+    if (!server->agent->closing)
+        pods_try_waiting(server->agent);
+}
+
+/* The entry of the name, or one that is free or out of date. NULL: all are in use. */
+static struct server *entry_of(struct nfsservers *servers, const char *name)
+{
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    struct server *free_one = NULL;
+    for (size_t i = 0; i < SERVERS_MAX; i++) {
+        struct server *server = &servers->servers[i];
+        bool is_old = server->resolve == NULL && server->until_boot_ms <= now_boot_ms;
+        if (strcmp(server->name, name) == 0 && !is_old)
+            return server;
+        if (is_old && free_one == NULL)
+            free_one = server;
+    }
+    if (free_one != NULL)
+        free_one->name[0] = '\0';
+    return free_one;
+}
+
+bool nfsservers_find_service(const struct agent *agent, const char *name,
+                             char text[static ADDRESS_TEXT_BYTES_MAX])
+{
+    char service[SPEC_NAME_CHARS_MAX + 1], namespace_name[SPEC_NAME_CHARS_MAX + 1], rest[64];
+    char key_text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    struct brain_object object;
+    struct address address;
+    struct error ignored = ERROR_INIT;
+    if (sscanf(name, "%253[^.].%253[^.].%63s", service, namespace_name, rest) != 3 ||
+        (strcmp(rest, "svc") != 0 && strcmp(rest, "svc." CLUSTER_DOMAIN) != 0) ||
+        !spec_key_set(&key, SPEC_KIND_SERVICE, namespace_name, service) ||
+        !brain_object(agent->brain, spec_key_format(&key, key_text), &object))
+        return false;
+    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    bool found = address_parse(field_text(json, "spec.clusterIP"), 0, &address, &ignored) == 0;
+    if (found)
+        format_ip(&address, text);
+    json_decref(json);
+    return found;
+}
+
+static int find(struct agent *agent, const char *name, json_t *found, struct error *error)
+{
+    struct address address;
+    struct error ignored = ERROR_INIT;
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    if (json_object_get(found, name) != NULL)
+        return 0;
+    if (address_parse(name, 0, &address, &ignored) == 0)
+        return json_object_set_new(found, name, json_string(name));
+    if (nfsservers_find_service(agent, name, text))
+        return json_object_set_new(found, name, json_string(text));
+    if (agent->nfsservers == NULL)
+        agent->nfsservers = MEM_NEW(struct nfsservers);
+    struct server *server = entry_of(agent->nfsservers, name);
+    if (server == NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "node %s looks up too many NFS servers",
+                         agent->name);
+    if (server->name[0] == '\0') {
+        *server = (struct server){.agent = agent, .error = ERROR_INIT};
+        (void)snprintf(server->name, sizeof(server->name), "%s", name);
+        server->resolve = net_resolve(agent->loop, name, 0, on_resolved, server);
+    }
+    if (server->resolve != NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "looking up the NFS server %s", name);
+    if (server->address[0] != '\0')
+        return json_object_set_new(found, name, json_string(server->address));
+    *error = server->error;
+    return error_prefix(error, "NFS server %s", name);
+}
+
+int nfsservers_find(struct agent *agent, struct podspec *podspec, struct error *error)
+{
+    const struct spec_pod *spec = &podspec->spec;
+    podspec->servers = json_object();
+    for (size_t i = 0; i < spec->volumes_count; i++) {
+        const struct spec_volume *volume = &spec->volumes[i];
+        const char *name =
+            volume->kind == SPEC_VOLUME_NFS ? volume->server
+            : volume->kind == SPEC_VOLUME_CLAIM
+                ? field_text(json_object_get(podspec->claims, volume->claim), "server")
+                : "";
+        if (name[0] != '\0' && spec->own_users)
+            return error_set(
+                error, ERROR_UNSUPPORTED,
+                "volume %s is on an NFS server, which knows the machine's users alone: "
+                "hostUsers must not be false",
+                volume->name);
+        if (name[0] != '\0' && find(agent, name, podspec->servers, error) < 0)
+            return error_prefix(error, "volume %s", volume->name);
+    }
+    return 0;
+}
+
+void nfsservers_close(struct agent *agent)
+{
+    for (size_t i = 0; agent->nfsservers != NULL && i < SERVERS_MAX; i++)
+        if (agent->nfsservers->servers[i].resolve != NULL)
+            net_resolve_cancel(agent->nfsservers->servers[i].resolve);
+    mem_free(agent->nfsservers);
+    agent->nfsservers = NULL;
+}

@@ -1,0 +1,186 @@
+#include "stepfiles.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "pulls.h"
+#include "spec/field.h"
+#include "spec/pipeline.h"
+
+int stepfiles_open(struct agent *agent, struct error *error)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/" STEPFILES_FOLDER, agent->options->data_dir);
+    return mkdir(path, 0700) < 0 && errno != EEXIST ? error_set_errno(error, errno, "%s", path) : 0;
+}
+
+/* What the pod gets and leaves; a new reference; NULL: nothing. */
+static json_t *wanted_by(const struct spec_pod *spec)
+{
+    const char *text = spec_pairs_get(&spec->annotations, SPEC_ANNOTATION_FILES);
+    return text != NULL ? json_loads(text, 0, NULL) : NULL;
+}
+
+/* ---- are they here? */
+
+/* Is the image of these files here? Only members have it. */
+static bool is_here(struct agent *agent, struct agent_pod *pod, const char *name,
+                    struct pulls_wait *wait)
+{
+    struct image_reference reference;
+    struct image_known known;
+    struct error error = ERROR_INIT;
+    struct obtain_order order = {.image = name, .secrets = ""};
+    if (image_reference_parse(name, &reference, &error) < 0) {
+        (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
+        (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
+        return false;
+    }
+    if (image_store_has(agent->images, &reference, &known))
+        return true;
+    if (loaded_find(agent, &reference, &order.loaded))
+        return pulls_join(agent, pod, &order);
+    (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
+    (void)snprintf(wait->message, sizeof(wait->message),
+                   "the files of an earlier step (%s) are not known here yet", name);
+    return false;
+}
+
+bool stepfiles_are_there(struct agent *agent, struct agent_pod *pod, const struct spec_pod *spec,
+                         struct pulls_wait *wait)
+{
+    json_t *wanted = wanted_by(spec), *digest = NULL;
+    const char *step = NULL;
+    bool all = true;
+    json_object_foreach(json_object_get(wanted, "from"), step, digest)
+    {
+        char name[SPEC_FILES_IMAGE_BYTES_MAX];
+        spec_files_image(spec->namespace_name, json_string_value(digest), name);
+        all = is_here(agent, pod, name, wait) && all;
+    }
+    json_decref(wanted);
+    return all;
+}
+
+/* ---- volumes */
+
+static void add_mount(struct podspec *podspec, struct spec_container *container, const char *step,
+                      bool read_only)
+{
+    struct spec_mount *mounts =
+        arena_alloc(&podspec->arena, container->mounts_count + 1, sizeof(*mounts));
+    char path[sizeof(SPEC_FILES_PATH) + 1 + SPEC_NAME_CHARS_MAX];
+    (void)snprintf(path, sizeof(path), SPEC_FILES_PATH "/%s", step);
+    for (size_t i = 0; i < container->mounts_count; i++) {
+        mounts[i] = container->mounts[i];
+        if (strcmp(mounts[i].path, path) == 0)
+            return; /* what the user has put there counts */
+    }
+    mounts[container->mounts_count++] =
+        (struct spec_mount){.volume = podspec->spec.volumes_count - 1,
+                            .path = podspec_keep(podspec, path),
+                            .sub_path = "",
+                            .read_only = read_only};
+    container->mounts = mounts;
+}
+
+static const struct spec_container *add_mounts(struct podspec *podspec,
+                                               const struct spec_container *containers,
+                                               size_t count, const char *step, bool read_only)
+{
+    struct spec_container *changed = arena_alloc(&podspec->arena, count + 1, sizeof(*changed));
+    for (size_t i = 0; i < count; i++) {
+        changed[i] = containers[i];
+        add_mount(podspec, &changed[i], step, read_only);
+    }
+    return changed;
+}
+
+/* For all containers, under the name of the step that writes there. */
+static void add_volume(struct podspec *podspec, const struct spec_volume *volume, const char *step)
+{
+    struct spec_pod *spec = &podspec->spec;
+    bool read_only = volume->read_only;
+    struct spec_volume *volumes =
+        arena_alloc(&podspec->arena, spec->volumes_count + 1, sizeof(*volumes));
+    if (spec->volumes_count > 0)
+        memcpy(volumes, spec->volumes, spec->volumes_count * sizeof(*volumes));
+    volumes[spec->volumes_count++] = *volume;
+    spec->volumes = volumes;
+    spec->init_containers =
+        add_mounts(podspec, spec->init_containers, spec->init_containers_count, step, read_only);
+    spec->containers =
+        add_mounts(podspec, spec->containers, spec->containers_count, step, read_only);
+}
+
+/* The image's only layer, as it lies in the store. `place`: of its pin. */
+static int add_from(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
+                    size_t place, const char *step, const char *digest, struct error *error)
+{
+    char name[SPEC_FILES_IMAGE_BYTES_MAX], pin[PIN_NAME_BYTES], volume[32];
+    struct image *image = NULL;
+    spec_files_image(podspec->spec.namespace_name, digest, name);
+    if (place >= RUNTIME_CONTAINERS_MAX)
+        return error_set(error, ERROR_LIMIT, "more than %d containers and steps with files",
+                         RUNTIME_CONTAINERS_MAX);
+    if (image_store_find(agent->images, name, &image, error) < 0)
+        return -1;
+    pin_name(pod->uid, place, pin);
+    (void)snprintf(volume, sizeof(volume), STEPFILES_VOLUME "-%zu", place);
+    int result = image_store_pin(agent->images, pin, image->id, error);
+    if (result == 0)
+        add_volume(
+            podspec,
+            &(struct spec_volume){.name = podspec_keep(podspec, volume),
+                                  .kind = SPEC_VOLUME_HOST_PATH,
+                                  .host_path = podspec_keep(podspec, image->lowerdirs.items[0]),
+                                  .host_path_type = SPEC_HOST_PATH_DIRECTORY,
+                                  .read_only = true},
+            step);
+    image_free(image);
+    return result;
+}
+
+/* Notes before its start that the pod leaves files. */
+static int expect_files(const struct agent *agent, const struct agent_pod *pod,
+                        const char *namespace_name, struct error *error)
+{
+    char id[RUNTIME_POD_ID_CHARS + 1], path[PATH_MAX];
+    pod_id_format(pod->uid, id);
+    (void)snprintf(path, sizeof(path), "%s/" STEPFILES_FOLDER "/%s", agent->options->data_dir, id);
+    if (mkdir(path, 0700) < 0 && errno != EEXIST)
+        return error_set_errno(error, errno, "%s", path);
+    (void)snprintf(path, sizeof(path), "%s/" STEPFILES_FOLDER "/%s/for", agent->options->data_dir,
+                   id);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    ssize_t size_bytes = (ssize_t)strlen(namespace_name);
+    bool written = fd >= 0 && write(fd, namespace_name, (size_t)size_bytes) == size_bytes;
+    int result = written ? 0 : error_set_errno(error, errno, "%s", path);
+    if (fd >= 0)
+        (void)close(fd);
+    return result;
+}
+
+int stepfiles_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
+                  struct error *error)
+{
+    json_t *wanted = wanted_by(&podspec->spec), *digest = NULL;
+    const char *step = NULL, *to = field_text(wanted, "to");
+    size_t place = podspec->images_count;
+    int result = 0;
+    json_object_foreach(json_object_get(wanted, "from"), step, digest) if (result == 0) result =
+        add_from(agent, pod, podspec, place++, step, json_string_value(digest), error);
+    if (result == 0 && to[0] != '\0')
+        result = expect_files(agent, pod, podspec->spec.namespace_name, error);
+    if (result == 0 && to[0] != '\0')
+        add_volume(podspec,
+                   &(struct spec_volume){.name = STEPFILES_VOLUME,
+                                         .size_limit_bytes = SPEC_FILES_BYTES_MAX},
+                   to);
+    json_decref(wanted);
+    return result;
+}

@@ -1,0 +1,300 @@
+/* What becomes of the files that a pod leaves (stepfiles.h). */
+#include <dirent.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "dirtree/dirtree.h"
+#include "image/archive.h"
+#include "jobs.h"
+#include "prune.h"
+#include "spec/pipeline.h"
+#include "stepfiles.h"
+
+/* An image that has just come may not have its object yet. */
+#define NEW_S 120
+/* "for", "digest", "trouble" */
+#define TEXT_BYTES_MAX ERROR_MESSAGE_BYTES_MAX
+
+struct keeping {
+    struct agent *agent;
+    uint8_t pod_uid[16];
+    char namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
+    char digest[IMAGE_DIGEST_BYTES_MAX]; /* of the layer */
+    struct image_texts references;
+    int fd; /* the pod's folder below files/ */
+    struct error error;
+};
+
+static int open_folder(const struct agent *agent, const uint8_t pod_uid[static 16])
+{
+    char id[RUNTIME_POD_ID_CHARS + 1], path[PATH_MAX];
+    pod_id_format(pod_uid, id);
+    (void)snprintf(path, sizeof(path), "%s/" STEPFILES_FOLDER "/%s", agent->options->data_dir, id);
+    return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+/* ---- its small files */
+
+static bool read_text(int dir_fd, const char *name, char ret_text[static TEXT_BYTES_MAX])
+{
+    int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
+    ssize_t size_bytes = fd < 0 ? -1 : read(fd, ret_text, TEXT_BYTES_MAX - 1);
+    if (fd >= 0)
+        (void)close(fd);
+    ret_text[size_bytes > 0 ? size_bytes : 0] = '\0';
+    return size_bytes > 0;
+}
+
+/* Whole or not at all; lost by a crash of the machine, it is made again. */
+static void write_text(int dir_fd, const char *name, const char *text)
+{
+    int fd = openat(dir_fd, "new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    ssize_t size_bytes = (ssize_t)strlen(text);
+    bool written = fd >= 0 && write(fd, text, (size_t)size_bytes) == size_bytes;
+    if (fd >= 0)
+        (void)close(fd);
+    if (written)
+        (void)renameat(dir_fd, "new", dir_fd, name);
+}
+
+/* ---- from a folder to an image, in a job */
+
+/* The same files have the same digest, whenever they were written. */
+static int forget_time(const char *path, const struct stat *status, int type, struct FTW *at)
+{
+    static const struct timespec times[2] = {{.tv_sec = 0}, {.tv_sec = 0}};
+    (void)status;
+    (void)type;
+    (void)at;
+    (void)utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW);
+    return 0;
+}
+
+static int measure(const struct keeping *keeping, struct error *error)
+{
+    struct dirtree_size size = {.bytes = 0};
+    dirtree_measure(keeping->fd, "data", UINT32_MAX, &size);
+    return size.bytes > SPEC_FILES_BYTES_MAX
+               ? error_set(error, ERROR_LIMIT, "%llu MB of files; a step may hand on %llu MB",
+                           (unsigned long long)(size.bytes >> 20),
+                           (unsigned long long)(SPEC_FILES_BYTES_MAX >> 20))
+               : 0;
+}
+
+/* One layer that suits any processor. */
+static int add_image(struct keeping *keeping, struct image_archive *archive, const char *folder,
+                     struct error *error)
+{
+    struct image_made_layer layer;
+    char name[SPEC_FILES_IMAGE_BYTES_MAX], id[IMAGE_DIGEST_BYTES_MAX];
+    if (image_archive_add_layer(archive, folder, &layer, error) < 0)
+        return -1;
+    (void)snprintf(keeping->digest, sizeof(keeping->digest), "%s", layer.digest);
+    spec_files_image(keeping->namespace_name, layer.digest, name);
+    json_t *config = json_pack("{s:s, s:{}, s:{s:s, s:[s]}}", "os", "linux", "config", "rootfs",
+                               "type", "layers", "diff_ids", layer.diff_id);
+    json_t *layers = json_pack("[{s:s, s:s, s:I}]", "mediaType", IMAGE_MADE_LAYER_TYPE, "digest",
+                               layer.digest, "size", (json_int_t)layer.size_bytes);
+    int result = image_archive_add_image(archive, config, layers, name, id, error);
+    json_decref(config);
+    json_decref(layers);
+    return result;
+}
+
+static int make_image(struct keeping *keeping, struct error *error)
+{
+    struct image_archive archive;
+    struct image_load_result loaded = {.references = {.items = NULL}};
+    char folder[64];
+    (void)snprintf(folder, sizeof(folder), "/proc/self/fd/%d/data", keeping->fd);
+    (void)nftw(folder, forget_time, 16, FTW_PHYS);
+    int result = image_archive_open(&archive, keeping->fd, error);
+    if (result == 0)
+        result = add_image(keeping, &archive, folder, error);
+    if (result == 0)
+        result = image_archive_finish(&archive, error);
+    if (result == 0)
+        result = image_store_load_fd(keeping->agent->images, archive.fd, NULL, &loaded, error);
+    image_archive_close(&archive);
+    if (result < 0)
+        return -1;
+    keeping->references = loaded.references;
+    image_texts_fini(&loaded.warnings);
+    return 0;
+}
+
+static void run_keep(void *context)
+{
+    struct keeping *keeping = context;
+    if (measure(keeping, &keeping->error) < 0 || make_image(keeping, &keeping->error) < 0)
+        write_text(keeping->fd, "trouble", keeping->error.message);
+    else
+        write_text(keeping->fd, "digest", keeping->digest);
+    (void)dirtree_remove(keeping->fd, "data");
+}
+
+static void on_told(void *user)
+{
+    (void)user;
+}
+
+static void on_kept(void *context)
+{
+    struct keeping *keeping = context;
+    struct agent *agent = keeping->agent;
+    struct agent_pod *pod = agent_pod_find(agent, keeping->pod_uid);
+    if (keeping->references.count > 0 && pod != NULL && !agent->closing)
+        loaded_tell(agent, &keeping->references, on_told, NULL);
+    else
+        image_texts_fini(&keeping->references);
+    if (pod != NULL && !agent->closing) {
+        pod->keeps_files = false;
+        pods_tell_again(agent, keeping->pod_uid);
+    }
+    (void)close(keeping->fd);
+    mem_free(keeping);
+}
+
+/* Takes the descriptor of the folder. */
+static void keep(struct agent *agent, struct agent_pod *pod, int fd)
+{
+    char text[TEXT_BYTES_MAX];
+    struct keeping *keeping = MEM_NEW(struct keeping);
+    *keeping = (struct keeping){.agent = agent, .fd = fd};
+    memcpy(keeping->pod_uid, pod->uid, sizeof(pod->uid));
+    (void)read_text(fd, "for", text);
+    (void)snprintf(keeping->namespace_name, sizeof(keeping->namespace_name), "%.*s",
+                   SPEC_NAMESPACE_CHARS_MAX, text);
+    pod->keeps_files = jobs_start(agent->jobs, run_keep, on_kept, keeping);
+    if (pod->keeps_files)
+        return;
+    (void)close(fd);
+    mem_free(keeping);
+}
+
+/* ---- what the brain hears */
+
+void stepfiles_tell(struct agent *agent, struct agent_pod *pod, struct podnews *told,
+                    struct brain_pod *news)
+{
+    char text[TEXT_BYTES_MAX], line[TEXT_BYTES_MAX];
+    int fd = news->state == WIRE_CLAIM_STATE_SUCCEEDED ? open_folder(agent, news->pod_uid) : -1;
+    if (news->state == WIRE_CLAIM_STATE_FAILED)
+        stepfiles_forget(agent, news->pod_uid);
+    if (fd < 0)
+        return;
+    if (read_text(fd, "digest", text)) {
+        (void)snprintf(line, sizeof(line), SPEC_FILES_OUTPUT "=%.*s\n", IMAGE_DIGEST_BYTES_MAX,
+                       text);
+        podnews_say_first(told, news, line);
+    } else if (read_text(fd, "trouble", told->trouble)) {
+        news->state = WIRE_CLAIM_STATE_FAILED;
+        news->reason = "FilesNotKept";
+        news->message = told->trouble;
+    } else {
+        news->state = WIRE_CLAIM_STATE_RUNNING;
+        if (!pod->keeps_files && faccessat(fd, "data", F_OK, 0) == 0) {
+            keep(agent, pod, fd);
+            return;
+        }
+    }
+    (void)close(fd);
+}
+
+void stepfiles_keep(void *user, const char *pod_id, const char *folder)
+{
+    const struct agent *agent = user;
+    char from[PATH_MAX], to[PATH_MAX];
+    (void)snprintf(from, sizeof(from), "%s/" STEPFILES_VOLUME, folder);
+    (void)snprintf(to, sizeof(to), "%s/" STEPFILES_FOLDER "/%s/data", agent->options->data_dir,
+                   pod_id);
+    (void)rename(from, to); /* nothing there: the pod leaves no files */
+}
+
+/* ---- cleaning up */
+
+struct removal {
+    int fd; /* of files/ */
+    char id[RUNTIME_POD_ID_CHARS + 1];
+};
+
+static void run_remove(void *context)
+{
+    const struct removal *removal = context;
+    (void)dirtree_remove(removal->fd, removal->id);
+}
+
+static void on_removed(void *context)
+{
+    struct removal *removal = context;
+    (void)close(removal->fd);
+    mem_free(removal);
+}
+
+void stepfiles_forget(struct agent *agent, const uint8_t pod_uid[static 16])
+{
+    char path[PATH_MAX];
+    struct stat status;
+    struct removal *removal = MEM_NEW(struct removal);
+    pod_id_format(pod_uid, removal->id);
+    (void)snprintf(path, sizeof(path), "%s/" STEPFILES_FOLDER, agent->options->data_dir);
+    removal->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (removal->fd >= 0 && fstatat(removal->fd, removal->id, &status, 0) == 0 &&
+        jobs_start(agent->jobs, run_remove, on_removed, removal))
+        return;
+    if (removal->fd >= 0)
+        (void)close(removal->fd);
+    mem_free(removal);
+}
+
+void stepfiles_settle(struct agent *agent)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/" STEPFILES_FOLDER, agent->options->data_dir);
+    DIR *folder = opendir(path);
+    const struct dirent *entry = NULL;
+    while (folder != NULL && (entry = readdir(folder)) != NULL) {
+        uint8_t uid[16];
+        if (strlen(entry->d_name) != RUNTIME_POD_ID_CHARS)
+            continue;
+        pod_id_parse(entry->d_name, uid);
+        if (agent_pod_find(agent, uid) == NULL)
+            stepfiles_forget(agent, uid);
+    }
+    if (folder != NULL)
+        (void)closedir(folder);
+}
+
+static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
+                      const struct error *error)
+{
+    (void)user;
+    (void)names;
+    (void)freed_bytes;
+    (void)error;
+}
+
+void stepfiles_review(struct agent *agent)
+{
+    struct image_list images;
+    image_store_list(agent->images, &images);
+    for (size_t i = 0; i < images.count; i++) {
+        const struct image_summary *image = &images.items[i];
+        const char *name = image->references.count > 0 ? image->references.items[0] : "";
+        struct image_reference reference;
+        struct loaded_image loaded;
+        struct error ignored = ERROR_INIT;
+        if (strncmp(name, SPEC_FILES_IMAGE, strlen(SPEC_FILES_IMAGE)) == 0 &&
+            image->pins_count == 0 && image->loaded_wall_s + NEW_S < agent_now().wall_ms / 1000 &&
+            image_reference_parse(name, &reference, &ignored) == 0 &&
+            !loaded_find(agent, &reference, &loaded))
+            prune_or_remove(agent, name, on_pruned, NULL);
+    }
+    image_list_fini(&images);
+}

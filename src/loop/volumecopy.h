@@ -1,0 +1,14 @@
+/* Gets the data of a claim from the machine that has it. */
+#ifndef SHOAL_LOOP_VOLUMECOPY_H
+#define SHOAL_LOOP_VOLUMECOPY_H
+
+#include "agent_internal.h"
+
+/* For struct api_host; `context` is the agent. */
+int volumecopy_begin(void *context, const struct api_volume_copy *wanted,
+                     void (*done)(void *user, const struct error *error), void *user,
+                     void **ret_copy, struct error *error);
+uint64_t volumecopy_bytes(void *context, void *copy);
+void volumecopy_cancel(void *context, void *copy);
+
+#endif

@@ -1,0 +1,92 @@
+#include "volumelist.h"
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "spec/field.h"
+#include "spec/when.h"
+#include "volume/volume.h"
+
+/* For all volumes together: whoever gathers the answers of all members waits for 1.5 s. */
+#define MEASURE_MS_MAX 800
+
+struct volumelist {
+    uv_work_t work;
+    struct agent *agent;
+    boot_ms_t until_boot_ms;
+    json_t *volumes, *discarded;
+    void (*done)(void *user, json_t *volumes);
+    void *user;
+};
+
+/* ---- in the worker */
+
+/* Each volume gets half of the time that is left, so that a large one does not hide the others. */
+static json_t *add(const struct volumelist *volumelist, json_t *list, const char *name,
+                   uint64_t since_seconds, struct bytes about)
+{
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    uint32_t left_ms = now_boot_ms + 2 < volumelist->until_boot_ms
+                           ? (uint32_t)(volumelist->until_boot_ms - now_boot_ms) / 2
+                           : 1;
+    const struct dirtree_size size =
+        volume_measure(volumelist->agent->options->data_dir, name, since_seconds, left_ms);
+    json_t *whose = json_loadb((const char *)about.data, about.size_bytes, 0, NULL);
+    json_t *item =
+        json_pack("{s:s, s:s, s:I, s:b}", "name", name, "claim", field_text(whose, "claim"),
+                  "bytes", (json_int_t)size.bytes, "incomplete", (int)size.is_incomplete);
+    json_decref(whose);
+    (void)json_array_append_new(list, item);
+    return item;
+}
+
+static bool add_volume(void *context, const char *name, struct bytes about)
+{
+    const struct volumelist *volumelist = context;
+    (void)add(volumelist, volumelist->volumes, name, 0, about);
+    return true;
+}
+
+static void add_discarded(void *context, const char *name, uint64_t since_seconds,
+                          struct bytes about)
+{
+    const struct volumelist *volumelist = context;
+    char since[WHEN_TEXT_BYTES_MAX];
+    json_t *item = add(volumelist, volumelist->discarded, name, since_seconds, about);
+    (void)json_object_set_new(item, "since", json_string(when_format(since_seconds * 1000, since)));
+}
+
+static void work(uv_work_t *request)
+{
+    struct volumelist *volumelist = request->data;
+    const char *data_dir = volumelist->agent->options->data_dir;
+    struct error ignored = ERROR_INIT; /* what cannot be read is missing from the list */
+    (void)volume_each(data_dir, add_volume, volumelist, &ignored);
+    (void)volume_each_discarded(data_dir, add_discarded, volumelist, &ignored);
+}
+
+/* ---- on the loop */
+
+static void on_worked(uv_work_t *request, int status)
+{
+    struct volumelist *volumelist = request->data;
+    (void)status;
+    volumelist->done(volumelist->user,
+                     json_pack("{s:s, s:o, s:o}", "node", volumelist->agent->name, "volumes",
+                               volumelist->volumes, "discarded", volumelist->discarded));
+    mem_free(volumelist);
+}
+
+void volumelist_begin(void *context, void (*done)(void *user, json_t *volumes), void *user)
+{
+    struct agent *agent = context;
+    struct volumelist *volumelist = MEM_NEW(struct volumelist);
+    *volumelist = (struct volumelist){.agent = agent,
+                                      .until_boot_ms = agent_now().boot_ms + MEASURE_MS_MAX,
+                                      .volumes = json_array(),
+                                      .discarded = json_array(),
+                                      .done = done,
+                                      .user = user};
+    volumelist->work.data = volumelist;
+    ASSERT(uv_queue_work(agent->loop, &volumelist->work, work, on_worked) == 0);
+}

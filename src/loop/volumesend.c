@@ -1,0 +1,175 @@
+#include "volumesend.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "jobs.h"
+#include "spec/volume.h"
+#include "tarball/tarball.h"
+#include "volume/volume.h"
+
+/* Invariant: freed when the thread has ended and the loop's side is closed. */
+struct volumesend {
+    struct agent *agent;
+    char *path;
+    int out_fd; /* the thread's end of the pipe */
+    int in_fd;
+    struct error error; /* the thread's, until it has ended */
+    bool packed, closed, poll_closed;
+    uv_poll_t poll;
+    void (*on_more)(void *user);
+    void *user;
+};
+
+/* ---- packing: in a thread */
+
+/* What cannot be copied at all, such as a socket, is no data. */
+static void ignore_note(void *user, const char *text)
+{
+    (void)user, (void)text;
+}
+
+static void pack(void *context)
+{
+    struct volumesend *send = context;
+    const struct tarball_notes notes = {.say = ignore_note};
+    (void)tarball_pack(send->out_fd, send->path, &notes, &send->error);
+    (void)close(send->out_fd);
+}
+
+static void release(struct volumesend *send)
+{
+    if (!send->packed || !send->poll_closed)
+        return;
+    mem_free(send->path);
+    mem_free(send);
+}
+
+static void on_packed(void *context)
+{
+    struct volumesend *send = context;
+    send->packed = true;
+    if (!send->closed)
+        send->on_more(send->user); /* may close it */
+    else
+        release(send);
+}
+
+/* ---- sending: on the loop */
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    struct volumesend *send = poll->data;
+    (void)status, (void)events;
+    (void)uv_poll_stop(poll);
+    send->on_more(send->user);
+}
+
+/* The path of the claim's data, which is to go to that node and which nobody uses. */
+static int find_data(struct agent *agent, const char *claim_key, uint64_t to, struct buf *path,
+                     struct error *error)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    struct brain_object claim, object;
+    struct spec_binding binding;
+    if (!brain_object(agent->brain, claim_key, &claim) ||
+        !spec_binding_key(claim_key, claim.uid, key) || !brain_object(agent->brain, key, &object) ||
+        !spec_binding_read(object.body, &binding))
+        return error_set(error, ERROR_NOT_FOUND, "node %s does not know this claim", agent->name);
+    if (binding.node != agent->identity.id || binding.moving_to != to || to == 0)
+        return error_set(error, ERROR_UNAVAILABLE, "node %s has not heard of the move yet",
+                         agent->name);
+    if (!volume_find(agent->options->data_dir, binding.volume, path))
+        return error_set(error, ERROR_NOT_FOUND, "the data of volume %s is missing on %s",
+                         binding.volume, agent->name);
+    if (runtime_uses_path(agent->runtime, buf_text(path)))
+        return error_set(error, ERROR_UNAVAILABLE, "a pod on %s still uses the data", agent->name);
+    return 0;
+}
+
+static int begin(struct volumesend *send, struct error *error)
+{
+    int fds[2];
+    if (pipe2(fds, O_CLOEXEC) < 0)
+        return error_set_errno(error, errno, "no pipe");
+    send->in_fd = fds[0];
+    send->out_fd = fds[1];
+    /* More at once than 64 KiB costs the loop fewer turns; it is no failure if that is refused. */
+    (void)fcntl(fds[0], F_SETPIPE_SZ, 1 << 20);
+    (void)fcntl(fds[0], F_SETFL, O_NONBLOCK);
+    if (jobs_start(send->agent->jobs, pack, on_packed, send)) {
+        ASSERT(uv_poll_init(send->agent->loop, &send->poll, send->in_fd) == 0);
+        send->poll.data = send;
+        return 0;
+    }
+    (void)close(fds[0]);
+    (void)close(fds[1]);
+    return error_set(error, ERROR_UNAVAILABLE, "node %s can start no thread", send->agent->name);
+}
+
+int volumesend_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
+                    void *user, void **ret_volume, struct error *error)
+{
+    struct agent *agent = context;
+    struct buf path = BUF_INIT;
+    int result = find_data(agent, claim, to, &path, error);
+    if (result == 0) {
+        struct volumesend *send = MEM_NEW(struct volumesend);
+        *send = (struct volumesend){.agent = agent,
+                                    .path = mem_strdup(buf_text(&path)),
+                                    .error = ERROR_INIT,
+                                    .on_more = on_more,
+                                    .user = user};
+        result = begin(send, error);
+        *ret_volume = send;
+        if (result < 0) {
+            mem_free(send->path);
+            mem_free(send);
+        }
+    }
+    buf_fini(&path);
+    return result;
+}
+
+int volumesend_read(void *context, void *volume, struct buf *out, size_t size_bytes_max,
+                    enum api_log_state *ret_state, struct error *error)
+{
+    struct volumesend *send = volume;
+    uint8_t data[64 << 10];
+    (void)context;
+    ssize_t size_bytes =
+        read(send->in_fd, data, size_bytes_max < sizeof(data) ? size_bytes_max : sizeof(data));
+    if (size_bytes > 0)
+        buf_append(out, data, (size_t)size_bytes);
+    if (size_bytes < 0 && errno != EAGAIN && errno != EINTR)
+        return error_set_errno(error, errno, "read");
+    *ret_state = size_bytes > 0 ? API_LOG_MORE : API_LOG_WAIT;
+    if (size_bytes < 0) {
+        (void)uv_poll_start(&send->poll, UV_READABLE, on_readable);
+    } else if (size_bytes == 0 && send->packed) { /* else on_packed() comes in a moment */
+        *error = send->error;
+        *ret_state = API_LOG_END;
+        return send->error.code == ERROR_NONE ? 0 : -1;
+    }
+    return 0;
+}
+
+static void on_poll_closed(uv_handle_t *handle)
+{
+    struct volumesend *send = handle->data;
+    (void)close(send->in_fd); /* a thread that still writes gets EPIPE */
+    send->poll_closed = true;
+    release(send);
+}
+
+void volumesend_close(void *context, void *volume)
+{
+    struct volumesend *send = volume;
+    (void)context;
+    send->closed = true;
+    uv_close((uv_handle_t *)&send->poll, on_poll_closed);
+}

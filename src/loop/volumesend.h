@@ -1,0 +1,14 @@
+/* The data of a claim for the machine that is to have it. */
+#ifndef SHOAL_LOOP_VOLUMESEND_H
+#define SHOAL_LOOP_VOLUMESEND_H
+
+#include "agent_internal.h"
+
+/* For struct api_host; `context` is the agent. */
+int volumesend_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
+                    void *user, void **ret_volume, struct error *error);
+int volumesend_read(void *context, void *volume, struct buf *out, size_t size_bytes_max,
+                    enum api_log_state *ret_state, struct error *error);
+void volumesend_close(void *context, void *volume);
+
+#endif

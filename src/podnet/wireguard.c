@@ -1,0 +1,323 @@
+/*
+ * Pods of other machines by WireGuard: one device, on which each machine is a peer with its pods'
+ * subnet. The private key is made here and never leaves the kernel and this process; an agent that
+ * restarts finds it in the device. The kernel replaces the keys of sessions every two minutes.
+ * Interface: linux/wireguard.h, by generic netlink.
+ */
+#include "podnet_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include <linux/wireguard.h>
+#include <netlink/genl/ctrl.h>
+#include <netlink/genl/genl.h>
+#include <netlink/route/link.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+
+/* Of a packet by IPv6, so that it fits whichever way it goes. */
+#define WIREGUARD_HEADERS_BYTES 80
+#define IPV6_MTU_MIN            1280 /* RFC 8200 5: also for what goes through */
+
+_Static_assert(PODNET_KEY_BYTES == WG_KEY_LEN, "one size of keys");
+
+static void name_device(const struct podnet *podnet, char name[static IFNAMSIZ])
+{
+    (void)snprintf(name, IFNAMSIZ, "wg%.13s", podnet->name);
+}
+
+/* ---- messages */
+
+static int open_socket(struct nl_sock **ret_socket, int *ret_family, struct error *error)
+{
+    struct nl_sock *socket = nl_socket_alloc();
+    ASSERT(socket != NULL);
+    int code = genl_connect(socket);
+    int family = code == 0 ? genl_ctrl_resolve(socket, WG_GENL_NAME) : code;
+    if (family < 0) {
+        nl_socket_free(socket);
+        return podnet_nl_error(error, family, "WireGuard");
+    }
+    *ret_socket = socket;
+    *ret_family = family;
+    return 0;
+}
+
+static struct nl_msg *begin(const struct podnet *podnet, int family, uint8_t command, int flags)
+{
+    struct nl_msg *message = nlmsg_alloc();
+    ASSERT(message != NULL && genlmsg_put(message, NL_AUTO_PORT, NL_AUTO_SEQ, family, 0, flags,
+                                          command, WG_GENL_VERSION) != NULL);
+    ASSERT(nla_put_u32(message, WGDEVICE_A_IFINDEX, (uint32_t)podnet->wireguard_index) == 0);
+    return message;
+}
+
+/* Adds to the device what `fill` puts into the message. */
+static int change(const struct podnet *podnet,
+                  void (*fill)(struct nl_msg *message, const void *context), const void *context,
+                  struct error *error)
+{
+    struct nl_sock *socket = NULL;
+    int family = 0;
+    if (open_socket(&socket, &family, error) < 0)
+        return -1;
+    struct nl_msg *message = begin(podnet, family, WG_CMD_SET_DEVICE, NLM_F_ACK);
+    fill(message, context);
+    int code = nl_send_sync(socket, message); /* frees the message */
+    nl_socket_free(socket);
+    return code < 0 ? podnet_nl_error(error, code, "WireGuard") : 0;
+}
+
+/* ---- keys */
+
+struct keys {
+    uint8_t private[PODNET_KEY_BYTES], public[PODNET_KEY_BYTES];
+};
+
+static int take_keys(struct nl_msg *message, void *context)
+{
+    struct keys *keys = context;
+    const struct nlattr *private =
+        nlmsg_find_attr(nlmsg_hdr(message), GENL_HDRLEN, WGDEVICE_A_PRIVATE_KEY);
+    const struct nlattr *public =
+        nlmsg_find_attr(nlmsg_hdr(message), GENL_HDRLEN, WGDEVICE_A_PUBLIC_KEY);
+    if (private != NULL && public != NULL && nla_len(private) == PODNET_KEY_BYTES &&
+        nla_len(public) == PODNET_KEY_BYTES) {
+        memcpy(keys->private, nla_data(private), PODNET_KEY_BYTES);
+        memcpy(keys->public, nla_data(public), PODNET_KEY_BYTES);
+    }
+    return NL_OK;
+}
+
+/* `take` gets one message or more. */
+static int read_device(const struct podnet *podnet, int (*take)(struct nl_msg *, void *),
+                       void *context, struct error *error)
+{
+    struct nl_sock *socket = NULL;
+    int family = 0;
+    if (open_socket(&socket, &family, error) < 0)
+        return -1;
+    struct nl_msg *message = begin(podnet, family, WG_CMD_GET_DEVICE, NLM_F_DUMP);
+    ASSERT(nl_socket_modify_cb(socket, NL_CB_VALID, NL_CB_CUSTOM, take, context) == 0);
+    int code = nl_send_auto(socket, message);
+    if (code >= 0)
+        code = nl_recvmsgs_default(socket);
+    nlmsg_free(message);
+    nl_socket_free(socket);
+    return code < 0 ? podnet_nl_error(error, code, "read WireGuard") : 0;
+}
+
+/* All zero: it has none. */
+static int read_keys(const struct podnet *podnet, struct keys *ret_keys, struct error *error)
+{
+    *ret_keys = (struct keys){.private = {0}};
+    return read_device(podnet, take_keys, ret_keys, error);
+}
+
+static void put_private_key(struct nl_msg *message, const void *context)
+{
+    ASSERT(nla_put(message, WGDEVICE_A_PRIVATE_KEY, PODNET_KEY_BYTES, context) == 0 &&
+           nla_put_u16(message, WGDEVICE_A_LISTEN_PORT, PODNET_WIREGUARD_PORT) == 0);
+}
+
+/* That of an earlier device or agent, or else a new one. The kernel makes it a Curve25519 key. */
+static int settle_keys(struct podnet *podnet, struct error *error)
+{
+    static const uint8_t none[PODNET_KEY_BYTES] = {0};
+    struct keys keys;
+    if (read_keys(podnet, &keys, error) < 0)
+        return -1;
+    if (memcmp(podnet->private_key, none, sizeof(none)) == 0)
+        memcpy(podnet->private_key, keys.private, sizeof(podnet->private_key));
+    if (memcmp(podnet->private_key, none, sizeof(none)) == 0)
+        ASSERT(getrandom(podnet->private_key, sizeof(podnet->private_key), 0) ==
+               sizeof(podnet->private_key));
+    int result = change(podnet, put_private_key, podnet->private_key, error);
+    if (result == 0)
+        result = read_keys(podnet, &keys, error);
+    if (result == 0) {
+        memcpy(podnet->private_key, keys.private, sizeof(podnet->private_key));
+        memcpy(podnet->public_key, keys.public, sizeof(podnet->public_key));
+    }
+    explicit_bzero(&keys, sizeof(keys));
+    return result;
+}
+
+/* ---- the device */
+
+static int make_device(struct podnet *podnet, const char *name, struct error *error)
+{
+    struct rtnl_link *link = rtnl_link_alloc();
+    ASSERT(link != NULL);
+    rtnl_link_set_name(link, name);
+    ASSERT(rtnl_link_set_type(link, "wireguard") == 0);
+    int code = rtnl_link_add(podnet->socket, link, NLM_F_CREATE | NLM_F_EXCL);
+    rtnl_link_put(link);
+    return code < 0 && code != -NLE_EXIST
+               ? podnet_nl_error(error, code, "WireGuard device %s", name)
+               : 0;
+}
+
+int podnet_open_wireguard(struct podnet *podnet, struct error *error)
+{
+    char name[IFNAMSIZ];
+    name_device(podnet, name);
+    podnet->wireguard_index = 0;
+    if (make_device(podnet, name, error) < 0)
+        return -1;
+    podnet->wireguard_index = (int)if_nametoindex(name);
+    /* An address for what this machine itself sends, which peers expect from the subnet. */
+    if (settle_keys(podnet, error) < 0 ||
+        podnet_link_up(podnet->socket, name, &podnet->wireguard_index, error) < 0 ||
+        podnet_add_address(podnet->socket, podnet->wireguard_index, podnet_gateway_ip(podnet),
+                           error) < 0) {
+        struct error ignored = ERROR_INIT;
+        (void)podnet_remove_wireguard(podnet, &ignored);
+        return -1;
+    }
+    return 0;
+}
+
+int podnet_remove_wireguard(struct podnet *podnet, struct error *error)
+{
+    char name[IFNAMSIZ];
+    struct rtnl_link *link = rtnl_link_alloc();
+    ASSERT(link != NULL);
+    name_device(podnet, name);
+    rtnl_link_set_name(link, name);
+    int code = rtnl_link_delete(podnet->socket, link);
+    rtnl_link_put(link);
+    podnet->wireguard_index = 0;
+    return code < 0 && code != -NLE_NODEV ? podnet_nl_error(error, code, "remove %s", name) : 0;
+}
+
+/* Packets must fit the interface that they leave by. */
+static void limit_mtu(struct podnet *podnet, int index)
+{
+    unsigned outer = podnet_mtu_of(podnet, index);
+    unsigned mtu = podnet_mtu_of(podnet, podnet->wireguard_index);
+    if (outer <= IPV6_MTU_MIN || outer - WIREGUARD_HEADERS_BYTES >= mtu)
+        return;
+    struct rtnl_link *link, *wanted = rtnl_link_alloc();
+    ASSERT(wanted != NULL);
+    if (rtnl_link_get_kernel(podnet->socket, podnet->wireguard_index, NULL, &link) == 0) {
+        rtnl_link_set_mtu(wanted, outer - WIREGUARD_HEADERS_BYTES);
+        (void)rtnl_link_change(podnet->socket, link, wanted, 0);
+        rtnl_link_put(link);
+    }
+    rtnl_link_put(wanted);
+}
+
+/* ---- peers */
+
+struct change_of_peer {
+    const struct podnet_peer *peer;
+    bool removed;
+};
+
+static void put_allowed(struct nl_msg *message, const struct podnet_peer *peer)
+{
+    uint32_t network = htonl(peer->network);
+    struct nlattr *list = nla_nest_start(message, WGPEER_A_ALLOWEDIPS);
+    struct nlattr *item = nla_nest_start(message, 1);
+    ASSERT(list != NULL && item != NULL &&
+           nla_put_u16(message, WGALLOWEDIP_A_FAMILY, AF_INET) == 0 &&
+           nla_put(message, WGALLOWEDIP_A_IPADDR, sizeof(network), &network) == 0 &&
+           nla_put_u8(message, WGALLOWEDIP_A_CIDR_MASK, peer->prefix_bits) == 0);
+    nla_nest_end(message, item);
+    nla_nest_end(message, list);
+}
+
+static void put_peer(struct nl_msg *message, const void *context)
+{
+    const struct change_of_peer *change = context;
+    const struct podnet_peer *peer = change->peer;
+    const struct sockaddr_in endpoint = {.sin_family = AF_INET,
+                                         .sin_port = htons(PODNET_WIREGUARD_PORT),
+                                         .sin_addr.s_addr = htonl(peer->machine)};
+    struct nlattr *list = nla_nest_start(message, WGDEVICE_A_PEERS);
+    struct nlattr *item = nla_nest_start(message, 1);
+    uint32_t flags = change->removed ? WGPEER_F_REMOVE_ME : WGPEER_F_REPLACE_ALLOWEDIPS;
+    ASSERT(list != NULL && item != NULL &&
+           nla_put(message, WGPEER_A_PUBLIC_KEY, PODNET_KEY_BYTES, peer->key) == 0 &&
+           nla_put_u32(message, WGPEER_A_FLAGS, flags) == 0);
+    if (!change->removed) {
+        ASSERT(nla_put(message, WGPEER_A_ENDPOINT, sizeof(endpoint), &endpoint) == 0);
+        put_allowed(message, peer);
+    }
+    nla_nest_end(message, item);
+    nla_nest_end(message, list);
+}
+
+int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer, int index,
+                              struct error *error)
+{
+    const struct change_of_peer addition = {.peer = peer};
+    if (podnet_mtu_of(podnet, podnet->wireguard_index) == 0 && /* somebody has removed it */
+        podnet_open_wireguard(podnet, error) < 0)
+        return -1;
+    limit_mtu(podnet, index);
+    return change(podnet, put_peer, &addition, error);
+}
+
+void podnet_remove_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer)
+{
+    const struct change_of_peer removal = {.peer = peer, .removed = true};
+    struct error ignored = ERROR_INIT; /* it went with its device */
+    if (podnet->wireguard_index != 0)
+        (void)change(podnet, put_peer, &removal, &ignored);
+}
+
+/* ---- peers of an earlier agent */
+
+struct leftovers {
+    const struct podnet *podnet;
+    struct podnet_peer *peers; /* only their keys */
+    size_t count, capacity;
+};
+
+static bool is_known(const struct podnet *podnet, const uint8_t key[static PODNET_KEY_BYTES])
+{
+    for (size_t i = 0; i < podnet->peers_count; i++)
+        if (podnet->peers[i].way == PODNET_WAY_WIREGUARD &&
+            memcmp(podnet->peers[i].key, key, PODNET_KEY_BYTES) == 0)
+            return true;
+    return false;
+}
+
+static int take_leftovers(struct nl_msg *message, void *context)
+{
+    struct leftovers *leftovers = context;
+    struct nlattr *list = nlmsg_find_attr(nlmsg_hdr(message), GENL_HDRLEN, WGDEVICE_A_PEERS);
+    struct nlattr *item = NULL;
+    int rest_bytes = 0;
+    if (list == NULL)
+        return NL_OK;
+    nla_for_each_nested(item, list, rest_bytes)
+    {
+        const struct nlattr *key = nla_find(nla_data(item), nla_len(item), WGPEER_A_PUBLIC_KEY);
+        if (key == NULL || nla_len(key) != PODNET_KEY_BYTES ||
+            is_known(leftovers->podnet, nla_data(key)))
+            continue;
+        MEM_GROW(leftovers->peers, leftovers->count, leftovers->capacity);
+        struct podnet_peer *peer = &leftovers->peers[leftovers->count++];
+        *peer = (struct podnet_peer){.way = PODNET_WAY_NONE};
+        memcpy(peer->key, nla_data(key), PODNET_KEY_BYTES);
+    }
+    return NL_OK;
+}
+
+int podnet_forget_wireguard_peers(struct podnet *podnet, struct error *error)
+{
+    struct leftovers leftovers = {.podnet = podnet};
+    if (podnet->wireguard_index == 0)
+        return 0;
+    int result = read_device(podnet, take_leftovers, &leftovers, error);
+    for (size_t i = 0; i < leftovers.count; i++)
+        podnet_remove_wireguard_peer(podnet, &leftovers.peers[i]);
+    mem_free(leftovers.peers);
+    return result;
+}

@@ -1,0 +1,190 @@
+/* Volumes and files that get a place in a container. */
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <unistd.h>
+
+#include <linux/magic.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+
+#include "runtime/root.h"
+#include "setup.h"
+#include "sharing.h"
+#include "tree.h"
+#include "users.h"
+
+/* A descriptor of what is to be mounted, in the pod's mount namespace. */
+static int open_source(const struct launch_bind *bind, struct step_failure *failure)
+{
+    int fd = open(bind->source, O_PATH | O_CLOEXEC);
+    if (fd < 0)
+        return step_fail(failure, STEP_VOLUME, errno, "%s", bind->source);
+    if (bind->sub_path == NULL)
+        return fd;
+    /* A symbolic link that the application put into its volume leads nowhere outside
+     * (CVE-2021-25741). */
+    int sub_fd = root_open(fd, bind->sub_path, false);
+    struct stat volume;
+    /* Whoever may write to the volume may write there (Kubernetes, subPath). */
+    if (sub_fd < 0 && errno == ENOENT && fstat(fd, &volume) == 0)
+        sub_fd = root_make_dir(fd, bind->sub_path, volume.st_mode & 07777);
+    if (sub_fd < 0 && errno == EROFS)
+        errno = ENOENT; /* an image has what it has */
+    if (sub_fd < 0)
+        return step_fail(failure, STEP_VOLUME, errno, "subPath %s of %s", bind->sub_path,
+                         bind->source);
+    close(fd);
+    return sub_fd;
+}
+
+static bool shares_any(const struct launch_container *launch)
+{
+    for (size_t i = 0; i < launch->binds_count; i++)
+        if (launch->binds[i].sharing != RUNTIME_SHARING_NONE)
+            return true;
+    return false;
+}
+
+/*
+ * The kernel passes nothing on to copies of mounts that have no place yet: what somebody mounts
+ * below a volume meanwhile would never show up in them. So the mount of a folder that may have
+ * others below it is copied last of all. With users of its own a pod sees no later mounts with the
+ * right ids in any case, and its copies have to be mapped before they get a place.
+ */
+static bool is_copied_late(const struct launch_container *launch, const struct launch_bind *bind,
+                           int fd)
+{
+    struct stat status;
+    return bind->recursive && launch->users_base == 0 && fstat(fd, &status) == 0 &&
+           S_ISDIR(status.st_mode);
+}
+
+/* Takes over `fd`, of the source. */
+static int copy_early(const struct launch_bind *bind, int users_fd, int fd,
+                      struct step_failure *failure)
+{
+    int tree_fd = tree_copy(fd, bind->recursive ? TREE_RECURSIVE : 0);
+    if (tree_fd < 0)
+        return step_fail(failure, STEP_VOLUME, errno, "copy the mount of %s", bind->source);
+    if (users_fd >= 0 && !bind->has_node_ids &&
+        users_map_tree(tree_fd, users_fd, bind->recursive) < 0)
+        return step_fail(failure, STEP_VOLUME, errno,
+                         "show %s to the pod's users (hostUsers: false), which its file system "
+                         "may not offer",
+                         bind->source);
+    close(fd);
+    return tree_fd;
+}
+
+int setup_open_binds(const struct launch_container *launch, enum runtime_sharing sharing,
+                     int users_fd, struct setup_binds *binds, struct step_failure *failure)
+{
+    binds->namespace_fds[sharing] =
+        shares_any(launch) ? open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC) : -1;
+    for (size_t i = 0; i < launch->binds_count; i++) {
+        const struct launch_bind *bind = &launch->binds[i];
+        if (bind->sharing != sharing)
+            continue;
+        int fd = open_source(bind, failure);
+        if (fd < 0)
+            return -1;
+        if (sharing != RUNTIME_SHARING_NONE && !sharing_is_on(fd))
+            return step_fail(failure, STEP_VOLUME, 0,
+                             "mountPropagation of %s is Bidirectional, but %s", bind->source,
+                             sharing == RUNTIME_SHARING_NODE
+                                 ? "its mount on the node is not shared (mount --make-rshared /)"
+                                 : "the pod did not begin with a container that has it so");
+        binds->fds[i] =
+            is_copied_late(launch, bind, fd) ? fd : copy_early(bind, users_fd, fd, failure);
+        if (binds->fds[i] < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* Nothing may cover the kernel's own view of things (CVE-2023-27561 and kin). */
+static bool is_proc(int fd)
+{
+    struct statfs status;
+    return fstatfs(fd, &status) == 0 && status.f_type == PROC_SUPER_MAGIC;
+}
+
+/* A copy that has a place at once, from where it is moved. Nobody looks for the container's working
+ * directory of overlayfs by its path any more. */
+static int copy_here(const struct launch_container *launch, int source_fd)
+{
+    char path[FD_PATH_BYTES_MAX];
+    if (mount(fd_path(source_fd, path), launch->work_dir, NULL, MS_BIND | MS_REC, NULL) < 0)
+        return -1;
+    return open(launch->work_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+}
+
+/* One that shares what is mounted below it with its source can only be made where that is. */
+static int copy_there(const struct setup_binds *binds, enum runtime_sharing sharing, int source_fd)
+{
+    if (setns(binds->namespace_fds[sharing], CLONE_NEWNS) < 0)
+        return -1;
+    int tree_fd = tree_copy(source_fd, TREE_RECURSIVE);
+    int errnum = errno;
+    if (setns(binds->namespace_fds[RUNTIME_SHARING_NONE], CLONE_NEWNS) < 0)
+        return -1;
+    errno = errnum;
+    return tree_fd;
+}
+
+static int attach(const struct launch_container *launch, const struct setup_binds *binds,
+                  size_t index, int target_fd)
+{
+    const struct launch_bind *bind = &launch->binds[index];
+    int flags = (bind->read_only ? TREE_READ_ONLY : 0) | (bind->recursive ? TREE_RECURSIVE : 0) |
+                (launch->container.privileged ? 0 : TREE_NO_DEVICES);
+    int fd = binds->fds[index];
+    int tree_fd = !is_copied_late(launch, bind, fd)       ? fd
+                  : bind->sharing == RUNTIME_SHARING_NONE ? copy_here(launch, fd)
+                                                          : copy_there(binds, bind->sharing, fd);
+    int result = tree_fd < 0 ? -1 : tree_attach(tree_fd, target_fd, flags);
+    int errnum = errno;
+    if (tree_fd >= 0 && tree_fd != fd)
+        close(tree_fd);
+    close(fd);
+    errno = errnum;
+    return result;
+}
+
+/* Copies of mounts from now on leave out the container's root, which a volume may enclose. */
+static int hide_root(int root_fd, bool is_hidden)
+{
+    char path[FD_PATH_BYTES_MAX];
+    return mount(NULL, fd_path(root_fd, path), NULL, is_hidden ? MS_UNBINDABLE : MS_PRIVATE, NULL);
+}
+
+int setup_attach_binds(const struct launch_container *launch, int root_fd,
+                       const struct setup_binds *binds, struct step_failure *failure)
+{
+    if (hide_root(root_fd, true) < 0)
+        return step_fail(failure, STEP_MOUNT, errno, "hide the root");
+    const bool shares = shares_any(launch);
+    for (size_t i = 0; i < launch->binds_count; i++) {
+        const struct launch_bind *bind = &launch->binds[i];
+        struct stat status;
+        if (fstat(binds->fds[i], &status) < 0)
+            return step_fail(failure, STEP_MOUNT, errno, "%s", bind->source);
+        int target_fd = S_ISDIR(status.st_mode) ? root_open_dir(root_fd, bind->target, false)
+                                                : root_open_file(root_fd, bind->target);
+        if (target_fd < 0)
+            return step_fail(failure, STEP_MOUNT, errno, "mount point %s", bind->target);
+        if (is_proc(target_fd))
+            return step_fail(failure, STEP_MOUNT, 0, "mount point %s: nothing may cover /proc",
+                             bind->target);
+        struct sharing_pause pause = SHARING_PAUSE_INIT;
+        if ((shares && sharing_pause(target_fd, &pause) < 0) ||
+            attach(launch, binds, i, target_fd) < 0 || sharing_resume(&pause) < 0)
+            return step_fail(failure, STEP_MOUNT, errno, "%s on %s", bind->source, bind->target);
+        close(target_fd);
+    }
+    if (hide_root(root_fd, false) < 0)
+        return step_fail(failure, STEP_MOUNT, errno, "show the root");
+    return 0;
+}

@@ -1,0 +1,321 @@
+/*
+ * People who are attached to containers. What a container writes goes to its log as always, and a
+ * copy to each of them. Nothing is left out of a copy: who is slow slows the container down, as the
+ * reader of a pipe does, but only for so long. Where their input goes, the agent writes by itself.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "../common/unix_socket.h"
+#include "base/memory.h"
+#include "keeper_internal.h"
+#include "proto.h"
+
+/* Without taking a byte. The user of a terminal that has vanished may be noticed much later. */
+#define PATIENCE_MS 10000
+/* So much of what was written before anybody was attached: a few screens. */
+#define EARLY_BYTES_MAX ((size_t)16 << 10)
+
+#define CHANNEL_OWNER(watch)                                                                       \
+    ((struct instance *)(void *)((char *)(watch)-offsetof(struct instance, channel)))
+/* `watch` is output[stream] of its attachment. */
+#define ROOM_OWNER(watch, stream)                                                                  \
+    ((struct attachment *)(void *)((char *)((watch) - (stream)) -                                  \
+                                   offsetof(struct attachment, output)))
+
+/* ---- the container's streams */
+
+void attach_take_streams(struct keeper *keeper, struct instance *instance)
+{
+    int fds[UNIX_SOCKET_FDS_MAX];
+    if (instance->channel.fd < 0)
+        return;
+    int count = unix_socket_take(instance->channel.fd, fds);
+    if (count < 0 && (errno == EAGAIN || errno == EINTR))
+        return;
+    watch_close(keeper, &instance->channel);
+    if (count <= 0) /* it could not be started, which its error pipe tells */
+        return;
+    for (int i = 0; i < count; i++)
+        (void)fcntl(fds[i], F_SETFL, O_NONBLOCK);
+    instance->input_fd = instance->has_terminal ? fcntl(fds[0], F_DUPFD_CLOEXEC, 3) : fds[0];
+    keeper_read_output(keeper, instance,
+                       instance->has_terminal ? (const int[]){fds[0], -1} : fds + 1);
+}
+
+static void channel_ready(struct keeper *keeper, struct watch *watch)
+{
+    attach_take_streams(keeper, CHANNEL_OWNER(watch));
+}
+
+void attach_expect(struct keeper *keeper, struct instance *instance, int channel_fd,
+                   const struct runtime_container *container)
+{
+    instance->takes_input = container->input;
+    instance->input_once = container->input_once;
+    instance->has_terminal = container->terminal;
+    instance->keeps_early = true;
+    (void)watch_add(keeper, &instance->channel, channel_fd, channel_ready);
+}
+
+/* ---- copies */
+
+static void attachment_free(struct keeper *keeper, struct attachment *attachment)
+{
+    for (int i = 0; i < 2; i++) {
+        watch_close(keeper, &attachment->output[i]);
+        buf_fini(&attachment->left[i]);
+    }
+    LIST_REMOVE(attachment, in_keeper);
+    keeper->attachments_count--;
+    mem_free(attachment);
+}
+
+/* The container may write again if nobody is behind any more. */
+static void tend_instance(struct keeper *keeper, struct instance *instance)
+{
+    const struct attachment *other;
+    if (instance == NULL)
+        return;
+    instance->is_held = false;
+    LIST_FOREACH (other, &keeper->attachments, in_keeper)
+        if (other->instance == instance && other->patience_ms != UINT64_MAX)
+            instance->is_held = true;
+    held_instance_tend(keeper, instance);
+}
+
+/* `why` NULL: the container has ended, and everything was taken. */
+static void attachment_end(struct keeper *keeper, struct attachment *attachment, const char *why)
+{
+    struct instance *instance = attachment->instance;
+    struct frame frame;
+    frame_begin(&frame, KEEPER_EXEC_EXITED, 0);
+    encode_u64(&frame.encoder, KEEPER_CALL_ID, attachment->call_id);
+    if (why != NULL) {
+        encode_u64(&frame.encoder, KEEPER_STEP, STEP_LOG);
+        encode_text(&frame.encoder, KEEPER_TEXT, why);
+    }
+    frame_send(keeper, &frame);
+    attachment_free(keeper, attachment);
+    tend_instance(keeper, instance);
+}
+
+/* The agent has closed the other end: nobody is interested any more. */
+static void attachment_lose(struct keeper *keeper, struct attachment *attachment)
+{
+    struct instance *instance = attachment->instance;
+    attachment_free(keeper, attachment);
+    tend_instance(keeper, instance);
+}
+
+/* Writes what there is room for. `attachment` may be gone afterwards. */
+static void push(struct keeper *keeper, struct attachment *attachment)
+{
+    bool moved = false, left = false;
+    for (int i = 0; i < 2; i++) {
+        struct buf *rest = &attachment->left[i];
+        if (rest->size_bytes == 0)
+            continue;
+        ssize_t count = write(attachment->output[i].fd, rest->data, rest->size_bytes);
+        if (count < 0 && errno != EAGAIN && errno != EINTR) {
+            attachment_lose(keeper, attachment);
+            return;
+        }
+        if (count > 0)
+            buf_consume(rest, (size_t)count);
+        moved = moved || count > 0;
+        left = left || rest->size_bytes > 0;
+        watch_room(keeper, &attachment->output[i], rest->size_bytes > 0);
+    }
+    if (!left)
+        attachment->patience_ms = UINT64_MAX;
+    else if (moved || attachment->patience_ms == UINT64_MAX)
+        attachment->patience_ms = keeper_boot_ms() + PATIENCE_MS;
+    if (!left && attachment->instance == NULL)
+        attachment_end(keeper, attachment, NULL);
+    else
+        tend_instance(keeper, attachment->instance);
+}
+
+/* Without anything left, an event can only be the loss of the other end. */
+static void room_ready(struct keeper *keeper, struct attachment *attachment, int stream)
+{
+    if (attachment->left[stream].size_bytes > 0)
+        push(keeper, attachment);
+    else
+        attachment_lose(keeper, attachment);
+}
+
+static void stdout_room(struct keeper *keeper, struct watch *watch)
+{
+    room_ready(keeper, ROOM_OWNER(watch, LOG_STDOUT), LOG_STDOUT);
+}
+
+static void stderr_room(struct keeper *keeper, struct watch *watch)
+{
+    room_ready(keeper, ROOM_OWNER(watch, LOG_STDERR), LOG_STDERR);
+}
+
+static void keep_early(struct buf *early, const char *data, size_t size_bytes)
+{
+    buf_append(early, data, size_bytes);
+    if (early->size_bytes > 2 * EARLY_BYTES_MAX)
+        buf_consume(early, early->size_bytes - EARLY_BYTES_MAX);
+}
+
+void attach_pass(struct keeper *keeper, struct instance *instance, enum log_stream stream,
+                 const char *data, size_t size_bytes)
+{
+    struct attachment *attachment = LIST_FIRST(&keeper->attachments);
+    if (instance->keeps_early)
+        keep_early(&instance->early[stream], data, size_bytes);
+    while (attachment != NULL) {
+        struct attachment *next = LIST_NEXT(attachment, in_keeper);
+        if (attachment->instance == instance && attachment->output[stream].fd >= 0) {
+            buf_append(&attachment->left[stream], data, size_bytes);
+            push(keeper, attachment);
+        }
+        attachment = next;
+    }
+}
+
+void attach_leave(struct keeper *keeper, struct instance *instance)
+{
+    struct attachment *attachment = LIST_FIRST(&keeper->attachments);
+    while (attachment != NULL) {
+        struct attachment *next = LIST_NEXT(attachment, in_keeper);
+        if (attachment->instance == instance) {
+            attachment->instance = NULL;
+            push(keeper, attachment);
+        }
+        attachment = next;
+    }
+    watch_close(keeper, &instance->channel);
+    if (instance->input_fd >= 0)
+        close(instance->input_fd);
+    instance->input_fd = -1;
+    buf_fini(&instance->early[LOG_STDOUT]);
+    buf_fini(&instance->early[LOG_STDERR]);
+}
+
+uint64_t attach_expire(struct keeper *keeper, uint64_t now_ms)
+{
+    uint64_t next_ms = UINT64_MAX;
+    struct attachment *attachment = LIST_FIRST(&keeper->attachments);
+    while (attachment != NULL) {
+        struct attachment *next = LIST_NEXT(attachment, in_keeper);
+        if (attachment->patience_ms <= now_ms)
+            attachment_end(keeper, attachment,
+                           "detached: its output was not taken for 10 seconds; the log has all");
+        else if (attachment->patience_ms < next_ms)
+            next_ms = attachment->patience_ms;
+        attachment = next;
+    }
+    return next_ms;
+}
+
+void attach_forget_all(struct keeper *keeper)
+{
+    while (!LIST_EMPTY(&keeper->attachments))
+        attachment_lose(keeper, LIST_FIRST(&keeper->attachments));
+}
+
+/* ---- the call */
+
+/* The write end of its input, for the agent alone; where there is none to have, of a pipe that
+ * nobody reads. */
+static int open_input(struct instance *instance, bool wanted)
+{
+    int fds[2];
+    if (wanted && instance->takes_input && instance->input_fd >= 0) {
+        int fd = fcntl(instance->input_fd, F_DUPFD_CLOEXEC, 3);
+        if (instance->input_once && !instance->has_terminal) {
+            close(instance->input_fd);
+            instance->input_fd = -1;
+        }
+        return fd;
+    }
+    if (pipe2(fds, O_CLOEXEC) < 0)
+        return -1;
+    close(fds[0]);
+    return fds[1];
+}
+
+static void close_all(int fds[static 3])
+{
+    for (int i = 0; i < 3; i++)
+        if (fds[i] >= 0)
+            close(fds[i]);
+}
+
+/* Makes the streams and hands the agent's ends over. */
+static int connect_streams(struct keeper *keeper, struct attachment *attachment, bool input)
+{
+    static void (*const rooms[2])(struct keeper *, struct watch *) = {stdout_room, stderr_room};
+    struct instance *instance = attachment->instance;
+    size_t count = instance->has_terminal ? 2 : 3;
+    int theirs[3] = {-1, -1, -1};
+    for (size_t i = 1; i < count; i++) {
+        int fds[2];
+        if (pipe2(fds, O_CLOEXEC | O_NONBLOCK) < 0) {
+            close_all(theirs);
+            return -1;
+        }
+        theirs[i] = fds[0];
+        (void)watch_add(keeper, &attachment->output[i - 1], fds[1], rooms[i - 1]);
+        watch_room(keeper, &attachment->output[i - 1], false);
+    }
+    theirs[0] = open_input(instance, input);
+    int result = theirs[0] >= 0 ? unix_socket_pass(keeper->passed_fd, theirs, count) : -1;
+    close_all(theirs);
+    return result;
+}
+
+static void attach_to(struct keeper *keeper, uint64_t call_id, struct instance *instance,
+                      bool input)
+{
+    struct frame frame;
+    struct attachment *attachment = MEM_NEW(struct attachment);
+    *attachment = (struct attachment){.instance = instance,
+                                      .call_id = call_id,
+                                      .output = {{.fd = -1}, {.fd = -1}},
+                                      .patience_ms = UINT64_MAX};
+    LIST_INSERT_HEAD(&keeper->attachments, attachment, in_keeper);
+    keeper->attachments_count++;
+    int result = connect_streams(keeper, attachment, input);
+    int errnum = errno;
+    close(keeper->passed_fd);
+    keeper->passed_fd = -1;
+    if (result < 0) {
+        struct step_failure failure;
+        step_fail(&failure, STEP_NONE, errnum, "standard streams");
+        reply_failure(keeper, call_id, ERROR_IO, &failure);
+        attachment_free(keeper, attachment);
+        return;
+    }
+    frame_begin(&frame, KEEPER_REPLY, call_id);
+    frame_send(keeper, &frame);
+    for (int i = 0; i < 2 && instance->keeps_early; i++) {
+        buf_append(&attachment->left[i], instance->early[i].data, instance->early[i].size_bytes);
+        buf_fini(&instance->early[i]);
+    }
+    instance->keeps_early = false;
+    push(keeper, attachment);
+}
+
+void attach_begin(struct keeper *keeper, uint64_t call_id, const struct decoded *call)
+{
+    struct pod *pod = keeper_find_pod(keeper, decode_text(call, KEEPER_POD));
+    struct instance *instance =
+        pod != NULL ? keeper_find_instance(pod, decode_text(call, KEEPER_NAME)) : NULL;
+    if (keeper->passed_fd < 0)
+        reply_error(keeper, call_id, ERROR_INVALID, "malformed call");
+    else if (instance == NULL || instance->process.pid == 0 || !instance->process.ready ||
+             instance->attempt != decode_u64(call, KEEPER_ATTEMPT, UINT32_MAX))
+        reply_error(keeper, call_id, ERROR_NOT_FOUND, "the container is not running");
+    else if (keeper->attachments_count >= KEEPER_EXECS_MAX)
+        reply_error(keeper, call_id, ERROR_LIMIT, "too many are attached to containers");
+    else
+        attach_to(keeper, call_id, instance, decode_bool(call, KEEPER_INPUT));
+}

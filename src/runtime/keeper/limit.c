@@ -1,0 +1,40 @@
+/*
+ * Pods that may run until a certain time only, which the agent puts off again and again
+ * (KEEPER_LIMIT). So a pod ends in time also when the agent hangs or is dead.
+ */
+#include <signal.h>
+
+#include "keeper_internal.h"
+
+void limit_pod(struct keeper *keeper, struct pod *pod, uint64_t until_ms)
+{
+    pod->until_ms = until_ms;
+    if (until_ms < keeper->limit_ms)
+        keeper->limit_ms = until_ms;
+}
+
+/* Their ends are reported like any other. */
+static void kill_pod(struct pod *pod)
+{
+    struct instance *instance;
+    LIST_FOREACH (instance, &pod->instances, in_pod)
+        process_kill(&instance->process, SIGKILL);
+    process_kill(&pod->process, SIGKILL);
+}
+
+uint64_t limit_enforce(struct keeper *keeper, uint64_t now_ms)
+{
+    struct pod *pod;
+    if (now_ms < keeper->limit_ms)
+        return keeper->limit_ms;
+    keeper->limit_ms = UINT64_MAX;
+    RB_FOREACH (pod, keeper_pods, &keeper->pods) {
+        if (pod->until_ms <= now_ms && !pod->is_late) {
+            pod->is_late = true;
+            kill_pod(pod);
+        }
+        if (pod->until_ms < keeper->limit_ms && !pod->is_late)
+            keeper->limit_ms = pod->until_ms;
+    }
+    return keeper->limit_ms;
+}

@@ -1,0 +1,88 @@
+/* Containers that are added to a running pod, to look into it. */
+#include <string.h>
+
+#include "../pod/pod_codec.h"
+#include "base/memory.h"
+#include "runtime_internal.h"
+
+static size_t count_ephemeral(const struct pod_life *pod)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < pod->spec.containers_count; i++)
+        count += pod->spec.containers[i].ephemeral != NULL;
+    return count;
+}
+
+static int check(struct pod_life *pod, const struct runtime_container *container,
+                 struct error *error)
+{
+    if (pod->stage != POD_UP || pod_life_is_ending(pod) || !pod->stored)
+        return error_set(error, ERROR_CONFLICT, "pod %s is not running", pod->spec.name);
+    if (pod_life_find_container(pod, container->name) != NULL)
+        return error_set(error, ERROR_EXISTS, "pod %s has a container %s already", pod->spec.name,
+                         container->name);
+    if (container->target != NULL && pod_life_find_container(pod, container->target) == NULL)
+        return error_set(error, ERROR_NOT_FOUND, "pod %s has no container %s", pod->spec.name,
+                         container->target);
+    if (count_ephemeral(pod) == RUNTIME_EPHEMERAL_MAX ||
+        pod->spec.containers_count == RUNTIME_CONTAINERS_MAX)
+        return error_set(error, ERROR_LIMIT, "a pod takes at most %d ephemeral containers",
+                         RUNTIME_EPHEMERAL_MAX);
+    return 0;
+}
+
+/* Copies it through its own encoding, as the pod's description was. */
+static int copy(struct arena *arena, const struct runtime_container *from,
+                struct runtime_container *to, struct error *error)
+{
+    struct buf bytes;
+    struct encoder encoder;
+    struct decoder decoder;
+    struct decoded root;
+    buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
+    encoder_init(&encoder, &bytes);
+    encode_map_begin(&encoder);
+    container_encode(from, &encoder);
+    encode_end(&encoder);
+    int result = bytes.overflowed
+                     ? error_set(error, ERROR_LIMIT, "the container is too large")
+                     : decoder_init(&decoder, arena, bytes.data, bytes.size_bytes, &root, error);
+    if (result == 0) {
+        container_decode(&root, to);
+        result = decoder.bad ? error_set(error, ERROR_INVALID, "the container makes no sense") : 0;
+        decoder_fini(&decoder);
+    }
+    buf_fini(&bytes);
+    return result;
+}
+
+int runtime_add_container(struct runtime *runtime, const char *pod_id,
+                          const struct runtime_container *container, struct error *error)
+{
+    struct pod_life *pod = runtime_find(runtime, pod_id);
+    if (pod == NULL)
+        return error_set(error, ERROR_NOT_FOUND, "the pod is not here");
+    if (check(pod, container, error) < 0)
+        return -1;
+    /* The old list stays as it is: the worker may be reading it. */
+    size_t count = pod->spec.containers_count;
+    struct runtime_pod next = pod->spec;
+    struct runtime_container *list =
+        ARENA_NEW_ARRAY(&pod->arena, struct runtime_container, count + 1);
+    memcpy(list, pod->spec.containers, count * sizeof(*list));
+    if (copy(&pod->arena, container, &list[count], error) < 0)
+        return -1;
+    /* Like a sidecar, it ends after the main containers. */
+    list[count].sidecar = true;
+    next.containers = list;
+    next.containers_count = count + 1;
+    if (runtime_pod_validate(&next, error) < 0)
+        return -1;
+    pod->spec.containers = list;
+    pod->spec.containers_count = pod->record.containers_count = count + 1;
+    memset(&pod->record.containers[count], 0, sizeof(pod->record.containers[count]));
+    container_init(&pod->containers[count], pod, count);
+    job_save_pod(pod);
+    pod_life_check(pod);
+    return 0;
+}

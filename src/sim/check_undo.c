@@ -1,0 +1,82 @@
+/* A template that does not work is taken back where that is asked for, also when a machine dies
+ * meanwhile. */
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "sim_internal.h"
+#include "spec/canonical.h"
+#include "spec/revision.h"
+#include "spec/workload.h"
+
+#define DEADLINE_SECONDS 10
+/* Until it is written down that the template before is complete. */
+#define RECORDED_MS 15000
+/* Of all seeds, one in so many: it takes a minute of virtual time. */
+#define SEEDS_JUDGED 4
+
+static bool template_of(struct sim *sim, uint32_t number, uint64_t *ret_hash,
+                        uint32_t *ret_replicas)
+{
+    struct brain_object object;
+    struct spec_workload spec;
+    struct error error = ERROR_INIT;
+    if (!brain_object(sim_any_brain(sim, UINT32_MAX), sim->workloads[number].key, &object) ||
+        spec_workload_decode(object.body, &spec, &error) < 0)
+        return false;
+    *ret_hash = spec.template_hash;
+    *ret_replicas = spec.replicas;
+    spec_workload_fini(&spec);
+    return true;
+}
+
+/* Another template, which asks to be taken back. Freed with mem_free. */
+static char *next_body(struct sim *sim, uint32_t number, uint32_t replicas)
+{
+    struct error error = ERROR_INIT;
+    size_t size_bytes = 0;
+    char *plain = users_body(sim, number, replicas, NULL);
+    char *body = NULL;
+    json_t *json = json_loads(plain, 0, NULL);
+    (void)json_object_set_new(json_object_get(json, "metadata"), "annotations",
+                              json_pack("{s:s}", SPEC_ANNOTATION_UNDO, "true"));
+    (void)json_object_set_new(json_object_get(json, "spec"), "progressDeadlineSeconds",
+                              json_integer(DEADLINE_SECONDS));
+    (void)spec_canonicalize(json, &body, &size_bytes, &error);
+    json_decref(json);
+    mem_free(plain);
+    return body;
+}
+
+void check_undo(struct sim *sim)
+{
+    struct prng prng;
+    struct spec_workload spec;
+    struct error error = ERROR_INIT;
+    uint64_t before = 0, after = 0;
+    uint32_t replicas = 0;
+    prng_seed(&prng, hash64_pair(sim->options.seed, 21));
+    uint32_t number = (uint32_t)prng_below(&prng, sim->workloads_count);
+    if (prng_below(&prng, SEEDS_JUDGED) != 0 ||
+        !sim_await_quiet(sim, "before a rollout that fails") ||
+        !sim_run_until(sim, sim->now_ms + RECORDED_MS) ||
+        !template_of(sim, number, &before, &replicas) || replicas == 0)
+        return;
+    char *body = next_body(sim, number, replicas);
+    if (spec_workload_decode((struct bytes){(const uint8_t *)body, strlen(body)}, &spec, &error) ==
+        0) {
+        sim->broken_template = spec.template_hash;
+        spec_workload_fini(&spec);
+    }
+    users_put(sim, number, body, replicas);
+    mem_free(body);
+    (void)sim_run_until(sim, sim->now_ms + prng_below(&prng, DEADLINE_SECONDS * 1000));
+    if (sim->options.faults != 0 && sim->options.nodes > 2)
+        fault_crash(sim, &sim->machines[prng_below(&prng, sim->options.nodes)], 20000);
+    (void)sim_run_until(sim, sim->now_ms + 3 * DEADLINE_SECONDS * 1000);
+    if (sim_await_quiet(sim, "after a rollout that failed") &&
+        template_of(sim, number, &after, &replicas) && after != before)
+        sim_break(sim, "a rollout of %s failed, and was not undone", sim->workloads[number].key);
+}

@@ -1,0 +1,51 @@
+/*
+ * Runs of pipelines: two steps, the second of which waits for the first. Their Jobs have the names
+ * and invariants of jobs.c; and once the faults have stopped, every run ends.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "sim_internal.h"
+#include "spec/field.h"
+#include "spec/owner.h"
+
+#define KEY_PREFIX "pipelineruns.shoal.dev/default/j"
+
+#define STEP(name, after)                                                                          \
+    "{\"name\":\"" name "\"," after "\"retries\":99,\"template\":{\"spec\":{\"containers\":[{"     \
+    "\"name\":\"c\",\"image\":\"i:0\",\"resources\":{\"requests\":{\"cpu\":\"100m\",\"memory\":"   \
+    "\"128Mi\"}}}]}}}"
+
+void runs_write(struct sim *sim, struct sim_machine *machine, uint32_t number)
+{
+    char key[64], text[1024];
+    (void)snprintf(key, sizeof(key), KEY_PREFIX "%u", number);
+    (void)snprintf(text, sizeof(text),
+                   "{\"apiVersion\":\"shoal.dev/v1\",\"kind\":\"PipelineRun\",\"metadata\":{"
+                   "\"name\":\"j%u\"},\"spec\":{\"steps\":[" STEP(
+                       "b", "\"after\":[\"a\"],") "," STEP("a", "") "]}}",
+                   number);
+    sim_trace(sim, "user makes %s at m%u", key, machine->index);
+    jobs_create(sim, machine, key, text);
+}
+
+bool runs_settled(const struct sim_machine *machine, uint32_t number, char *reason)
+{
+    struct spec_key key;
+    struct brain_object object;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(text, sizeof(text), KEY_PREFIX "%u", number);
+    if (machine->brain == NULL || !brain_object(machine->brain, text, &object) ||
+        !spec_key_parse(text, &key))
+        return true;
+    spec_progress_key(&key, SPEC_KIND_PIPELINERUNPROGRESS, object.uid);
+    json_t *json = NULL;
+    if (brain_object(machine->brain, spec_key_format(&key, text), &object))
+        json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    bool succeeded = strcmp(field_text(json, "status.phase"), "Succeeded") == 0;
+    json_decref(json);
+    if (!succeeded)
+        (void)snprintf(reason, SIM_REASON_BYTES, KEY_PREFIX "%u has not succeeded as m%u sees it",
+                       number, machine->index);
+    return succeeded;
+}

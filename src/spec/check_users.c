@@ -1,0 +1,84 @@
+/* What a pod may say that has users of its own (hostUsers: false). */
+#include <string.h>
+
+#include "check.h"
+#include "json.h"
+#include "schema.h"
+
+#define USERS_COUNT 65536
+
+static void check_id(struct spec_checker *checker, const json_t *security, const char *name,
+                     const struct spec_path *path)
+{
+    if (json_integer_value(json_object_get(security, name)) >= USERS_COUNT)
+        spec_check_report(checker, SPEC_PATH_KEY(path, name), SPEC_REASON_INVALID,
+                          "must be below %d, because hostUsers is false", USERS_COUNT);
+}
+
+static void check_pod_ids(struct spec_checker *checker, const json_t *security,
+                          const struct spec_path *path)
+{
+    const json_t *groups = json_object_get(security, "supplementalGroups");
+    check_id(checker, security, "runAsUser", path);
+    check_id(checker, security, "runAsGroup", path);
+    check_id(checker, security, "fsGroup", path);
+    for (size_t i = 0; i < json_array_size(groups); i++)
+        if (json_integer_value(json_array_get(groups, i)) >= USERS_COUNT)
+            spec_check_report(
+                checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "supplementalGroups"), i),
+                SPEC_REASON_INVALID, "must be below %d, because hostUsers is false", USERS_COUNT);
+}
+
+/* The kernel passes on no mounts of other users (mount_namespaces(7)). */
+static void check_propagation(struct spec_checker *checker, const json_t *container,
+                              const struct spec_path *path)
+{
+    const json_t *mounts = json_object_get(container, "volumeMounts");
+    const struct spec_path *at = SPEC_PATH_KEY(path, "volumeMounts");
+    for (size_t i = 0; i < json_array_size(mounts); i++) {
+        const char *propagation = spec_json_text(json_array_get(mounts, i), "mountPropagation");
+        if (propagation != NULL && strcmp(propagation, "Bidirectional") == 0)
+            spec_check_report(
+                checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "mountPropagation"),
+                SPEC_REASON_FORBIDDEN,
+                "not Bidirectional when hostUsers is false: nobody else would see what "
+                "it mounts");
+    }
+}
+
+static void check_containers(struct spec_checker *checker, const json_t *list,
+                             const struct spec_path *path)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const struct spec_path *item = SPEC_PATH_INDEX(path, i);
+        check_propagation(checker, json_array_get(list, i), item);
+        const json_t *security = json_object_get(json_array_get(list, i), "securityContext");
+        check_id(checker, security, "runAsUser", SPEC_PATH_KEY(item, "securityContext"));
+        check_id(checker, security, "runAsGroup", SPEC_PATH_KEY(item, "securityContext"));
+    }
+}
+
+void spec_check_users(struct spec_checker *checker, const json_t *spec,
+                      const struct spec_path *path)
+{
+    static const char *const of_host[] = {"hostNetwork", "hostPID", "hostIPC"};
+    if (!json_is_false(json_object_get(spec, "hostUsers")))
+        return;
+    for (size_t i = 0; i < SPEC_COUNT(of_host); i++)
+        if (json_is_true(json_object_get(spec, of_host[i])))
+            spec_check_report(checker, SPEC_PATH_KEY(path, of_host[i]), SPEC_REASON_FORBIDDEN,
+                              "not when hostUsers is false");
+    const json_t *volumes = json_object_get(spec, "volumes");
+    for (size_t i = 0; i < json_array_size(volumes); i++)
+        if (json_object_get(json_array_get(volumes, i), "nfs") != NULL)
+            spec_check_report(
+                checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "volumes"), i), SPEC_REASON_FORBIDDEN,
+                "not when hostUsers is false: an NFS server knows the machine's users "
+                "alone");
+    check_pod_ids(checker, json_object_get(spec, "securityContext"),
+                  SPEC_PATH_KEY(path, "securityContext"));
+    check_containers(checker, json_object_get(spec, "initContainers"),
+                     SPEC_PATH_KEY(path, "initContainers"));
+    check_containers(checker, json_object_get(spec, "containers"),
+                     SPEC_PATH_KEY(path, "containers"));
+}

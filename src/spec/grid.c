@@ -1,0 +1,119 @@
+#include "spec/grid.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "check.h"
+#include "condition.h"
+#include "json.h"
+#include "reference.h"
+#include "spec/field.h"
+#include "spec/pipeline.h"
+
+static uint32_t values_count(const json_t *grid, size_t at)
+{
+    size_t count = json_array_size(json_object_get(json_array_get(grid, at), "values"));
+    return count < SPEC_GRID_MAX ? (uint32_t)count : SPEC_GRID_MAX;
+}
+
+uint32_t spec_grid_size(const json_t *grid)
+{
+    uint32_t size = 1;
+    for (size_t i = 0; i < json_array_size(grid) && size <= SPEC_GRID_MAX; i++)
+        size *= values_count(grid, i);
+    return size;
+}
+
+const char *spec_grid_value(const json_t *grid, size_t at, uint32_t index)
+{
+    const json_t *values = json_object_get(json_array_get(grid, at), "values");
+    for (size_t i = json_array_size(grid); i > at + 1; i--) {
+        uint32_t count = values_count(grid, i - 1);
+        index = count > 0 ? index / count : 0;
+    }
+    return values_count(grid, at) == 0
+               ? NULL
+               : json_string_value(json_array_get(values, index % values_count(grid, at)));
+}
+
+/* ---- the pod of one combination */
+
+struct combination {
+    const json_t *grid;
+    uint32_t index;
+};
+
+static const char *value_of(void *context, const struct reference *reference)
+{
+    const struct combination *combination = context;
+    for (size_t i = 0; i < json_array_size(combination->grid); i++) {
+        const char *name = spec_json_text(json_array_get(combination->grid, i), "name");
+        if (reference->step == NULL && name != NULL && strcmp(name, reference->name) == 0)
+            return spec_grid_value(combination->grid, i, combination->index);
+    }
+    return NULL;
+}
+
+static void put_value(void *context, json_t *text, const struct spec_path *path)
+{
+    struct buf expanded = BUF_INIT;
+    (void)path;
+    (void)reference_expand(json_string_value(text), true, value_of, context, &expanded);
+    (void)json_string_set(text, buf_text(&expanded));
+    buf_fini(&expanded);
+}
+
+void spec_grid_individualize(json_t *template, uint32_t index)
+{
+    const json_t *annotations = field_at(template, "metadata.annotations");
+    const char *text = spec_json_text(annotations, SPEC_ANNOTATION_GRID);
+    json_t *grid = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    struct combination combination = {.grid = grid, .index = index};
+    if (grid != NULL)
+        reference_each_text(template, SPEC_PATH_ROOT, put_value, &combination);
+    json_decref(grid);
+}
+
+/* ---- what they wrote */
+
+json_t *spec_grid_results(const json_t *grid, const json_t *messages)
+{
+    json_t *results = spec_json_made(json_array());
+    uint32_t size = spec_grid_size(grid);
+    for (uint32_t index = 0; index < size && size <= SPEC_GRID_MAX; index++) {
+        char key[12];
+        (void)snprintf(key, sizeof(key), "%u", index);
+        const char *message = spec_json_text(messages, key);
+        json_t *result = spec_pipeline_outputs(message != NULL ? message : "");
+        for (size_t i = 0; i < json_array_size(grid); i++) {
+            const char *name = spec_json_text(json_array_get(grid, i), "name");
+            const char *value = spec_grid_value(grid, i, index);
+            if (name != NULL && value != NULL)
+                spec_json_put(result, name, json_string(value));
+        }
+        spec_json_push(results, result);
+    }
+    return results;
+}
+
+json_t *spec_grid_best(const json_t *best, const json_t *results, struct error *error)
+{
+    const char *most = spec_json_text(best, "max"), *least = spec_json_text(best, "min");
+    const char *name = most != NULL ? most : least != NULL ? least : "";
+    json_t *found = NULL;
+    for (size_t i = 0; i < json_array_size(results); i++) {
+        json_t *result = json_array_get(results, i);
+        const char *value = spec_json_text(result, name);
+        /* One that is no number is not even equal to itself here. */
+        const char *other = found != NULL ? spec_json_text(found, name) : value;
+        const char *sign = found == NULL ? ">=" : most != NULL ? ">" : "<";
+        struct error ignored = ERROR_INIT;
+        bool better = false;
+        if (value != NULL && condition_holds(sign, value, other, &better, &ignored) == 0 && better)
+            found = result;
+    }
+    if (found == NULL)
+        (void)error_set(error, ERROR_INVALID,
+                        "no run wrote a number '%.100s=...' to $" SPEC_OUTPUTS_VARIABLE, name);
+    return found;
+}

@@ -1,0 +1,32 @@
+/* apps/v1 ControllerRevision: a version of the pod template of a workload, such as a DaemonSet.
+ * Made by control, so that clients of any peer can list them and go back to one. */
+#include "common.h"
+
+/* "daemonset.apps/agent" */
+static void fill_controller(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    const json_t *owner = json_array_get(field_at(object, "metadata.ownerReferences"), 0);
+    const struct spec_kind_info *kind =
+        spec_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
+    (void)now_wall_ms;
+    if (kind != NULL)
+        buf_printf(&cell->text, "%s.%s/%s", kind->singular, kind->group, field_text(owner, "name"));
+}
+
+static const struct spec_column columns[] = {
+    {"Controller", "string", false, fill_controller, NULL},
+    {"Revision", "integer", false, NULL, "revision"},
+    SPEC_COLUMN_AGE,
+};
+
+const struct spec_kind_info spec_kind_controllerrevision = {
+    .kind = SPEC_KIND_CONTROLLERREVISION,
+    .group = "apps",
+    .version = "v1",
+    .api_version = "apps/v1",
+    .name = "ControllerRevision",
+    .plural = "controllerrevisions",
+    .singular = "controllerrevision",
+    .namespaced = true,
+    SPEC_LIST(columns),
+};

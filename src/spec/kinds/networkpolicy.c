@@ -1,0 +1,206 @@
+/* networking.k8s.io/v1 NetworkPolicy: who may talk to pods (spec/network_policy.h). */
+#include "common.h"
+#include "spec/network_policy.h"
+
+#define RULES_MAX 256
+#define PEERS_MAX 256
+#define PORTS_MAX 64
+
+static const char *const types[] = {"Ingress", "Egress", NULL};
+
+/* ---- an address block */
+
+static void check_block(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const json_t *cidr = json_object_get(object, "cidr"), *except;
+    struct spec_subnet whole = {0}, part;
+    size_t i;
+    if (!json_is_string(cidr))
+        return; /* reported by its table */
+    bool is_ipv6 = spec_subnet_is_ipv6(json_string_value(cidr));
+    if (!is_ipv6 && !spec_subnet_parse(json_string_value(cidr), &whole)) {
+        spec_check_report(checker, SPEC_PATH_KEY(path, "cidr"), SPEC_REASON_INVALID,
+                          "'%s' is not a network, for example 10.1.0.0/16",
+                          json_string_value(cidr));
+        return;
+    }
+    json_array_foreach(json_object_get(object, "except"), i, except)
+    {
+        const char *text = json_string_value(except);
+        bool lies_inside =
+            spec_subnet_parse(text, &part)
+                ? !is_ipv6 && part.prefix_bits > whole.prefix_bits &&
+                      (((uint64_t)part.network ^ whole.network) >> (32 - whole.prefix_bits)) == 0
+                : is_ipv6 && spec_subnet_is_ipv6(text);
+        if (!lies_inside)
+            spec_check_report(checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "except"), i),
+                              SPEC_REASON_INVALID, "'%s' must be a network that is a part of %s",
+                              text, json_string_value(cidr));
+    }
+}
+
+static const struct spec_schema_field block_fields[] = {
+    {.name = "cidr", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "except",
+     .number = 2,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .items_max = PEERS_MAX},
+};
+static const struct spec_schema_object schema_block = {"IPBlock", block_fields,
+                                                       SPEC_COUNT(block_fields), check_block};
+
+/* ---- who is talked to */
+
+static void check_peer(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    bool selects = json_object_get(object, "podSelector") != NULL ||
+                   json_object_get(object, "namespaceSelector") != NULL;
+    bool is_block = json_object_get(object, "ipBlock") != NULL;
+    if (selects && is_block)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "ipBlock"), SPEC_REASON_FORBIDDEN,
+                          "must be an item of its own, without selectors beside it");
+    else if (!selects && !is_block && spec_check_clean(checker))
+        spec_check_report(checker, path, SPEC_REASON_REQUIRED,
+                          "needs podSelector, namespaceSelector or ipBlock");
+}
+
+static const struct spec_schema_field peer_fields[] = {
+    {.name = "podSelector",
+     .number = 1,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_label_selector,
+     .keep_zero = true},
+    {.name = "namespaceSelector",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_label_selector,
+     .keep_zero = true},
+    {.name = "ipBlock", .number = 3, .type = SPEC_TYPE_OBJECT, .object = &schema_block},
+};
+static const struct spec_schema_object schema_peer = {"NetworkPolicyPeer", peer_fields,
+                                                      SPEC_COUNT(peer_fields), check_peer};
+
+static void check_port(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const json_t *port = json_object_get(object, "port"), *end = json_object_get(object, "endPort");
+    if (end == NULL || !spec_check_clean(checker))
+        return;
+    if (!json_is_integer(port))
+        spec_check_report(checker, SPEC_PATH_KEY(path, "endPort"), SPEC_REASON_FORBIDDEN,
+                          "needs a port that is a number, where the range begins");
+    else if (json_integer_value(end) < json_integer_value(port))
+        spec_check_report(checker, SPEC_PATH_KEY(path, "endPort"), SPEC_REASON_INVALID,
+                          "must not be below port");
+}
+
+static const struct spec_schema_field port_fields[] = {
+    {.name = "protocol",
+     .number = 1,
+     .type = SPEC_TYPE_STRING,
+     .values = spec_protocol_names,
+     .fallback = "TCP"},
+    {.name = "port", .number = 2, .type = SPEC_TYPE_INT_OR_STRING, .format = SPEC_FORMAT_PORT},
+    {.name = "endPort", .number = 3, .type = SPEC_TYPE_INT, .min = 1, .max = 65535},
+};
+static const struct spec_schema_object schema_port = {"NetworkPolicyPort", port_fields,
+                                                      SPEC_COUNT(port_fields), check_port};
+
+/* ---- rules */
+
+#define PORTS                                                                                      \
+    {                                                                                              \
+        .name = "ports", .number = 1, .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,          \
+        .object = &schema_port, .items_max = PORTS_MAX                                             \
+    }
+#define PEERS(name_)                                                                               \
+    {                                                                                              \
+        .name = (name_), .number = 2, .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,          \
+        .object = &schema_peer, .items_max = PEERS_MAX                                             \
+    }
+static const struct spec_schema_field ingress_fields[] = {PORTS, PEERS("from")};
+static const struct spec_schema_object schema_ingress = {"NetworkPolicyIngressRule", ingress_fields,
+                                                         SPEC_COUNT(ingress_fields), NULL};
+static const struct spec_schema_field egress_fields[] = {PORTS, PEERS("to")};
+static const struct spec_schema_object schema_egress = {"NetworkPolicyEgressRule", egress_fields,
+                                                        SPEC_COUNT(egress_fields), NULL};
+
+/* As Kubernetes fills in policyTypes. */
+static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    (void)checker;
+    (void)path;
+    if (json_array_size(json_object_get(object, "policyTypes")) > 0)
+        return;
+    json_t *given = json_pack("[s]", types[0]);
+    if (json_array_size(json_object_get(object, "egress")) > 0)
+        (void)json_array_append_new(given, json_string(types[1]));
+    (void)json_object_set_new(object, "policyTypes", given);
+}
+
+static const struct spec_schema_field spec_fields[] = {
+    {.name = "podSelector",
+     .number = 1,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_label_selector,
+     .keep_zero = true,
+     .fallback = "{}"},
+    {.name = "ingress",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .shape = SPEC_SHAPE_LIST,
+     .object = &schema_ingress,
+     .items_max = RULES_MAX},
+    {.name = "egress",
+     .number = 3,
+     .type = SPEC_TYPE_OBJECT,
+     .shape = SPEC_SHAPE_LIST,
+     .object = &schema_egress,
+     .items_max = RULES_MAX},
+    {.name = "policyTypes",
+     .number = 4,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .values = types,
+     .items_max = 2},
+};
+static const struct spec_schema_object schema_spec = {"NetworkPolicySpec", spec_fields,
+                                                      SPEC_COUNT(spec_fields), check_spec};
+
+static const struct spec_schema_field fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "spec",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_spec,
+     .fallback = "{}"},
+};
+static const struct spec_schema_object schema = {"NetworkPolicy", fields, SPEC_COUNT(fields), NULL};
+
+/* ---- columns */
+
+static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    (void)now_wall_ms;
+    spec_cell_pairs(field_at(object, "spec.podSelector.matchLabels"), cell);
+}
+
+static const struct spec_column columns[] = {
+    {"Pod-Selector", "string", false, fill_selector, NULL},
+    SPEC_COLUMN_AGE,
+};
+
+const struct spec_kind_info spec_kind_networkpolicy = {
+    .kind = SPEC_KIND_NETWORKPOLICY,
+    .group = "networking.k8s.io",
+    .version = "v1",
+    .api_version = "networking.k8s.io/v1",
+    .name = "NetworkPolicy",
+    .plural = "networkpolicies",
+    .singular = "networkpolicy",
+    .short_name = "netpol",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    SPEC_LIST(columns),
+};

@@ -1,0 +1,227 @@
+/* core/v1 PersistentVolume: where the data of a claim is. Those of claims without a volume of their
+ * own are made when the first pod starts; users write others for folders that exist. */
+#include <string.h>
+
+#include "common.h"
+#include "spec/volume.h"
+
+/* ---- schema */
+
+static const struct spec_schema_field local[] = {
+    {.name = "path",
+     .number = 1,
+     .type = SPEC_TYPE_STRING,
+     .format = SPEC_FORMAT_PATH,
+     .required = true},
+    {.name = "fsType",
+     .number = 2,
+     .type = SPEC_TYPE_STRING,
+     .support = SPEC_REFUSED,
+     .reason = "devices are not mounted; mount it on the machine and name the folder"},
+};
+static const struct spec_schema_object schema_local = {"LocalVolumeSource", local,
+                                                       SPEC_COUNT(local), NULL};
+
+#define NO_NETWORK                                                                                 \
+    "of network storage, only nfs is mounted; leave the PersistentVolume out, and its claim gets " \
+    "a machine's disk"
+
+static void check_driver(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const char *driver = spec_json_text(object, "driver");
+    if (driver != NULL && strcmp(driver, SPEC_VOLUME_DRIVER) != 0)
+        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, NO_NETWORK);
+}
+
+#define DRIVER_IGNORED(name_, number_)                                                             \
+    {                                                                                              \
+        .name = (name_), .number = (number_), .support = SPEC_IGNORED,                             \
+        .reason = "a folder of a machine needs none"                                               \
+    }
+static const struct spec_schema_field driver[] = {
+    {.name = "driver", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "volumeHandle", .number = 2, .type = SPEC_TYPE_STRING, .required = true},
+    DRIVER_IGNORED("readOnly", 3),
+    DRIVER_IGNORED("fsType", 4),
+    DRIVER_IGNORED("volumeAttributes", 5),
+    DRIVER_IGNORED("controllerPublishSecretRef", 6),
+    DRIVER_IGNORED("nodeStageSecretRef", 7),
+    DRIVER_IGNORED("nodePublishSecretRef", 8),
+    DRIVER_IGNORED("controllerExpandSecretRef", 9),
+    DRIVER_IGNORED("nodeExpandSecretRef", 10),
+};
+static const struct spec_schema_object schema_driver = {"CSIPersistentVolumeSource", driver,
+                                                        SPEC_COUNT(driver), check_driver};
+
+static const struct spec_schema_field affinity[] = {
+    {.name = "required",
+     .number = 1,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_node_selector},
+};
+static const struct spec_schema_object schema_affinity = {"VolumeNodeAffinity", affinity,
+                                                          SPEC_COUNT(affinity), NULL};
+
+static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    bool is_local = json_object_get(object, "local") != NULL;
+    bool is_nfs = json_object_get(object, "nfs") != NULL;
+    const json_t *options = json_object_get(object, "mountOptions");
+    int sources = is_local + (json_object_get(object, "hostPath") != NULL) +
+                  (json_object_get(object, "csi") != NULL) + is_nfs;
+    spec_check_volume_modes(checker, object, path);
+    spec_check_storage(checker, json_object_get(object, "capacity"),
+                       SPEC_PATH_KEY(path, "capacity"));
+    if (!spec_check_clean(checker))
+        return;
+    if (sources != 1)
+        spec_check_report(checker, path, SPEC_REASON_REQUIRED,
+                          "needs one source: hostPath, local or nfs");
+    else if (is_local && json_object_get(object, "nodeAffinity") == NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "nodeAffinity"), SPEC_REASON_REQUIRED,
+                          "is required with local: which machine has the folder");
+    if (is_nfs)
+        spec_check_nfs_options(checker, options, SPEC_PATH_KEY(path, "mountOptions"));
+    else if (options != NULL)
+        spec_check_warn(checker, SPEC_PATH_KEY(path, "mountOptions"),
+                        "ignored: a folder of a machine is not mounted anew");
+}
+
+#define SOURCE_REFUSED(name_, number_)                                                             \
+    {                                                                                              \
+        .name = (name_), .number = (number_), .inline_number = 2, .support = SPEC_REFUSED,         \
+        .reason = NO_NETWORK                                                                       \
+    }
+
+static const char *const policies[] = {"Retain", "Delete", "Recycle", NULL};
+
+static const struct spec_schema_field spec_fields[] = {
+    {.name = "capacity", .number = 1, .type = SPEC_TYPE_QUANTITY, .shape = SPEC_SHAPE_MAP},
+    SOURCE_REFUSED("gcePersistentDisk", 1),
+    SOURCE_REFUSED("awsElasticBlockStore", 2),
+    {.name = "hostPath",
+     .number = 3,
+     .inline_number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_host_path},
+    SOURCE_REFUSED("glusterfs", 4),
+    {.name = "nfs",
+     .number = 5,
+     .inline_number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_nfs},
+    SOURCE_REFUSED("rbd", 6),
+    SOURCE_REFUSED("iscsi", 7),
+    SOURCE_REFUSED("cinder", 8),
+    SOURCE_REFUSED("cephfs", 9),
+    SOURCE_REFUSED("fc", 10),
+    SOURCE_REFUSED("flocker", 11),
+    SOURCE_REFUSED("flexVolume", 12),
+    SOURCE_REFUSED("azureFile", 13),
+    SOURCE_REFUSED("vsphereVolume", 14),
+    SOURCE_REFUSED("quobyte", 15),
+    SOURCE_REFUSED("azureDisk", 16),
+    SOURCE_REFUSED("photonPersistentDisk", 17),
+    SOURCE_REFUSED("portworxVolume", 18),
+    SOURCE_REFUSED("scaleIO", 19),
+    {.name = "local",
+     .number = 20,
+     .inline_number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_local},
+    SOURCE_REFUSED("storageos", 21),
+    {.name = "csi",
+     .number = 22,
+     .inline_number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_driver},
+    {.name = "accessModes",
+     .number = 3,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .values = spec_access_modes,
+     .items_max = 4},
+    {.name = "claimRef",
+     .number = 4,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_object_reference},
+    {.name = "persistentVolumeReclaimPolicy",
+     .number = 5,
+     .type = SPEC_TYPE_STRING,
+     .values = policies,
+     .fallback = "Retain"},
+    {.name = "storageClassName", .number = 6, .type = SPEC_TYPE_STRING},
+    {.name = "mountOptions",
+     .number = 7,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .items_max = 32},
+    {.name = "volumeMode",
+     .number = 8,
+     .type = SPEC_TYPE_STRING,
+     .values = spec_volume_modes,
+     .fallback = "Filesystem"},
+    {.name = "nodeAffinity", .number = 9, .type = SPEC_TYPE_OBJECT, .object = &schema_affinity},
+    {.name = "volumeAttributesClassName",
+     .number = 10,
+     .type = SPEC_TYPE_STRING,
+     .support = SPEC_IGNORED,
+     .reason = "a machine's disk has no attributes to choose"},
+};
+static const struct spec_schema_object schema_spec = {"PersistentVolumeSpec", spec_fields,
+                                                      SPEC_COUNT(spec_fields), check_spec};
+
+static const struct spec_schema_field fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "spec",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_spec,
+     .required = true},
+    SPEC_FIELD_STATUS(3),
+};
+static const struct spec_schema_object schema = {"PersistentVolume", fields, SPEC_COUNT(fields),
+                                                 NULL};
+
+/* ---- columns */
+
+static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    (void)now_wall_ms;
+    spec_cell_access_modes(field_at(object, "spec.accessModes"), cell);
+}
+
+static void fill_claim(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    const char *name = field_text(object, "spec.claimRef.name");
+    (void)now_wall_ms;
+    if (name[0] != '\0')
+        buf_printf(&cell->text, "%s/%s", field_text(object, "spec.claimRef.namespace"), name);
+}
+
+static const struct spec_column columns[] = {
+    {"Capacity", "string", false, NULL, "spec.capacity.storage"},
+    {"Access Modes", "string", false, fill_modes, NULL},
+    {"Reclaim Policy", "string", false, NULL, "spec.persistentVolumeReclaimPolicy"},
+    {"Status", "string", false, NULL, "status.phase"},
+    {"Claim", "string", false, fill_claim, NULL},
+    {"StorageClass", "string", false, NULL, "spec.storageClassName"},
+    {"Reason", "string", false, NULL, "status.reason"},
+    SPEC_COLUMN_AGE,
+    {"VolumeMode", "string", true, NULL, "spec.volumeMode"},
+};
+
+const struct spec_kind_info spec_kind_persistentvolume = {
+    .kind = SPEC_KIND_PERSISTENTVOLUME,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "PersistentVolume",
+    .plural = "persistentvolumes",
+    .singular = "persistentvolume",
+    .short_name = "pv",
+    .writable = true,
+    .places_pods = true,
+    .schema = &schema,
+    SPEC_LIST(columns),
+};

@@ -1,0 +1,75 @@
+/* core/v1 PersistentVolumeClaim: storage that outlives the pods which use it. */
+#include <stdio.h>
+#include <string.h>
+
+#include "common.h"
+#include "spec/quantity.h"
+#include "spec/volume.h"
+
+static uint64_t size_of(const json_t *claim)
+{
+    uint64_t bytes = 0;
+    (void)spec_quantity_parse_whole(field_text(claim, "spec.resources.requests.storage"), &bytes);
+    return bytes;
+}
+
+/* Kubernetes lets a claim grow, and change nothing else. */
+static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+{
+    static const char *const fixed[] = {"accessModes",  "selector",   "storageClassName",
+                                        "volumeMode",   "volumeName", "dataSource",
+                                        "dataSourceRef"};
+    for (size_t i = 0; i < SPEC_COUNT(fixed); i++)
+        spec_check_unchanged(checker, before, after, fixed[i],
+                             "its data would not follow; make a new claim and copy");
+    if (size_of(after) < size_of(before))
+        spec_check_report(checker,
+                          SPEC_PATH_KEY(SPEC_PATH_KEY(SPEC_PATH_ROOT, "spec"), "resources"),
+                          SPEC_REASON_INVALID, "a claim can grow, but not shrink");
+}
+
+static const struct spec_schema_field fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "spec",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_claim_spec,
+     .required = true},
+    SPEC_FIELD_STATUS(3),
+};
+
+static const struct spec_schema_object schema = {"PersistentVolumeClaim", fields,
+                                                 SPEC_COUNT(fields), spec_check_claim};
+
+static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    (void)now_wall_ms;
+    spec_cell_access_modes(field_at(object, "status.accessModes"), cell);
+}
+
+static const struct spec_column columns[] = {
+    {"Status", "string", false, NULL, "status.phase"},
+    {"Volume", "string", false, NULL, "spec.volumeName"},
+    {"Capacity", "string", false, NULL, "status.capacity.storage"},
+    {"Access Modes", "string", false, fill_modes, NULL},
+    {"StorageClass", "string", false, NULL, "spec.storageClassName"},
+    SPEC_COLUMN_AGE,
+    {"VolumeMode", "string", true, NULL, "spec.volumeMode"},
+};
+
+const struct spec_kind_info spec_kind_persistentvolumeclaim = {
+    .kind = SPEC_KIND_PERSISTENTVOLUMECLAIM,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "PersistentVolumeClaim",
+    .plural = "persistentvolumeclaims",
+    .singular = "persistentvolumeclaim",
+    .short_name = "pvc",
+    .namespaced = true,
+    .writable = true,
+    .places_pods = true,
+    .schema = &schema,
+    .check_update = check_update,
+    SPEC_LIST(columns),
+};

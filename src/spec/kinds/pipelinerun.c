@@ -1,0 +1,103 @@
+/* shoal.dev/v1 PipelineRun: one run of a Pipeline, with the steps and parameters that it began
+ * with.
+ */
+#include <string.h>
+
+#include "steps.h"
+
+static void check_run(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const json_t *spec = json_object_get(object, "spec");
+    const json_t *parameters = json_object_get(spec, "parameters");
+    const struct spec_path *at = SPEC_PATH_KEY(SPEC_PATH_KEY(path, "spec"), "parameters");
+    for (size_t i = 0; i < json_array_size(parameters) && spec_check_clean(checker); i++)
+        if (json_object_get(json_array_get(parameters, i), "value") == NULL)
+            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "value"),
+                              SPEC_REASON_REQUIRED, "is required in a run");
+    if (json_object_get(spec, "steps") != NULL)
+        spec_check_steps(checker, object, path, 0);
+    else if (json_object_get(spec, "pipeline") == NULL && spec_check_clean(checker))
+        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_KEY(path, "spec"), "pipeline"),
+                          SPEC_REASON_REQUIRED,
+                          "names the Pipeline to run, unless steps are given");
+}
+
+static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
+{
+    static const char *const fields[] = {"pipeline", "parameters", "steps"};
+    for (size_t i = 0; i < SPEC_COUNT(fields); i++)
+        spec_check_unchanged(checker, before, after, fields[i], "start another run");
+}
+
+static const struct spec_schema_field spec_fields[] = {
+    {.name = "pipeline", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    SPEC_FIELD_PARAMETERS,
+    SPEC_FIELD_STEPS(false),
+    SPEC_FIELD_TTL,
+    SPEC_FIELD_MLFLOW,
+    {.name = "fresh", .type = SPEC_TYPE_BOOL},
+};
+static const struct spec_schema_object schema_spec = {"PipelineRunSpec", spec_fields,
+                                                      SPEC_COUNT(spec_fields), NULL};
+
+static const struct spec_schema_field fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    SPEC_FIELD_STATUS(0),
+};
+static const struct spec_schema_object schema = {"PipelineRun", fields, SPEC_COUNT(fields),
+                                                 check_run};
+
+/* ---- columns */
+
+static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    const char *phase = field_text(object, "status.phase");
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, phase[0] != '\0' ? phase : "Pending");
+    cell->tone = strcmp(phase, "Failed") == 0      ? TONE_BAD
+                 : strcmp(phase, "Succeeded") == 0 ? TONE_GOOD
+                                                   : TONE_NONE;
+}
+
+/* Those that have ended, of all; skipped ones, too. */
+static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    const json_t *steps = field_at(object, "status.steps");
+    size_t ended_count = 0;
+    (void)now_wall_ms;
+    for (size_t i = 0; i < json_array_size(steps); i++) {
+        const char *phase = field_text(json_array_get(steps, i), "phase");
+        ended_count += strcmp(phase, "Waiting") != 0 && strcmp(phase, "Running") != 0;
+    }
+    buf_printf(&cell->text, "%zu/%zu", ended_count,
+               json_array_size(field_at(object, "spec.steps")));
+}
+
+static const struct spec_column columns[] = {
+    {"Pipeline", "string", false, NULL, "spec.pipeline"},
+    {"Status", "string", false, fill_status, NULL},
+    {"Steps", "string", false, fill_steps, NULL},
+    {"Duration", "string", false, spec_cell_duration, NULL},
+    SPEC_COLUMN_AGE,
+    {"Parameters", "string", true, spec_cell_parameters, NULL},
+    {"Message", "string", true, NULL, "status.message"},
+};
+
+const struct spec_kind_info spec_kind_pipelinerun = {
+    .kind = SPEC_KIND_PIPELINERUN,
+    .group = "shoal.dev",
+    .version = "v1",
+    .api_version = "shoal.dev/v1",
+    .name = "PipelineRun",
+    .plural = "pipelineruns",
+    .singular = "pipelinerun",
+    .category = "all",
+    .namespaced = true,
+    .writable = true,
+    .name_is_label = true,
+    .jobs = spec_step_jobs,
+    .schema = &schema,
+    .check_update = check_update,
+    SPEC_LIST(columns),
+};

@@ -1,0 +1,107 @@
+/* policy/v1 PodDisruptionBudget: how many pods may be missing while machines are worked on
+ * (spec/budget.h). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common.h"
+
+static const char *const policies[] = {"IfHealthyBudget", "AlwaysAllow", NULL};
+
+static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    static const char *const names[] = {"minAvailable", "maxUnavailable"};
+    size_t given_count = 0;
+    for (size_t i = 0; i < SPEC_COUNT(names); i++) {
+        const json_t *share = json_object_get(object, names[i]);
+        given_count += share != NULL;
+        if (json_is_string(share) && strtol(json_string_value(share), NULL, 10) > 100)
+            spec_check_report(checker, SPEC_PATH_KEY(path, names[i]), SPEC_REASON_INVALID,
+                              "must not be more than 100%%");
+    }
+    if (given_count == 2)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "maxUnavailable"), SPEC_REASON_INVALID,
+                          "must be left out when minAvailable is given");
+    else if (given_count == 0 && spec_check_clean(checker))
+        spec_check_report(checker, path, SPEC_REASON_REQUIRED,
+                          "needs minAvailable or maxUnavailable, for example maxUnavailable: 1");
+}
+
+static const struct spec_schema_field spec_fields[] = {
+    {.name = "minAvailable",
+     .number = 1,
+     .type = SPEC_TYPE_INT_OR_STRING,
+     .format = SPEC_FORMAT_PERCENT,
+     .keep_zero = true},
+    {.name = "selector",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_label_selector,
+     .keep_zero = true},
+    {.name = "maxUnavailable",
+     .number = 3,
+     .type = SPEC_TYPE_INT_OR_STRING,
+     .format = SPEC_FORMAT_PERCENT,
+     .keep_zero = true},
+    {.name = "unhealthyPodEvictionPolicy",
+     .number = 4,
+     .type = SPEC_TYPE_STRING,
+     .values = policies},
+};
+static const struct spec_schema_object schema_spec = {"PodDisruptionBudgetSpec", spec_fields,
+                                                      SPEC_COUNT(spec_fields), check_spec};
+
+static const struct spec_schema_field fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "spec",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_spec,
+     .required = true},
+    SPEC_FIELD_STATUS(3),
+};
+static const struct spec_schema_object schema = {"PodDisruptionBudget", fields, SPEC_COUNT(fields),
+                                                 NULL};
+
+/* ---- columns */
+
+static void fill(const json_t *share, struct spec_cell *cell)
+{
+    if (json_is_integer(share))
+        buf_printf(&cell->text, "%" JSON_INTEGER_FORMAT, json_integer_value(share));
+    else
+        buf_append_text(&cell->text, json_is_string(share) ? json_string_value(share) : "N/A");
+}
+
+static void fill_available(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    (void)now_wall_ms;
+    fill(field_at(object, "spec.minAvailable"), cell);
+}
+
+static void fill_unavailable(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    (void)now_wall_ms;
+    fill(field_at(object, "spec.maxUnavailable"), cell);
+}
+
+static const struct spec_column columns[] = {
+    {"Min Available", "string", false, fill_available, NULL},
+    {"Max Unavailable", "string", false, fill_unavailable, NULL},
+    {"Allowed Disruptions", "integer", false, NULL, "status.disruptionsAllowed"},
+    SPEC_COLUMN_AGE,
+};
+
+const struct spec_kind_info spec_kind_poddisruptionbudget = {
+    .kind = SPEC_KIND_PODDISRUPTIONBUDGET,
+    .group = "policy",
+    .version = "v1",
+    .api_version = "policy/v1",
+    .name = "PodDisruptionBudget",
+    .plural = "poddisruptionbudgets",
+    .singular = "poddisruptionbudget",
+    .short_name = "pdb",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    SPEC_LIST(columns),
+};

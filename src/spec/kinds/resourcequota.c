@@ -1,0 +1,143 @@
+/* core/v1 ResourceQuota: how much the objects of a namespace may take together (spec/quota.h). */
+#include <string.h>
+
+#include "common.h"
+#include "spec/quota.h"
+
+static const char *const scopes[] = {"Terminating",   "NotTerminating", "BestEffort",
+                                     "NotBestEffort", "PriorityClass",  NULL};
+static const char *const operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
+
+static void check_expression(struct spec_checker *checker, json_t *object,
+                             const struct spec_path *path)
+{
+    const char *operator= field_text(object, "operator");
+    bool valued = strcmp(operator, "In") == 0 || strcmp(operator, "NotIn") == 0;
+    if (valued && strcmp(field_text(object, "scopeName"), "PriorityClass") != 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "operator"), SPEC_REASON_INVALID,
+                          "must be Exists for a scope other than PriorityClass");
+    else if (valued != (json_array_size(json_object_get(object, "values")) > 0) &&
+             spec_check_clean(checker))
+        spec_check_report(checker, SPEC_PATH_KEY(path, "values"), SPEC_REASON_INVALID,
+                          valued ? "are required with In and NotIn"
+                                 : "must be left out with Exists and DoesNotExist");
+}
+
+static const struct spec_schema_field expression[] = {
+    {.name = "scopeName",
+     .number = 1,
+     .type = SPEC_TYPE_STRING,
+     .values = scopes,
+     .required = true},
+    {.name = "operator",
+     .number = 2,
+     .type = SPEC_TYPE_STRING,
+     .values = operators,
+     .required = true},
+    {.name = "values", .number = 3, .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST},
+};
+static const struct spec_schema_object schema_expression = {
+    "ScopedResourceSelectorRequirement", expression, SPEC_COUNT(expression), check_expression};
+
+static const struct spec_schema_field selector[] = {
+    {.name = "matchExpressions",
+     .number = 1,
+     .type = SPEC_TYPE_OBJECT,
+     .shape = SPEC_SHAPE_LIST,
+     .object = &schema_expression,
+     .items_max = 20},
+};
+static const struct spec_schema_object schema_selector = {"ScopeSelector", selector,
+                                                          SPEC_COUNT(selector), NULL};
+
+static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const char *resource = NULL;
+    json_t *amount = NULL;
+    json_object_foreach(json_object_get(object, "hard"), resource, amount)
+    {
+        if (!spec_quota_counts(resource))
+            spec_check_report(checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "hard"), resource),
+                              SPEC_REASON_NOT_SUPPORTED,
+                              "is nothing that is counted; there are requests.cpu, limits.memory, "
+                              "pods, services, count/deployments.apps and the like");
+    }
+}
+
+static const struct spec_schema_field spec_fields[] = {
+    {.name = "hard",
+     .number = 1,
+     .type = SPEC_TYPE_QUANTITY,
+     .shape = SPEC_SHAPE_MAP,
+     .keep_zero = true},
+    {.name = "scopes",
+     .number = 2,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .values = scopes,
+     .items_max = 20},
+    {.name = "scopeSelector", .number = 3, .type = SPEC_TYPE_OBJECT, .object = &schema_selector},
+};
+static const struct spec_schema_object schema_spec = {"ResourceQuotaSpec", spec_fields,
+                                                      SPEC_COUNT(spec_fields), check_spec};
+
+static const struct spec_schema_field fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "spec",
+     .number = 2,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &schema_spec,
+     .required = true},
+    SPEC_FIELD_STATUS(3),
+};
+static const struct spec_schema_object schema = {"ResourceQuota", fields, SPEC_COUNT(fields), NULL};
+
+/* ---- columns */
+
+/* "pods: 2/10, requests.cpu: 1/4" */
+static void fill(const json_t *object, bool limits, struct spec_cell *cell)
+{
+    const json_t *used = field_at(object, "status.used");
+    const char *resource = NULL;
+    json_t *hard = NULL;
+    json_object_foreach(field_at(object, "spec.hard"), resource, hard)
+    {
+        const char *amount = json_string_value(json_object_get(used, resource));
+        if ((strncmp(resource, "limits.", 7) == 0) == limits)
+            buf_printf(&cell->text, "%s%s: %s/%s", cell->text.size_bytes > 0 ? ", " : "", resource,
+                       amount != NULL ? amount : "?", json_string_value(hard));
+    }
+}
+
+static void fill_requests(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    (void)now_wall_ms;
+    fill(object, false, cell);
+}
+
+static void fill_limits(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    (void)now_wall_ms;
+    fill(object, true, cell);
+}
+
+static const struct spec_column columns[] = {
+    {"Request", "string", false, fill_requests, NULL},
+    {"Limit", "string", false, fill_limits, NULL},
+    SPEC_COLUMN_AGE,
+};
+
+const struct spec_kind_info spec_kind_resourcequota = {
+    .kind = SPEC_KIND_RESOURCEQUOTA,
+    .group = "",
+    .version = "v1",
+    .api_version = "v1",
+    .name = "ResourceQuota",
+    .plural = "resourcequotas",
+    .singular = "resourcequota",
+    .short_name = "quota",
+    .namespaced = true,
+    .writable = true,
+    .schema = &schema,
+    SPEC_LIST(columns),
+};

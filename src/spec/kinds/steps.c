@@ -1,0 +1,315 @@
+#include "steps.h"
+
+#include <string.h>
+
+#include "../reference.h"
+#include "base/memory.h"
+#include "spec/grid.h"
+#include "spec/nearest.h"
+
+struct steps {
+    struct spec_checker *checker;
+    const struct spec_path *path; /* of the list */
+    const json_t *parameters, *list;
+    json_t *indexes; /* by name */
+    size_t count;
+    bool after[SPEC_STEPS_MAX][SPEC_STEPS_MAX];  /* [i][j]: step i names step j */
+    bool before[SPEC_STEPS_MAX][SPEC_STEPS_MAX]; /* [i][j]: j has ended when i begins */
+    bool settled[SPEC_STEPS_MAX];                /* its row of `before` is complete */
+};
+
+/* ---- names */
+
+static void check_names(struct spec_checker *checker, const json_t *list,
+                        const struct spec_path *path, json_t *indexes)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *name = spec_json_text(json_array_get(list, i), "name");
+        if (name != NULL && json_object_get(indexes, name) != NULL)
+            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(path, i), "name"),
+                              SPEC_REASON_DUPLICATE, "the name '%s' is used already", name);
+        else if (name != NULL)
+            spec_json_put(indexes, name, json_integer((json_int_t)i));
+    }
+}
+
+/* SIZE_MAX: there is none. */
+static size_t index_of(const struct steps *steps, const char *name)
+{
+    const json_t *index = json_object_get(steps->indexes, name);
+    return index != NULL ? (size_t)json_integer_value(index) : SIZE_MAX;
+}
+
+static void report_unknown(const struct steps *steps, const struct spec_path *path,
+                           const json_t *known, const char *what, const char *name)
+{
+    struct spec_nearest nearest;
+    spec_nearest_init(&nearest, name);
+    for (size_t i = 0; i < json_array_size(known); i++)
+        spec_nearest_offer(&nearest, field_text(json_array_get(known, i), "name"));
+    if (nearest.best != NULL)
+        spec_check_report(steps->checker, path, SPEC_REASON_INVALID,
+                          "there is no %s '%.*s'; did you mean %s?", what, SPEC_SHOWN_CHARS_MAX,
+                          name, nearest.best);
+    else
+        spec_check_report(steps->checker, path, SPEC_REASON_INVALID, "there is no %s '%.*s'", what,
+                          SPEC_SHOWN_CHARS_MAX, name);
+}
+
+/* ---- order */
+
+static void read_after(struct steps *steps, size_t i)
+{
+    const struct spec_path *path = SPEC_PATH_KEY(SPEC_PATH_INDEX(steps->path, i), "after");
+    const json_t *after = json_object_get(json_array_get(steps->list, i), "after");
+    for (size_t k = 0; k < json_array_size(after); k++) {
+        const char *name = json_string_value(json_array_get(after, k));
+        size_t other = name != NULL ? index_of(steps, name) : SIZE_MAX;
+        if (other != SIZE_MAX)
+            steps->after[i][other] = true;
+        else if (name != NULL)
+            report_unknown(steps, SPEC_PATH_INDEX(path, k), steps->list, "step", name);
+    }
+}
+
+/* One that the step names and that is not settled; `count`: none. */
+static size_t blocker_of(const struct steps *steps, size_t i)
+{
+    size_t j = 0;
+    while (j < steps->count && (!steps->after[i][j] || steps->settled[j]))
+        j++;
+    return j;
+}
+
+static void settle(struct steps *steps, size_t i)
+{
+    for (size_t j = 0; j < steps->count; j++)
+        for (size_t k = 0; k < steps->count && steps->after[i][j]; k++)
+            steps->before[i][k] = steps->before[i][k] || steps->before[j][k] || k == j;
+    steps->settled[i] = true;
+}
+
+/* "a after c after b after a" */
+static void report_circle(const struct steps *steps, size_t i)
+{
+    struct buf circle = BUF_INIT;
+    for (size_t k = 0; k < steps->count; k++) /* it may only lead into the circle */
+        i = blocker_of(steps, i);
+    size_t first = i;
+    do {
+        buf_printf(&circle, "%s after ", field_text(json_array_get(steps->list, i), "name"));
+        i = blocker_of(steps, i);
+    } while (i != first);
+    spec_check_report(steps->checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(steps->path, first), "after"),
+                      SPEC_REASON_INVALID, "steps wait for each other: %s%s", buf_text(&circle),
+                      field_text(json_array_get(steps->list, first), "name"));
+    buf_fini(&circle);
+}
+
+static void check_order(struct steps *steps)
+{
+    size_t settled_count = 0, before = SIZE_MAX, i = 0;
+    for (i = 0; i < steps->count; i++)
+        read_after(steps, i);
+    while (settled_count != before) {
+        before = settled_count;
+        for (i = 0; i < steps->count; i++)
+            if (!steps->settled[i] && blocker_of(steps, i) == steps->count) {
+                settle(steps, i);
+                settled_count++;
+            }
+    }
+    for (i = 0; i < steps->count && steps->settled[i]; i++)
+        ;
+    if (i < steps->count)
+        report_circle(steps, i);
+}
+
+/* ---- references */
+
+struct referring {
+    const struct steps *steps;
+    size_t step;
+    const struct spec_path *path;
+    const json_t *grid; /* NULL: not where it counts */
+};
+
+static bool has_no_best(const json_t *step)
+{
+    return json_object_get(step, "grid") != NULL && json_object_get(step, "best") == NULL;
+}
+
+/* Of something that the step `name` leaves. */
+static void check_left(const struct referring *referring, const char *name)
+{
+    const struct steps *steps = referring->steps;
+    size_t other = index_of(steps, name);
+    if (other == SIZE_MAX)
+        report_unknown(steps, referring->path, steps->list, "step", name);
+    else if (!steps->before[referring->step][other])
+        spec_check_report(steps->checker, referring->path, SPEC_REASON_INVALID,
+                          "step %s need not have ended by then: name it in `after`", name);
+    else if (has_no_best(json_array_get(steps->list, other)))
+        spec_check_report(steps->checker, referring->path, SPEC_REASON_INVALID,
+                          "step %s runs several times: say there which is the `best`", name);
+}
+
+static const char *check_reference(void *context, const struct reference *reference)
+{
+    const struct referring *referring = context;
+    const struct steps *steps = referring->steps;
+    if (reference->step == NULL) {
+        if (field_find(steps->parameters, "name", reference->name) == NULL &&
+            field_find(referring->grid, "name", reference->name) == NULL)
+            report_unknown(steps, referring->path, steps->parameters, "parameter", reference->name);
+    } else {
+        check_left(referring, reference->step);
+    }
+    return "";
+}
+
+static void check_references(const struct referring *where, const char *text,
+                             const struct spec_path *path)
+{
+    struct referring referring = *where;
+    struct buf ignored = BUF_INIT;
+    referring.path = path;
+    if (!reference_expand(text, false, check_reference, &referring, &ignored))
+        spec_check_report(where->steps->checker, path, SPEC_REASON_INVALID,
+                          "what a step wrote is $(steps.STEP.outputs.NAME)");
+    buf_fini(&ignored);
+}
+
+static void check_text(void *context, json_t *text, const struct spec_path *path)
+{
+    check_references(context, json_string_value(text), path);
+}
+
+static void clear_text(void *context, json_t *text, const struct spec_path *path)
+{
+    (void)context;
+    (void)path;
+    (void)json_string_set(text, "");
+}
+
+/* Where it would stay as it is written. */
+static bool is_misplaced(const json_t *template)
+{
+    json_t *rest = spec_json_made(json_deep_copy(template));
+    size_t size_bytes = 0;
+    reference_each_text(rest, SPEC_PATH_ROOT, clear_text, NULL);
+    char *text = spec_json_dump(rest, &size_bytes);
+    bool misplaced = reference_is_in(text);
+    mem_free(text);
+    json_decref(rest);
+    return misplaced;
+}
+
+static void check_step_references(const struct steps *steps, size_t i)
+{
+    const json_t *step = json_array_get(steps->list, i);
+    const json_t *template = json_object_get(step, "template");
+    const struct spec_path *path = SPEC_PATH_INDEX(steps->path, i);
+    struct referring referring = {.steps = steps, .step = i};
+    const char *when = spec_json_text(step, "when");
+    if (when != NULL)
+        check_references(&referring, when, SPEC_PATH_KEY(path, "when"));
+    const json_t *files = json_object_get(step, "files");
+    for (size_t k = 0; k < json_array_size(files); k++) {
+        referring.path = SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "files"), k);
+        check_left(&referring, json_string_value(json_array_get(files, k)));
+    }
+    referring.grid = json_object_get(step, "grid");
+    json_t *names = spec_json_made(json_object());
+    check_names(steps->checker, referring.grid, SPEC_PATH_KEY(path, "grid"), names);
+    json_decref(names);
+    reference_each_text(template, SPEC_PATH_KEY(path, "template"), check_text, &referring);
+    if (is_misplaced(template))
+        spec_check_report(steps->checker, SPEC_PATH_KEY(path, "template"), SPEC_REASON_INVALID,
+                          "$(params...) and $(steps...) stand for values in command, args and the "
+                          "values of env only");
+}
+
+/* ---- the Jobs that they become */
+
+static void check_job(const struct steps *steps, const json_t *object, size_t i, size_t name_more)
+{
+    static const char begin[] = "spec.";
+    const json_t *step = json_array_get(steps->list, i);
+    const struct spec_path *path = SPEC_PATH_INDEX(steps->path, i);
+    size_t name_chars = strlen(field_text(object, "metadata.name")) + name_more + 1 +
+                        strlen(field_text(step, "name"));
+    struct error error = ERROR_INIT;
+    struct spec_issues issues;
+    struct spec_object made;
+    if (name_chars > SPEC_NAMESPACE_CHARS_MAX) {
+        spec_check_report(steps->checker, SPEC_PATH_KEY(path, "name"), SPEC_REASON_TOO_LONG,
+                          "%zu characters too long: its Job is called RUN-STEP, in at most %d",
+                          name_chars - SPEC_NAMESPACE_CHARS_MAX, SPEC_NAMESPACE_CHARS_MAX);
+        return;
+    }
+    json_t *job = spec_pipeline_job(object, step, NULL, &error);
+    if (spec_load_json(job, NULL, &made, &issues) == 0)
+        spec_object_fini(&made);
+    for (size_t k = 0; k < issues.count; k++) {
+        const struct spec_issue *issue = &issues.items[k];
+        bool below = strncmp(issue->path, begin, strlen(begin)) == 0;
+        if (!issue->warning)
+            spec_check_report(steps->checker,
+                              below ? SPEC_PATH_KEY(path, issue->path + strlen(begin)) : path,
+                              issue->reason, "%s", issue->message);
+    }
+    spec_issues_fini(&issues);
+    json_decref(job);
+}
+
+json_t *spec_step_jobs(const json_t *object)
+{
+    const json_t *steps = field_at(object, "spec.steps");
+    json_t *jobs = spec_json_made(json_array());
+    struct error ignored = ERROR_INIT; /* values are not looked for */
+    for (size_t i = 0; i < json_array_size(steps); i++)
+        spec_json_push(jobs, spec_pipeline_job(object, json_array_get(steps, i), NULL, &ignored));
+    return jobs;
+}
+
+/* ---- all of it */
+
+void spec_check_steps(struct spec_checker *checker, const json_t *object,
+                      const struct spec_path *path, size_t name_more)
+{
+    const struct spec_path *spec = SPEC_PATH_KEY(path, "spec");
+    struct steps *steps = MEM_NEW(struct steps);
+    json_t *names = spec_json_made(json_object());
+    steps->checker = checker;
+    steps->path = SPEC_PATH_KEY(spec, "steps");
+    steps->parameters = field_at(object, "spec.parameters");
+    steps->list = field_at(object, "spec.steps");
+    steps->indexes = spec_json_made(json_object());
+    steps->count = json_array_size(steps->list);
+    check_names(checker, steps->parameters, SPEC_PATH_KEY(spec, "parameters"), names);
+    check_names(checker, steps->list, steps->path, steps->indexes);
+    check_order(steps);
+    bool clean = spec_check_clean(checker); /* else one mistake would be told twice */
+    for (size_t i = 0; i < steps->count && clean; i++)
+        check_step_references(steps, i);
+    clean = spec_check_clean(checker);
+    for (size_t i = 0; i < steps->count && clean; i++)
+        check_job(steps, object, i, name_more);
+    json_decref(names);
+    json_decref(steps->indexes);
+    mem_free(steps);
+}
+
+/* ---- columns */
+
+void spec_cell_parameters(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    const json_t *list = field_at(object, "spec.parameters");
+    (void)now_wall_ms;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *parameter = json_array_get(list, i);
+        buf_printf(&cell->text, "%s%s=%s", i > 0 ? "," : "", field_text(parameter, "name"),
+                   field_text(parameter, "value"));
+    }
+}

@@ -1,0 +1,71 @@
+/* storage.k8s.io/v1 StorageClass: what becomes of the data of the claims that name it. Whatever the
+ * provisioner, the data is on a machine's disk. */
+#include "common.h"
+
+static const char *const policies[] = {"Delete", "Retain", NULL};
+static const char *const binding_modes[] = {"WaitForFirstConsumer", "Immediate", NULL};
+
+#define ON_A_DISK "volumes are folders on the disk of the machine that runs the pod"
+
+static const struct spec_schema_field fields[] = {
+    SPEC_FIELDS_BEGIN,
+    {.name = "provisioner", .number = 2, .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "parameters",
+     .number = 3,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_MAP,
+     .support = SPEC_IGNORED,
+     .reason = ON_A_DISK},
+    {.name = "reclaimPolicy",
+     .number = 4,
+     .type = SPEC_TYPE_STRING,
+     .values = policies,
+     .fallback = "Delete"},
+    {.name = "mountOptions",
+     .number = 5,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .support = SPEC_IGNORED,
+     .reason = ON_A_DISK},
+    {.name = "allowVolumeExpansion", .number = 6, .type = SPEC_TYPE_BOOL},
+    {.name = "volumeBindingMode",
+     .number = 7,
+     .type = SPEC_TYPE_STRING,
+     .values = binding_modes,
+     .fallback = "Immediate"},
+    {.name = "allowedTopologies",
+     .number = 8,
+     .shape = SPEC_SHAPE_LIST,
+     .support = SPEC_IGNORED,
+     .reason = "the first pod chooses the machine; give the pod a nodeSelector"},
+};
+static const struct spec_schema_object schema = {"StorageClass", fields, SPEC_COUNT(fields), NULL};
+
+static void fill_expansion(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)
+{
+    (void)now_wall_ms;
+    buf_append_text(&cell->text, field_true(object, "allowVolumeExpansion") ? "true" : "false");
+}
+
+static const struct spec_column columns[] = {
+    {"Provisioner", "string", false, NULL, "provisioner"},
+    {"ReclaimPolicy", "string", false, NULL, "reclaimPolicy"},
+    {"VolumeBindingMode", "string", false, NULL, "volumeBindingMode"},
+    {"AllowVolumeExpansion", "string", false, fill_expansion, NULL},
+    SPEC_COLUMN_AGE,
+};
+
+const struct spec_kind_info spec_kind_storageclass = {
+    .kind = SPEC_KIND_STORAGECLASS,
+    .group = "storage.k8s.io",
+    .version = "v1",
+    .api_version = "storage.k8s.io/v1",
+    .name = "StorageClass",
+    .plural = "storageclasses",
+    .singular = "storageclass",
+    .short_name = "sc",
+    .writable = true,
+    .places_pods = true,
+    .schema = &schema,
+    SPEC_LIST(columns),
+};

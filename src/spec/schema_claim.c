@@ -1,0 +1,172 @@
+/* core/v1: PersistentVolumeClaimSpec, for claims and for the templates of claims. */
+#include <string.h>
+
+#include "check.h"
+#include "json.h"
+#include "schema.h"
+#include "spec/quantity.h"
+
+/* Before StorageClasses had a field of their own (Kubernetes 1.6), charts named them so. */
+#define ANNOTATION_CLASS "volume.beta.kubernetes.io/storage-class"
+
+/* accessModes and volumeMode of a claim or a volume. */
+void spec_check_volume_modes(struct spec_checker *checker, const json_t *object,
+                             const struct spec_path *path)
+{
+    const json_t *modes = json_object_get(object, "accessModes");
+    const struct spec_path *list = SPEC_PATH_KEY(path, "accessModes");
+    if (json_array_size(modes) == 0 && spec_check_clean(checker))
+        spec_check_report(checker, list, SPEC_REASON_REQUIRED,
+                          "is required, for example [ReadWriteOnce]");
+    for (size_t i = 0; i < json_array_size(modes); i++) {
+        const char *name = json_string_value(json_array_get(modes, i));
+        if (name != NULL && strcmp(name, "ReadWriteOncePod") == 0)
+            spec_check_report(checker, SPEC_PATH_INDEX(list, i), SPEC_REASON_NOT_SUPPORTED,
+                              "a volume is not kept for one pod alone; use ReadWriteOnce, which "
+                              "keeps it for one machine, and in a Deployment strategy Recreate");
+    }
+    const char *mode = spec_json_text(object, "volumeMode");
+    if (mode != NULL && strcmp(mode, "Block") == 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "volumeMode"), SPEC_REASON_NOT_SUPPORTED,
+                          "must be Filesystem: raw devices are not handed out");
+}
+
+void spec_check_storage(struct spec_checker *checker, const json_t *map,
+                        const struct spec_path *path)
+{
+    const char *text = spec_json_text(map, "storage");
+    uint64_t bytes = 0;
+    if (!spec_check_clean(checker))
+        return;
+    if (text == NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "storage"), SPEC_REASON_REQUIRED,
+                          "is required, for example 10Gi");
+    else if (spec_quantity_parse_whole(text, &bytes) != SPEC_QUANTITY_OK || bytes == 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "storage"), SPEC_REASON_INVALID,
+                          "must be more than nothing, for example 10Gi");
+}
+
+static const struct spec_schema_field resources[] = {
+    {.name = "limits",
+     .number = 1,
+     .type = SPEC_TYPE_QUANTITY,
+     .shape = SPEC_SHAPE_MAP,
+     .support = SPEC_IGNORED,
+     .reason = "a volume is as large as its request says"},
+    {.name = "requests", .number = 2, .type = SPEC_TYPE_QUANTITY, .shape = SPEC_SHAPE_MAP},
+};
+static const struct spec_schema_object schema_resources = {"VolumeResourceRequirements", resources,
+                                                           SPEC_COUNT(resources), NULL};
+
+const char *const spec_volume_modes[] = {"Filesystem", "Block", NULL};
+const char *const spec_access_modes[] = {"ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany",
+                                         "ReadWriteOncePod", NULL};
+
+/* ---- what it begins with */
+
+#define SNAPSHOTS_ARE_CLAIMS                                                                       \
+    "must be PersistentVolumeClaim: a copy of a claim's data is a claim itself, which "            \
+    "`shoal volume snapshot CLAIM` makes"
+
+static void check_source(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const char *kind = spec_json_text(object, "kind");
+    if (kind != NULL && strcmp(kind, "PersistentVolumeClaim") != 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "kind"), SPEC_REASON_NOT_SUPPORTED,
+                          SNAPSHOTS_ARE_CLAIMS);
+}
+
+#define SOURCE_FIELDS                                                                              \
+    {.name = "apiGroup",                                                                           \
+     .number = 1,                                                                                  \
+     .type = SPEC_TYPE_STRING,                                                                     \
+     .support = SPEC_REFUSED,                                                                      \
+     .reason = "only PersistentVolumeClaims are copied, which have none"},                         \
+        {.name = "kind", .number = 2, .type = SPEC_TYPE_STRING, .required = true},                 \
+    {                                                                                              \
+        .name = "name", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN,    \
+        .required = true                                                                           \
+    }
+static const struct spec_schema_field source[] = {SOURCE_FIELDS};
+static const struct spec_schema_object schema_source = {"TypedLocalObjectReference", source,
+                                                        SPEC_COUNT(source), check_source};
+static const struct spec_schema_field source_ref[] = {
+    SOURCE_FIELDS,
+    {.name = "namespace",
+     .number = 4,
+     .type = SPEC_TYPE_STRING,
+     .support = SPEC_REFUSED,
+     .reason = "a claim copies the data of one in its own namespace"},
+};
+static const struct spec_schema_object schema_source_ref = {"TypedObjectReference", source_ref,
+                                                            SPEC_COUNT(source_ref), check_source};
+
+/* Kubernetes fills each from the other. */
+static void check_sources(struct spec_checker *checker, const json_t *object,
+                          const struct spec_path *path)
+{
+    const json_t *one = json_object_get(object, "dataSource");
+    const json_t *other = json_object_get(object, "dataSourceRef");
+    const char *volume = spec_json_text(object, "volumeName");
+    if (one != NULL && other != NULL &&
+        !json_equal(json_object_get(one, "name"), json_object_get(other, "name")))
+        spec_check_report(checker, SPEC_PATH_KEY(path, "dataSourceRef"), SPEC_REASON_INVALID,
+                          "must name the same claim as dataSource; one of them is enough");
+    /* Clients send back the name that it got (spec_binding_volume_name). */
+    if ((one != NULL || other != NULL) && volume != NULL && strncmp(volume, "pvc-", 4) != 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "volumeName"), SPEC_REASON_INVALID,
+                          "must be left out where a dataSource is given: the copy gets a volume of "
+                          "its own");
+}
+
+/* ---- the claim */
+
+static void check_spec(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const json_t *requests = json_object_get(json_object_get(object, "resources"), "requests");
+    spec_check_volume_modes(checker, object, path);
+    spec_check_storage(checker, requests,
+                       SPEC_PATH_KEY(SPEC_PATH_KEY(path, "resources"), "requests"));
+    check_sources(checker, object, path);
+}
+
+void spec_check_claim(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
+    json_t *spec = json_object_get(object, "spec"), *name = NULL;
+    (void)checker, (void)path;
+    name = json_object_get(annotations, ANNOTATION_CLASS);
+    if (name != NULL && spec != NULL && json_object_get(spec, "storageClassName") == NULL)
+        spec_json_put(spec, "storageClassName", json_incref(name));
+}
+
+static const struct spec_schema_field claim_spec[] = {
+    {.name = "accessModes",
+     .number = 1,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .values = spec_access_modes,
+     .items_max = 4},
+    {.name = "resources", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_resources},
+    {.name = "volumeName", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+    {.name = "selector",
+     .number = 4,
+     .type = SPEC_TYPE_OBJECT,
+     .object = &spec_schema_label_selector},
+    {.name = "storageClassName", .number = 5, .type = SPEC_TYPE_STRING, .keep_zero = true},
+    {.name = "volumeMode",
+     .number = 6,
+     .type = SPEC_TYPE_STRING,
+     .values = spec_volume_modes,
+     .fallback = "Filesystem"},
+    {.name = "dataSource", .number = 7, .type = SPEC_TYPE_OBJECT, .object = &schema_source},
+    {.name = "dataSourceRef", .number = 8, .type = SPEC_TYPE_OBJECT, .object = &schema_source_ref},
+    {.name = "volumeAttributesClassName",
+     .number = 9,
+     .type = SPEC_TYPE_STRING,
+     .support = SPEC_IGNORED,
+     .reason = "a machine's disk has no attributes to choose"},
+};
+
+const struct spec_schema_object spec_schema_claim_spec = {"PersistentVolumeClaimSpec", claim_spec,
+                                                          SPEC_COUNT(claim_spec), check_spec};

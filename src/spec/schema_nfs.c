@@ -1,0 +1,95 @@
+/* core/v1: NFSVolumeSource, of pods and of PersistentVolumes, and the options of such a mount. */
+#include <string.h>
+
+#include "check.h"
+#include "json.h"
+#include "schema.h"
+
+#define SERVER_CHARS_MAX 253
+#define SERVER_CHARS     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:"
+
+/* A name in DNS or an address: neither ends the server's part of "server:/path", nor an option. */
+static void check_nfs(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const char *server = spec_json_text(object, "server");
+    size_t length = server != NULL ? strlen(server) : 1;
+    bool valid = length > 0 && length <= SERVER_CHARS_MAX &&
+                 (server == NULL || strspn(server, SERVER_CHARS) == length);
+    const char *colon = server != NULL ? strchr(server, ':') : NULL;
+    if (colon != NULL && strchr(colon + 1, ':') == NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "server"), SPEC_REASON_INVALID,
+                          "must not have a port; a PersistentVolume can name one in mountOptions");
+    else if (!valid)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "server"), SPEC_REASON_INVALID,
+                          "must be a host's name or address, for example files.example.com");
+}
+
+static const struct spec_schema_field nfs[] = {
+    {.name = "server", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "path",
+     .number = 2,
+     .type = SPEC_TYPE_STRING,
+     .format = SPEC_FORMAT_PATH,
+     .required = true},
+    {.name = "readOnly", .number = 3, .type = SPEC_TYPE_BOOL},
+};
+const struct spec_schema_object spec_schema_nfs = {"NFSVolumeSource", nfs, SPEC_COUNT(nfs),
+                                                   check_nfs};
+
+/* ---- options, as in nfs(5): those that the kernel knows itself */
+
+enum option_value { VALUE_NONE, VALUE_NUMBER, VALUE_VERSION };
+
+static const struct {
+    const char *name;
+    enum option_value value;
+} options[] = {
+    {"ro", VALUE_NONE},         {"rw", VALUE_NONE},         {"noatime", VALUE_NONE},
+    {"nodiratime", VALUE_NONE}, {"noexec", VALUE_NONE},     {"sync", VALUE_NONE},
+    {"hard", VALUE_NONE},       {"soft", VALUE_NONE},       {"softerr", VALUE_NONE},
+    {"ac", VALUE_NONE},         {"noac", VALUE_NONE},       {"cto", VALUE_NONE},
+    {"nocto", VALUE_NONE},      {"resvport", VALUE_NONE},   {"noresvport", VALUE_NONE},
+    {"nfsvers", VALUE_VERSION}, {"vers", VALUE_VERSION},    {"port", VALUE_NUMBER},
+    {"rsize", VALUE_NUMBER},    {"wsize", VALUE_NUMBER},    {"timeo", VALUE_NUMBER},
+    {"retrans", VALUE_NUMBER},  {"nconnect", VALUE_NUMBER}, {"actimeo", VALUE_NUMBER},
+    {"acregmin", VALUE_NUMBER}, {"acregmax", VALUE_NUMBER}, {"acdirmin", VALUE_NUMBER},
+    {"acdirmax", VALUE_NUMBER},
+};
+
+#define KNOWN_OPTIONS                                                                              \
+    "is not offered; there are ro, noatime, nodiratime, noexec, sync, hard, soft, softerr, noac, " \
+    "nocto, noresvport, nfsvers, port, rsize, wsize, timeo, retrans, nconnect, actimeo, and "      \
+    "those that begin with acreg or acdir"
+
+static const char *problem_of(enum option_value wanted, const char *value)
+{
+    static const char *const versions[] = {"4", "4.0", "4.1", "4.2"};
+    if (wanted == VALUE_NONE)
+        return value != NULL ? "takes no value" : NULL;
+    if (wanted == VALUE_NUMBER)
+        return value != NULL && value[0] != '\0' && strlen(value) < 10 &&
+                       value[strspn(value, "0123456789")] == '\0'
+                   ? NULL
+                   : "needs a number";
+    for (size_t i = 0; value != NULL && i < SPEC_COUNT(versions); i++)
+        if (strcmp(value, versions[i]) == 0)
+            return NULL;
+    return "must be 4, 4.0, 4.1 or 4.2: older versions need programs on the machines";
+}
+
+void spec_check_nfs_options(struct spec_checker *checker, const json_t *list,
+                            const struct spec_path *path)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *text = json_string_value(json_array_get(list, i));
+        const char *problem = KNOWN_OPTIONS;
+        size_t length = text != NULL ? strcspn(text, "=") : 0;
+        for (size_t j = 0; text != NULL && j < SPEC_COUNT(options); j++)
+            if (strlen(options[j].name) == length && strncmp(options[j].name, text, length) == 0)
+                problem =
+                    problem_of(options[j].value, text[length] == '=' ? text + length + 1 : NULL);
+        if (text != NULL && problem != NULL)
+            spec_check_report(checker, SPEC_PATH_INDEX(path, i), SPEC_REASON_NOT_SUPPORTED,
+                              "'%.*s' %s", SPEC_SHOWN_CHARS_MAX, text, problem);
+    }
+}

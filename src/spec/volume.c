@@ -1,0 +1,125 @@
+#include "spec/volume.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "json.h"
+#include "spec/field.h"
+#include "spec/owner.h"
+
+const char *spec_binding_register(const char *key, char text[static SPEC_BINDING_REGISTER_BYTES])
+{
+    size_t size_bytes = strlen(key);
+    (void)snprintf(text, SPEC_BINDING_REGISTER_BYTES, "volume/%016" PRIx64 "%016" PRIx64,
+                   hash64(key, size_bytes, 1), hash64(key, size_bytes, 2));
+    return text;
+}
+
+bool spec_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
+                      char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
+{
+    struct spec_key key;
+    if (!spec_key_parse(claim_key, &key) ||
+        strlen(key.name) + SPEC_UID_TEXT_BYTES > SPEC_NAME_CHARS_MAX)
+        return false;
+    spec_progress_key(&key, SPEC_KIND_VOLUMEBINDING, claim_uid);
+    (void)spec_key_format(&key, ret_key);
+    return true;
+}
+
+void spec_binding_volume_name(const uint8_t claim_uid[static 16],
+                              char ret_name[static SPEC_NAME_CHARS_MAX + 1])
+{
+    char uid[SPEC_UID_TEXT_BYTES];
+    (void)snprintf(ret_name, SPEC_NAME_CHARS_MAX + 1, "pvc-%s", spec_uid_format(claim_uid, uid));
+}
+
+bool spec_binding_volume_key(const char *binding_key, char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
+{
+    struct spec_key binding, volume;
+    uint8_t uid[16];
+    char name[SPEC_NAME_CHARS_MAX + 1];
+    if (spec_key_kind(binding_key) != &spec_kind_volumebinding ||
+        !spec_key_parse(binding_key, &binding))
+        return false;
+    const char *dot = strrchr(binding.name, '.');
+    if (dot == NULL || !spec_uid_parse(dot + 1, uid))
+        return false;
+    spec_binding_volume_name(uid, name);
+    if (!spec_key_set(&volume, SPEC_KIND_PERSISTENTVOLUME, "", name))
+        return false;
+    (void)spec_key_format(&volume, ret_key);
+    return true;
+}
+
+json_t *spec_binding_encode(const struct spec_binding *binding)
+{
+    char uid[SPEC_UID_TEXT_BYTES], node[17];
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->node);
+    json_t *json =
+        json_pack("{s:s, s:I, s:s, s:s, s:s}", "claim", spec_uid_format(binding->claim_uid, uid),
+                  "claimCreated", (json_int_t)binding->claim_created_wall_ms, "node", node,
+                  "nodeName", binding->node_name, "volume", binding->volume);
+    if (binding->moving_to != 0) {
+        (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->moving_to);
+        (void)json_object_set_new(json, "movingTo", json_string(node));
+        (void)json_object_set_new(json, "movingToName", json_string(binding->moving_to_name));
+    }
+    if (binding->anywhere)
+        (void)json_object_set_new(json, "anywhere", json_true());
+    return spec_json_made(json);
+}
+
+static bool parse_node(const char *text, uint64_t *ret_node)
+{
+    *ret_node = 0;
+    for (; *text != '\0'; text++) {
+        bool digit = *text >= '0' && *text <= '9';
+        if (!digit && (*text < 'a' || *text > 'f'))
+            return false;
+        *ret_node = *ret_node << 4 | (uint64_t)(digit ? *text - '0' : *text - 'a' + 10);
+    }
+    return *ret_node != 0;
+}
+
+bool spec_binding_decode(const json_t *spec, struct spec_binding *ret_binding)
+{
+    *ret_binding = (struct spec_binding){.claim_created_wall_ms =
+                                             (wall_ms_t)field_number(spec, "claimCreated", 0),
+                                         .anywhere = field_true(spec, "anywhere")};
+    (void)snprintf(ret_binding->node_name, sizeof(ret_binding->node_name), "%s",
+                   field_text(spec, "nodeName"));
+    (void)snprintf(ret_binding->volume, sizeof(ret_binding->volume), "%s",
+                   field_text(spec, "volume"));
+    (void)snprintf(ret_binding->moving_to_name, sizeof(ret_binding->moving_to_name), "%s",
+                   field_text(spec, "movingToName"));
+    if (json_object_get(spec, "movingTo") != NULL &&
+        !parse_node(field_text(spec, "movingTo"), &ret_binding->moving_to))
+        return false;
+    return ret_binding->volume[0] != '\0' &&
+           parse_node(field_text(spec, "node"), &ret_binding->node) &&
+           spec_uid_parse(field_text(spec, "claim"), ret_binding->claim_uid);
+}
+
+bool spec_binding_read(struct bytes canonical, struct spec_binding *ret_binding)
+{
+    json_t *json = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    bool valid = spec_binding_decode(json_object_get(json, "spec"), ret_binding);
+    json_decref(json);
+    return valid;
+}
+
+void spec_cell_access_modes(const json_t *modes, struct spec_cell *cell)
+{
+    static const char *const names[][2] = {
+        {"ReadWriteOnce", "RWO"}, {"ReadOnlyMany", "ROX"}, {"ReadWriteMany", "RWX"}};
+    for (size_t name = 0; name < 3; name++)
+        for (size_t i = 0; i < json_array_size(modes); i++) {
+            const char *mode = json_string_value(json_array_get(modes, i));
+            if (mode != NULL && strcmp(mode, names[name][0]) == 0)
+                buf_printf(&cell->text, "%s%s", cell->text.size_bytes > 0 ? "," : "",
+                           names[name][1]);
+        }
+}

@@ -1,0 +1,339 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/stat.h>
+
+#include "base/memory.h"
+#include "place.h"
+
+#define COPY_BYTES ((size_t)64 << 10)
+
+/* A directory that more may go into: its mode and time come last. */
+struct unfinished {
+    size_t length; /* of its path, which is the beginning of `inside` */
+    struct place_look look;
+};
+
+struct unpacker {
+    int in_fd;
+    const struct tarball_target *target;
+    const struct tarball_notes *notes;
+    struct error *error;
+    unsigned missed_count;
+    struct place place;
+    char root[TAR_PATH_BYTES_MAX]; /* the first entry's path; all others lie below */
+    bool has_root, is_tree;
+    char inside[TAR_PATH_BYTES_MAX];
+    struct unfinished unfinished[TARBALL_DEPTH_MAX];
+    size_t depth;
+    struct tar_entry entry;
+    char records[TAR_RECORDS_BYTES_MAX];
+    size_t records_bytes;
+    char bytes[COPY_BYTES];
+};
+
+static void note(struct unpacker *unpacker, const char *why)
+{
+    char text[TAR_PATH_BYTES_MAX + 128];
+    (void)snprintf(text, sizeof(text), "%s is left out: %s", unpacker->entry.path, why);
+    unpacker->notes->say(unpacker->notes->user, text);
+}
+
+static void miss(struct unpacker *unpacker, const char *why)
+{
+    unpacker->missed_count++;
+    note(unpacker, why);
+}
+
+/* ---- the stream */
+
+static int cut_short(struct unpacker *unpacker)
+{
+    return error_set(unpacker->error, ERROR_CORRUPT, "it was cut short");
+}
+
+static int get(struct unpacker *unpacker, void *data, size_t size_bytes)
+{
+    char *at = data;
+    while (size_bytes > 0) {
+        ssize_t count = read(unpacker->in_fd, at, size_bytes);
+        if (count == 0)
+            return cut_short(unpacker);
+        if (count < 0 && errno != EINTR)
+            return error_set_errno(unpacker->error, errno, "cannot read what comes");
+        if (count > 0) {
+            at += count;
+            size_bytes -= (size_t)count;
+        }
+    }
+    return 0;
+}
+
+static int skip_padding(struct unpacker *unpacker, uint64_t size_bytes)
+{
+    return get(unpacker, unpacker->bytes, tar_padding_bytes(size_bytes));
+}
+
+static bool is_zero(const char *bytes, size_t size_bytes)
+{
+    return bytes[0] == '\0' && memcmp(bytes, bytes + 1, size_bytes - 1) == 0;
+}
+
+/* `fd` is empty: what is skipped stays a hole. */
+static int put(struct unpacker *unpacker, int fd, size_t size_bytes)
+{
+    if (unpacker->target->exact && is_zero(unpacker->bytes, size_bytes))
+        return lseek(fd, (off_t)size_bytes, SEEK_CUR) < 0 ? -1 : 0;
+    for (size_t at = 0; at < size_bytes;) {
+        ssize_t count = write(fd, unpacker->bytes + at, size_bytes - at);
+        if (count < 0 && errno != EINTR)
+            return -1;
+        at += count > 0 ? (size_t)count : 0;
+    }
+    return 0;
+}
+
+/* `fd` -1: nobody wants it. */
+static int copy(struct unpacker *unpacker, int fd)
+{
+    for (uint64_t left = unpacker->entry.size_bytes; left > 0;) {
+        size_t size_bytes = left < COPY_BYTES ? (size_t)left : COPY_BYTES;
+        if (get(unpacker, unpacker->bytes, size_bytes) < 0)
+            return -1;
+        if (fd >= 0 && put(unpacker, fd, size_bytes) < 0)
+            return error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
+        left -= size_bytes;
+    }
+    /* It may end with a hole. */
+    if (fd >= 0 && unpacker->target->exact && ftruncate(fd, (off_t)unpacker->entry.size_bytes) < 0)
+        return error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
+    return skip_padding(unpacker, unpacker->entry.size_bytes);
+}
+
+/* ---- what is put where */
+
+static struct place_look look_of(const struct unpacker *unpacker)
+{
+    const struct tar_entry *entry = &unpacker->entry;
+    return (struct place_look){.mode = entry->mode,
+                               .mtime_s = entry->mtime_s,
+                               .owned = unpacker->target->exact,
+                               .uid = entry->uid,
+                               .gid = entry->gid};
+}
+
+static void miss_owner(struct unpacker *unpacker, const char *path)
+{
+    char text[TAR_PATH_BYTES_MAX + 128];
+    (void)snprintf(text, sizeof(text), "%s cannot have its owner or mode: %s", path,
+                   strerror(errno));
+    unpacker->missed_count++;
+    unpacker->notes->say(unpacker->notes->user, text);
+}
+
+/* Directories that `path` is not in get their modes: NULL: all. */
+static void leave_directories(struct unpacker *unpacker, const char *path)
+{
+    while (unpacker->depth > 0) {
+        const struct unfinished *last = &unpacker->unfinished[unpacker->depth - 1];
+        if (path != NULL && strncmp(path, unpacker->inside, last->length) == 0 &&
+            (last->length == 0 || path[last->length] == '/'))
+            return;
+        unpacker->inside[last->length] = '\0';
+        if (place_finish_directory(&unpacker->place, unpacker->inside, &last->look) < 0 &&
+            unpacker->target->exact)
+            miss_owner(unpacker, unpacker->inside);
+        unpacker->depth--;
+    }
+}
+
+static int refuse(struct unpacker *unpacker)
+{
+    if (errno == ENOSPC || errno == EDQUOT || errno == EIO || errno == EROFS)
+        return error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
+    miss(unpacker,
+         errno == ELOOP || errno == EXDEV ? "it leads out, or through a link" : strerror(errno));
+    return 0;
+}
+
+static int unpack_directory(struct unpacker *unpacker, const char *path)
+{
+    if (unpacker->depth == TARBALL_DEPTH_MAX) {
+        miss(unpacker, "too deep");
+        return 0;
+    }
+    if (place_directory(&unpacker->place, path) < 0)
+        return refuse(unpacker);
+    unpacker->unfinished[unpacker->depth++] = (struct unfinished){strlen(path), look_of(unpacker)};
+    memcpy(unpacker->inside, path, strlen(path) + 1);
+    return 0;
+}
+
+static int unpack_file(struct unpacker *unpacker, const char *path)
+{
+    const struct place_look look = look_of(unpacker);
+    int fd = place_file(&unpacker->place, path);
+    if (fd < 0 && refuse(unpacker) < 0)
+        return -1;
+    int result = copy(unpacker, fd);
+    if (fd < 0)
+        return result;
+    if (place_finish_file(fd, &look) < 0)
+        miss_owner(unpacker, unpacker->entry.path);
+    if (close(fd) < 0 && result == 0)
+        result = error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
+    return result;
+}
+
+/* Whether a link at `path` stays in the tree, whatever other links are on its way: it climbs only
+ * at its beginning, from real directories, and not above the top. */
+static bool stays_inside(const char *path, const char *to)
+{
+    size_t depth = 0;
+    for (const char *c = path; *c != '\0'; c++)
+        depth += *c == '/';
+    if (to[0] == '/')
+        return false;
+    while (strncmp(to, "..", 2) == 0 && (to[2] == '/' || to[2] == '\0')) {
+        if (depth-- == 0)
+            return false;
+        to += 2;
+        to += strspn(to, "/");
+    }
+    for (const char *dots = to; (dots = strstr(dots, "..")) != NULL; dots += 2)
+        if ((dots == to || dots[-1] == '/') && (dots[2] == '/' || dots[2] == '\0'))
+            return false;
+    return true;
+}
+
+static int unpack_link(struct unpacker *unpacker, const char *path)
+{
+    const char *to = unpacker->entry.link;
+    if (!unpacker->target->all_links && (path[0] == '\0' || !stays_inside(path, to))) {
+        note(unpacker, "the link leads out of what is copied");
+        return 0;
+    }
+    const struct place_look look = look_of(unpacker);
+    if (place_link(&unpacker->place, path, to) < 0)
+        return refuse(unpacker);
+    if (place_finish_link(&unpacker->place, path, &look) < 0)
+        miss_owner(unpacker, unpacker->entry.path);
+    return 0;
+}
+
+/* ---- entries */
+
+/* The path below the root; NULL: it is not there. */
+static const char *below_root(const struct unpacker *unpacker)
+{
+    const char *path = unpacker->entry.path;
+    size_t length = strlen(unpacker->root);
+    if (strncmp(path, unpacker->root, length) != 0 || !unpacker->is_tree || path[length] != '/')
+        return NULL;
+    return path + length + 1;
+}
+
+static int begin(struct unpacker *unpacker)
+{
+    char *path = unpacker->entry.path;
+    for (size_t length = strlen(path); length > 1 && path[length - 1] == '/'; length--)
+        path[length - 1] = '\0';
+    if (path[0] == '\0' || strchr(path, '/') != NULL || strcmp(path, "..") == 0)
+        return error_set(unpacker->error, ERROR_CORRUPT,
+                         "it begins with '%.100s', which is no name", path);
+    unpacker->has_root = true;
+    unpacker->is_tree = unpacker->entry.type == TAR_DIRECTORY;
+    memcpy(unpacker->root, path, strlen(path) + 1);
+    return place_open(&unpacker->place, unpacker->target, &unpacker->entry, unpacker->error);
+}
+
+static int unpack_entry(struct unpacker *unpacker)
+{
+    const char *path = "";
+    bool is_first = !unpacker->has_root;
+    if (is_first && begin(unpacker) < 0)
+        return -1;
+    if (!is_first)
+        path = below_root(unpacker);
+    if (path == NULL) {
+        miss(unpacker, "it does not belong to what is copied");
+        return copy(unpacker, -1);
+    }
+    leave_directories(unpacker, is_first ? NULL : path);
+    if (unpacker->entry.type == TAR_FILE)
+        return unpack_file(unpacker, path);
+    if (unpacker->entry.type == TAR_LINK && unpack_link(unpacker, path) < 0)
+        return -1;
+    if (unpacker->entry.type == TAR_DIRECTORY && unpack_directory(unpacker, path) < 0)
+        return -1;
+    if (is_first && unpacker->is_tree && unpacker->place.root_fd < 0)
+        return error_set(unpacker->error, ERROR_IO, "the directory cannot be made");
+    if (unpacker->entry.type != TAR_LINK && unpacker->entry.type != TAR_DIRECTORY)
+        miss(unpacker, "it is neither a file, a directory nor a link");
+    return copy(unpacker, -1);
+}
+
+/* 1: an entry is there; 0: the end. */
+static int next_entry(struct unpacker *unpacker)
+{
+    uint8_t block[TAR_BLOCK_BYTES];
+    struct tar_entry *entry = &unpacker->entry;
+    unpacker->records_bytes = 0;
+    for (;;) {
+        if (get(unpacker, block, sizeof(block)) < 0)
+            return -1;
+        if (!tar_read_header(block, entry))
+            return error_set(unpacker->error, ERROR_CORRUPT, "what comes is no tar archive");
+        if (entry->type == 0)
+            return 0;
+        if (entry->type != TAR_RECORDS)
+            break;
+        if (entry->size_bytes > sizeof(unpacker->records))
+            return error_set(unpacker->error, ERROR_CORRUPT, "an entry has too many records");
+        unpacker->records_bytes = (size_t)entry->size_bytes;
+        if (get(unpacker, unpacker->records, unpacker->records_bytes) < 0 ||
+            skip_padding(unpacker, entry->size_bytes) < 0)
+            return -1;
+    }
+    if (!tar_read_records(unpacker->records, unpacker->records_bytes, entry))
+        return error_set(unpacker->error, ERROR_CORRUPT, "the records of an entry are malformed");
+    return 1;
+}
+
+/* So that whoever writes it is not told of a closed pipe. */
+static void read_rest(const struct unpacker *unpacker, char *bytes)
+{
+    ssize_t count;
+    do
+        count = read(unpacker->in_fd, bytes, COPY_BYTES);
+    while (count > 0 || (count < 0 && errno == EINTR));
+}
+
+int tarball_unpack(int in_fd, const struct tarball_target *target,
+                   const struct tarball_notes *notes, struct error *error)
+{
+    struct unpacker *unpacker = MEM_NEW(struct unpacker);
+    unpacker->in_fd = in_fd;
+    unpacker->target = target;
+    unpacker->notes = notes;
+    unpacker->error = error;
+    unpacker->place.parent_fd = unpacker->place.root_fd = -1;
+    int result = 0;
+    while ((result = next_entry(unpacker)) > 0)
+        if ((result = unpack_entry(unpacker)) < 0)
+            break;
+    leave_directories(unpacker, NULL);
+    if (result == 0) {
+        read_rest(unpacker, unpacker->bytes);
+        if (!unpacker->has_root)
+            result = error_set(error, ERROR_CORRUPT, "nothing came");
+        else if (unpacker->missed_count > 0)
+            result = error_set(error, ERROR_IO, "%u could not be copied", unpacker->missed_count);
+    }
+    place_close(&unpacker->place);
+    mem_free(unpacker);
+    return result;
+}

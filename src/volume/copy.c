@@ -1,0 +1,60 @@
+/* A volume that begins with the data of another one. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "dirtree/dirtree.h"
+#include "volume/volume.h"
+
+/* With less than 10% free, a node ends pods (runtime/policy/evict.h). */
+#define FREE_PERCENT_MIN 12
+
+static int make_folder(const char *path)
+{
+    return mkdir(path, 0700) < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+static int explain(int errnum, const char *name, struct error *error)
+{
+    return errnum == ENOSPC
+               ? error_set(error, ERROR_NO_SPACE,
+                           "its copy would leave less than %d%% of the disk free", FREE_PERCENT_MIN)
+               : error_set_errno(error, errnum, "copy to volume %s", name);
+}
+
+static int copy(const char *from, const char *to, const char *name, const atomic_bool *cancelled,
+                struct error *error)
+{
+    struct buf links = BUF_INIT;
+    buf_printf(&links, "%s-links", to);
+    struct dirtree_copying copying = {.from_fd = open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
+                                      .to_fd = make_folder(to),
+                                      .links_fd = make_folder(buf_text(&links)),
+                                      .free_percent_min = FREE_PERCENT_MIN,
+                                      .cancelled = cancelled};
+    bool copied = copying.from_fd >= 0 && copying.to_fd >= 0 && copying.links_fd >= 0 &&
+                  dirtree_copy(&copying) == 0;
+    int result = copied ? 0 : explain(errno, name, error);
+    const int fds[] = {copying.from_fd, copying.to_fd, copying.links_fd};
+    for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
+        if (fds[i] >= 0)
+            (void)close(fds[i]);
+    buf_fini(&links);
+    return result;
+}
+
+int volume_copy(const char *data_dir, const char *name, const char *from, struct bytes about,
+                uint64_t now_seconds, const atomic_bool *cancelled, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    int result = volume_receive(data_dir, name, &path, error);
+    if (result == 0)
+        result = copy(from, buf_text(&path), name, cancelled, error);
+    if (result == 0)
+        result = volume_accept(data_dir, name, about, now_seconds, error);
+    volume_forget_received(data_dir);
+    buf_fini(&path);
+    return result;
+}

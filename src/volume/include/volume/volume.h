@@ -1,0 +1,72 @@
+/*
+ * The data of PersistentVolumeClaims on this machine's disk. Each volume is a folder of its own,
+ * apart from those of pods:
+ *
+ *     DATA_DIR/volumes/NAME/data     what pods see
+ *     DATA_DIR/volumes/NAME/about    whose it is, as the caller wrote it
+ *     DATA_DIR/volumes/.trash/TIME-NAME    what was given up; it stays for VOLUME_TRASH_SECONDS
+ *     DATA_DIR/volumes/.incoming/NAME/data    what is copied here, until it is complete
+ *     DATA_DIR/volumes-made/NAME     says that the volume was made
+ *
+ * `volumes` may be a disk of its own. If that is not mounted, the last folder tells a volume that
+ * is missing from one that is new, so that no database starts with an empty folder.
+ * Most calls may block on the disk for long. Names are single path components without a leading
+ * dot.
+ */
+#ifndef SHOAL_VOLUME_VOLUME_H
+#define SHOAL_VOLUME_VOLUME_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "dirtree/dirtree.h"
+
+#define VOLUME_NAME_BYTES_MAX  256
+#define VOLUME_ABOUT_BYTES_MAX 4096
+#define VOLUME_TRASH_SECONDS   86400
+
+/* Appends the path of the volume's data. False, and nothing appended: it is not there. Cheap. */
+bool volume_find(const char *data_dir, const char *name, struct buf *path);
+/* Makes the volume unless it is there, durably. Everybody may write into a new one, as into an
+ * emptyDir. `about` replaces what was there. ERROR_NOT_FOUND: it was made here, and is missing. */
+int volume_make(const char *data_dir, const char *name, struct bytes about, struct error *error);
+/* Calls `visit` for each volume, with what is known about it; false ends. Nothing there is fine. */
+typedef bool (*volume_visit)(void *context, const char *name, struct bytes about);
+int volume_each(const char *data_dir, volume_visit visit, void *context, struct error *error);
+/* Moves the volume to the trash. Pods that still use it go on with it. Nothing there is fine. */
+int volume_discard(const char *data_dir, const char *name, uint64_t now_seconds,
+                   struct error *error);
+/* Moves the volume's data alone to the trash, because another machine has it now. What is left
+ * makes volume_make() fail, so that no pod starts with an empty folder. Nothing there is fine. */
+int volume_release(const char *data_dir, const char *name, uint64_t now_seconds,
+                   struct error *error);
+/* Appends the path at which to put the data of a volume that comes from another machine; nothing is
+ * there then. */
+int volume_receive(const char *data_dir, const char *name, struct buf *path, struct error *error);
+/* It is complete: it becomes the volume, durably. Data that the volume had goes to the trash. */
+int volume_accept(const char *data_dir, const char *name, struct bytes about, uint64_t now_seconds,
+                  struct error *error);
+/* Removes what came and was not accepted. */
+void volume_forget_received(const char *data_dir);
+/* Makes the volume of the data in the folder `from`, which others may write to meanwhile (see
+ * dirtree_copy). The volume is there once it is complete, durably. ERROR_NO_SPACE: the node would
+ * have too little room left for its pods. `cancelled` ends it soon. */
+int volume_copy(const char *data_dir, const char *name, const char *from, struct bytes about,
+                uint64_t now_seconds, const atomic_bool *cancelled, struct error *error);
+
+/* Calls `visit` for each volume in the trash, with the time at which it was given up. */
+typedef void (*volume_trash_visit)(void *context, const char *name, uint64_t since_seconds,
+                                   struct bytes about);
+int volume_each_discarded(const char *data_dir, volume_trash_visit visit, void *context,
+                          struct error *error);
+/* What the volume's data takes of the disk; `since_seconds` names one in the trash, 0 one that is
+ * in use. Stops after about `time_ms_max`. */
+struct dirtree_size volume_measure(const char *data_dir, const char *name, uint64_t since_seconds,
+                                   uint32_t time_ms_max);
+/* Removes what has been in the trash for long enough. Takes as long as the files are many. */
+int volume_empty_trash(const char *data_dir, uint64_t now_seconds, struct error *error);
+
+#endif

@@ -1,0 +1,138 @@
+/* PodDisruptionBudgets, by what clients of one agent see. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client.h"
+#include "spec/field.h"
+
+#define BUDGETS  "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
+#define EVICTION "{\"apiVersion\":\"policy/v1\",\"kind\":\"Eviction\",\"metadata\":{}}"
+#define BUDGET(name, spec)                                                                         \
+    "{\"apiVersion\":\"policy/"                                                                    \
+    "v1\",\"kind\":\"PodDisruptionBudget\",\"metadata\":{\"name\":\"" name "\"},\"spec\":{" spec   \
+    ",\"selector\":{\"matchLabels\":{\"app\":\"web\"}}}}"
+
+static struct rig rig;
+static struct answer answer;
+
+static void setup(void)
+{
+    rig_init(&rig);
+}
+static void teardown(void)
+{
+    answer_free(&answer);
+    rig_fini(&rig);
+}
+
+static void again(const char *method, const char *url, const char *body, int status)
+{
+    answer_free(&answer);
+    EXPECT(&rig, method, url, body, status, &answer);
+}
+
+static void expect_text(const char *text)
+{
+    ck_assert_msg(strstr(answer.text, text) != NULL, "no %s in\n%s", text, answer.text);
+}
+
+static void given_pods(void)
+{
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 3), 201);
+    rig_turn(&rig, 5000);
+}
+
+static bool is_ready(const json_t *pod)
+{
+    return json_is_true(
+        json_object_get(json_array_get(field_at(pod, "status.containerStatuses"), 0), "ready"));
+}
+
+/* The first pod that is Ready, or that is not. */
+static void evict(bool ready, const char *query, int status)
+{
+    char url[256] = "";
+    again("GET", PODS, NULL, 200);
+    const json_t *items = json_object_get(answer.json, "items");
+    for (size_t i = 0; i < json_array_size(items); i++)
+        if (is_ready(json_array_get(items, i)) == ready)
+            (void)snprintf(url, sizeof(url), PODS "/%s/eviction%s",
+                           field_text(json_array_get(items, i), "metadata.name"), query);
+    again("POST", url, EVICTION, status);
+}
+
+START_TEST(a_budget_says_what_may_go)
+{
+    given_pods();
+    again("POST", BUDGETS, BUDGET("b", "\"minAvailable\":\"50%\""), 201);
+    again("GET", BUDGETS "/b", NULL, 200);
+    expect_text("\"currentHealthy\":3");
+    expect_text("\"desiredHealthy\":2");
+    expect_text("\"disruptionsAllowed\":1");
+    expect_text("\"expectedPods\":3");
+}
+END_TEST
+
+START_TEST(an_eviction_waits_for_the_budget)
+{
+    static const struct brain_pod starting = {.state = WIRE_CLAIM_STATE_STARTING};
+    static const struct brain_pod running = {.state = WIRE_CLAIM_STATE_RUNNING, .ready = true};
+    given_pods();
+    again("POST", BUDGETS, BUDGET("b", "\"minAvailable\":3"), 201);
+    evict(true, "", 429);
+    ck_assert_str_eq(at(&answer, "reason"), "TooManyRequests");
+    ck_assert_str_eq(at(&answer, "message"),
+                     "Cannot evict pod as it would violate the pod's disruption budget.");
+    expect_text("\"reason\":\"DisruptionBudget\"");
+    expect_text("The disruption budget b needs 3 healthy pods and has 3 currently");
+    again("PUT", BUDGETS "/b", BUDGET("b", "\"maxUnavailable\":1"), 200);
+    evict(true, "?dryRun=All", 200);
+    rig.pods_become = &starting;
+    evict(true, "", 200);
+    rig_turn(&rig, 1000);
+    evict(true, "", 429);
+    rig_report(&rig, &running);
+    evict(true, "", 200); /* another has taken the place of the first */
+}
+END_TEST
+
+START_TEST(a_pod_has_one_budget)
+{
+    given_pods();
+    again("POST", BUDGETS, BUDGET("a", "\"maxUnavailable\":1"), 201);
+    again("POST", BUDGETS, BUDGET("b", "\"maxUnavailable\":1"), 201);
+    evict(true, "", 500);
+    expect_text("more than one PodDisruptionBudget");
+}
+END_TEST
+
+/* It does not know yet what the member before it allowed. */
+START_TEST(a_member_that_has_just_started_waits)
+{
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 3), 201);
+    rig_turn(&rig, 100);
+    again("POST", BUDGETS, BUDGET("b", "\"maxUnavailable\":1"), 201);
+    evict(true, "", 429);
+    expect_text("has just started");
+    rig_turn(&rig, 5000);
+    evict(true, "", 200);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("api: budgets");
+    TCase *tcase = tcase_create("budgets");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, a_budget_says_what_may_go);
+    tcase_add_test(tcase, an_eviction_waits_for_the_budget);
+    tcase_add_test(tcase, a_pod_has_one_budget);
+    tcase_add_test(tcase, a_member_that_has_just_started_waits);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,174 @@
+/* LimitRanges and ResourceQuotas, by what clients of one agent see. */
+#include <check.h>
+#include <string.h>
+
+#include "client.h"
+
+#define RANGES  "/api/v1/namespaces/default/limitranges"
+#define QUOTAS  "/api/v1/namespaces/default/resourcequotas"
+#define SCALERS "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
+
+/* `resources`: what stands between the braces. */
+#define POD(name, resources)                                                                       \
+    "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"" name                       \
+    "\"},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"web:1\",\"resources\":{" resources  \
+    "}}]}}"
+#define RANGE(items)                                                                               \
+    "{\"apiVersion\":\"v1\",\"kind\":\"LimitRange\",\"metadata\":{\"name\":\"r\"},"                \
+    "\"spec\":{\"limits\":[" items "]}}"
+#define QUOTA(spec)                                                                                \
+    "{\"apiVersion\":\"v1\",\"kind\":\"ResourceQuota\",\"metadata\":{\"name\":\"q\"},"             \
+    "\"spec\":{" spec "}}"
+
+static struct rig rig;
+static struct answer answer;
+
+static void setup(void)
+{
+    rig_init(&rig);
+}
+static void teardown(void)
+{
+    answer_free(&answer);
+    rig_fini(&rig);
+}
+
+static void again(const char *method, const char *url, const char *body, int status)
+{
+    answer_free(&answer);
+    EXPECT(&rig, method, url, body, status, &answer);
+}
+
+static void expect_text(const char *text)
+{
+    ck_assert_msg(strstr(answer.text, text) != NULL, "no %s in\n%s", text, answer.text);
+}
+
+START_TEST(containers_get_the_defaults_of_the_namespace)
+{
+    again("POST", RANGES,
+          RANGE("{\"type\":\"Container\",\"max\":{\"cpu\":\"1\"},\"default\":{\"cpu\":\"500m\","
+                "\"memory\":\"512Mi\"},\"defaultRequest\":{\"memory\":\"256Mi\"}}"),
+          201);
+    again("POST", PODS, POD("silent", ""), 201);
+    expect_text("\"limits\":{\"cpu\":\"500m\",\"memory\":\"512Mi\"}");
+    expect_text("\"requests\":{\"cpu\":\"500m\",\"memory\":\"256Mi\"}");
+    expect_text("LimitRanger plugin set: cpu limit for container c");
+    /* A limit that the user gave is the request, too. */
+    again("POST", PODS, POD("limited", "\"limits\":{\"memory\":\"1Gi\"}"), 201);
+    expect_text("\"requests\":{\"cpu\":\"500m\",\"memory\":\"1Gi\"}");
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
+    expect_text("\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}");
+}
+END_TEST
+
+/* The pods that are there keep what they got, and their manifests can be applied again. */
+START_TEST(pods_outlive_a_change_of_the_defaults)
+{
+    again("POST", RANGES, RANGE("{\"type\":\"Container\",\"default\":{\"cpu\":\"500m\"}}"), 201);
+    again("POST", PODS, POD("p", ""), 201);
+    again("PUT", RANGES "/r", RANGE("{\"type\":\"Container\",\"default\":{\"cpu\":\"700m\"}}"),
+          200);
+    again("PUT", PODS "/p", POD("p", ""), 200);
+    expect_text("\"cpu\":\"500m\"");
+}
+END_TEST
+
+START_TEST(what_passes_a_range_is_refused_with_its_field)
+{
+    again("POST", RANGES,
+          RANGE("{\"type\":\"Container\",\"min\":{\"cpu\":\"200m\"},\"max\":{\"cpu\":\"800m\"}},"
+                "{\"type\":\"Pod\",\"max\":{\"memory\":\"1Gi\"}}"),
+          201);
+    again("POST", PODS, POD("large", "\"limits\":{\"cpu\":\"1500m\",\"memory\":\"1Gi\"}"), 403);
+    expect_text("spec.containers[0].resources.limits[cpu]");
+    expect_text("maximum cpu usage per Container is 800m, but limit is 1500m");
+    again("POST", PODS, POD("small", "\"limits\":{\"cpu\":\"100m\",\"memory\":\"1Gi\"}"), 403);
+    expect_text("minimum cpu usage per Container is 200m, but request is 100m");
+    again("POST", PODS, POD("heavy", "\"limits\":{\"memory\":\"2Gi\"}"), 403);
+    expect_text("maximum memory usage per Pod is 1Gi, but limit is 2Gi");
+    again("POST", PODS, POD("good", "\"limits\":{\"cpu\":\"800m\",\"memory\":\"1Gi\"}"), 201);
+    again("POST", RANGES, RANGE("{\"type\":\"Pod\",\"default\":{\"cpu\":\"1\"}}"), 422);
+    expect_text("only containers get defaults");
+}
+END_TEST
+
+START_TEST(a_quota_counts_what_workloads_want)
+{
+    again("POST", QUOTAS, QUOTA("\"hard\":{\"requests.cpu\":\"500m\",\"pods\":\"4\"}"), 201);
+    again("POST", PODS, POD("silent", ""), 403);
+    expect_text("failed quota: q: must specify requests.cpu for: c");
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 3), 201);
+    again("GET", QUOTAS "/q", NULL, 200);
+    ck_assert_str_eq(at(&answer, "status.used.pods"), "3");
+    expect_text("\"requests.cpu\":\"300m\"");
+    again("POST", DEPLOYMENTS, DEPLOYMENT("api", 2), 403);
+    expect_text("exceeded quota: q: requested: pods=2, used: 3, limited: 4");
+    again("PUT", DEPLOYMENTS "/web/scale",
+          "{\"apiVersion\":\"autoscaling/v1\",\"kind\":\"Scale\",\"metadata\":{\"name\":\"web\"},"
+          "\"spec\":{\"replicas\":5}}",
+          403);
+    again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 5), 403);
+    again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 4), 200);
+    /* A quota that is lowered ends nothing; what asks for less is allowed. */
+    again("PUT", QUOTAS "/q", QUOTA("\"hard\":{\"pods\":\"2\"}"), 200);
+    again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 3), 200);
+    again("POST", PODS, POD("one", ""), 403);
+    again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 1), 200);
+    again("POST", PODS, POD("one", ""), 201);
+}
+END_TEST
+
+/* What an autoscaler may want is counted from the start: nobody could be told later. */
+START_TEST(a_quota_counts_what_an_autoscaler_may_want)
+{
+#define SCALER(most)                                                                               \
+    "{\"apiVersion\":\"autoscaling/v2\",\"kind\":\"HorizontalPodAutoscaler\",\"metadata\":{"       \
+    "\"name\":\"h\"},\"spec\":{\"scaleTargetRef\":{\"apiVersion\":\"apps/v1\",\"kind\":"           \
+    "\"Deployment\",\"name\":\"web\"},\"maxReplicas\":" #most "}}"
+    again("POST", QUOTAS, QUOTA("\"hard\":{\"pods\":\"4\"}"), 201);
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
+    again("POST", SCALERS, SCALER(5), 403);
+    expect_text("requested: pods=4, used: 1, limited: 4");
+    again("POST", SCALERS, SCALER(4), 201);
+    again("POST", PODS, POD("one", ""), 403);
+}
+END_TEST
+
+START_TEST(quotas_count_objects_and_heed_scopes)
+{
+    again("POST", QUOTAS,
+          QUOTA("\"hard\":{\"configmaps\":\"1\",\"count/deployments.apps\":\"1\",\"pods\":\"0\"},"
+                "\"scopes\":[\"BestEffort\"]"),
+          201);
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201); /* asks for cpu */
+    again("POST", DEPLOYMENTS, DEPLOYMENT("api", 1), 403);
+    expect_text("count/deployments.apps=1");
+    again("POST", PODS, POD("silent", ""), 403);
+    again("POST", "/api/v1/namespaces/default/configmaps",
+          "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"a\"}}", 201);
+    again("POST", "/api/v1/namespaces/default/configmaps",
+          "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"b\"}}", 403);
+    again("PUT", QUOTAS "/q", QUOTA("\"hard\":{\"unicorns\":\"1\"}"), 422);
+    expect_text("is nothing that is counted");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("api: quotas");
+    TCase *c = tcase_create("quotas");
+    tcase_add_checked_fixture(c, setup, teardown);
+    tcase_add_test(c, containers_get_the_defaults_of_the_namespace);
+    tcase_add_test(c, pods_outlive_a_change_of_the_defaults);
+    tcase_add_test(c, what_passes_a_range_is_refused_with_its_field);
+    tcase_add_test(c, a_quota_counts_what_workloads_want);
+    tcase_add_test(c, a_quota_counts_what_an_autoscaler_may_want);
+    tcase_add_test(c, quotas_count_objects_and_heed_scopes);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,169 @@
+/* The PersistentVolumeClaims that a StatefulSet makes for its members, and how long they last. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster.h"
+
+#define SET       "statefulsets.apps/default/db"
+#define CLAIM(of) "persistentvolumeclaims/default/data-" of
+
+static struct cluster c;
+
+static void setup(void)
+{
+    cluster_init(&c, 3, 1000);
+    for (size_t i = 0; i < 3; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    cluster_run(&c, 1000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+static void put(size_t peer, const char *key, const char *body)
+{
+    (void)cluster_write(&c, peer, BRAIN_APPLY, key, body, BRAIN_ACK_LOCAL, 0);
+}
+
+static void delete (size_t peer, const char *key)
+{
+    (void)cluster_write(&c, peer, BRAIN_DELETE, key, "", BRAIN_ACK_LOCAL, 0);
+}
+
+/* No machine of this cluster is called "none", so the members have no pods. */
+static void put_set(size_t peer, unsigned replicas, const char *retention)
+{
+    char body[1024];
+    (void)snprintf(
+        body, sizeof(body),
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"db\","
+        "\"namespace\":\"default\"},\"spec\":{\"persistentVolumeClaimRetentionPolicy\":{%s},"
+        "\"replicas\":%u,\"selector\":{\"matchLabels\":{\"app\":\"db\"}},\"template\":{"
+        "\"metadata\":{\"labels\":{\"app\":\"db\"}},\"spec\":{\"containers\":[{\"image\":\"db\","
+        "\"name\":\"main\"}],\"nodeSelector\":{\"kubernetes.io/hostname\":\"none\"}}},"
+        "\"volumeClaimTemplates\":[{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\","
+        "\"metadata\":{\"name\":\"data\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+        "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}]}}",
+        retention, replicas);
+    put(peer, SET, body);
+}
+
+static bool note(void *context, const struct brain_object *object)
+{
+    char *names = context;
+    (void)strcat(names, strrchr(object->key, '/') + strlen("/data-"));
+    (void)strcat(names, " ");
+    return true;
+}
+
+static void expect_claims(const char *expected)
+{
+    cluster_run(&c, 6000);
+    for (size_t i = 0; i < 3; i++) {
+        char names[256] = "";
+        brain_each_object(c.peers[i].brain, "persistentvolumeclaims/", note, names);
+        ck_assert_str_eq(names, expected);
+    }
+}
+
+static void uid_of(const char *key, uint8_t ret_uid[static 16])
+{
+    struct brain_object object;
+    ck_assert(brain_object(c.peers[1].brain, key, &object));
+    memcpy(ret_uid, object.uid, 16);
+}
+
+START_TEST(claims_outlive_members_and_their_set)
+{
+    uint8_t first[16], later[16];
+    put_set(0, 2, "");
+    expect_claims("db-0 db-1 ");
+    uid_of(CLAIM("db-0"), first);
+    put_set(1, 1, "");
+    expect_claims("db-0 db-1 ");
+    delete (2, SET);
+    expect_claims("db-0 db-1 ");
+    put_set(2, 3, "");
+    expect_claims("db-0 db-1 db-2 ");
+    uid_of(CLAIM("db-0"), later);
+    ck_assert_mem_eq(first, later, sizeof(first));
+    delete (0, CLAIM("db-0")); /* the member gets another one, which is empty */
+    expect_claims("db-0 db-1 db-2 ");
+    uid_of(CLAIM("db-0"), later);
+    ck_assert_mem_ne(first, later, sizeof(first));
+}
+END_TEST
+
+START_TEST(claims_go_with_the_set_if_users_say_so)
+{
+    put_set(0, 2, "\"whenDeleted\":\"Delete\"");
+    expect_claims("db-0 db-1 ");
+    put_set(1, 1, "\"whenDeleted\":\"Delete\"");
+    expect_claims("db-0 db-1 ");
+    delete (2, SET);
+    expect_claims("");
+    put_set(0, 1, "\"whenDeleted\":\"Delete\"");
+    expect_claims("db-0 ");
+    put_set(0, 1, "\"whenDeleted\":\"Retain\""); /* they have changed their minds */
+    expect_claims("db-0 ");
+    delete (0, SET);
+    expect_claims("db-0 ");
+}
+END_TEST
+
+START_TEST(claims_go_with_members_if_users_say_so)
+{
+    put(0, CLAIM("db-7"), "{\"metadata\":{\"name\":\"data-db-7\",\"namespace\":\"default\"}}");
+    put_set(0, 3, "\"whenScaled\":\"Delete\"");
+    expect_claims("db-0 db-1 db-2 db-7 ");
+    put_set(2, 1, "\"whenScaled\":\"Delete\"");
+    expect_claims("db-0 db-7 "); /* the set did not make that one */
+    delete (1, SET);
+    expect_claims("db-0 db-7 ");
+}
+END_TEST
+
+/* Members do not wait until the time comes at which their set was written. */
+START_TEST(a_clock_that_was_ahead_delays_no_claims)
+{
+    c.peers[0].wall_ahead_ms = 600000;
+    put_set(0, 2, "");
+    c.peers[0].wall_ahead_ms = 0;
+    expect_claims("db-0 db-1 ");
+}
+END_TEST
+
+START_TEST(claims_that_users_bring_stay)
+{
+    uint8_t first[16], later[16];
+    put(1, CLAIM("db-0"), "{\"metadata\":{\"name\":\"data-db-0\",\"namespace\":\"default\"}}");
+    put_set(1, 1, "");
+    uid_of(CLAIM("db-0"), first);
+    expect_claims("db-0 ");
+    uid_of(CLAIM("db-0"), later);
+    ck_assert_mem_eq(first, later, sizeof(first));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("brain: claim templates");
+    TCase *tcase = tcase_create("claim templates");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, claims_outlive_members_and_their_set);
+    tcase_add_test(tcase, claims_go_with_the_set_if_users_say_so);
+    tcase_add_test(tcase, claims_go_with_members_if_users_say_so);
+    tcase_add_test(tcase, a_clock_that_was_ahead_delays_no_claims);
+    tcase_add_test(tcase, claims_that_users_bring_stay);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

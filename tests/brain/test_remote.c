@@ -1,0 +1,116 @@
+/* PersistentVolumeClaims whose data is on a server: they bind no pod to a machine. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster.h"
+
+#define PEERS 3
+
+static struct cluster c;
+
+static void setup(void)
+{
+    cluster_init(&c, PEERS, 1000);
+    c.pods_run = true;
+    for (size_t i = 0; i < PEERS; i++)
+        cluster_start(&c, i);
+    (void)cluster_agree(&c, 10000);
+    cluster_run(&c, 1000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+static void put(const char *key, const char *body)
+{
+    (void)cluster_write(&c, 0, BRAIN_APPLY, key, body, BRAIN_ACK_LOCAL, 0);
+}
+
+/* The claim gets a volume on a server, or without one a machine's disk. */
+static void put_claim(const char *name, bool remote)
+{
+    char key[128], body[512];
+    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s", name);
+    (void)snprintf(body, sizeof(body),
+                   "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
+                   "\"name\":\"%s\",\"namespace\":\"default\"},\"spec\":{\"accessModes\":["
+                   "\"ReadWriteMany\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}},"
+                   "\"storageClassName\":\"shared\"}}",
+                   name);
+    if (remote)
+        put("persistentvolumes//files",
+            "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"files\"}"
+            ",\"spec\":{\"accessModes\":[\"ReadWriteMany\"],\"capacity\":{\"storage\":\"1Mi\"},"
+            "\"nfs\":{\"path\":\"/files\",\"server\":\"files\"},\"storageClassName\":\"shared\"}}");
+    put(key, body);
+    cluster_run(&c, 500);
+}
+
+static void put_workload(const char *kind, const char *key, const char *rest)
+{
+    char body[1024];
+    (void)snprintf(body, sizeof(body),
+                   "{\"apiVersion\":\"apps/v1\",\"kind\":\"%s\",\"metadata\":{\"name\":\"w\","
+                   "\"namespace\":\"default\"},\"spec\":{%s\"selector\":{\"matchLabels\":{"
+                   "\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},"
+                   "\"spec\":{\"containers\":[{\"image\":\"w\",\"name\":\"main\"}],\"volumes\":[{"
+                   "\"name\":\"data\",\"persistentVolumeClaim\":{\"claimName\":\"data-w-0\"}}]}}}}",
+                   kind, rest);
+    put(key, body);
+}
+
+static size_t peers_with_pods(void)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < PEERS; i++)
+        count += c.peers[i].pods_started > c.peers[i].pods_stopped;
+    return count;
+}
+
+START_TEST(pods_run_on_all_machines)
+{
+    bool remote = _i == 1;
+    put_claim("data-w-0", remote);
+    put_workload("Deployment", "deployments.apps/default/w", "\"replicas\":3,");
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(peers_with_pods(), remote ? PEERS : 1);
+}
+END_TEST
+
+/* Nothing but a lease keeps a second pod of the name from starting where the server is reached. */
+START_TEST(a_lasting_name_needs_a_lease)
+{
+    bool remote = _i == 1;
+    size_t holder = 0;
+    put_claim("data-w-0", remote);
+    put_workload("StatefulSet", "statefulsets.apps/default/w", "\"replicas\":1,");
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(peers_with_pods(), 1);
+    while (c.peers[holder].pods_started == 0)
+        holder++;
+    for (size_t i = 0; i < PEERS; i++)
+        if (i != holder)
+            cluster_cut(&c, holder, i, true);
+    cluster_run(&c, 30000);
+    ck_assert_uint_eq(c.peers[holder].pods_stopped, remote);
+    ck_assert_uint_eq(peers_with_pods(), 1);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("volumes on servers");
+    TCase *tcase = tcase_create("all");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, pods_run_on_all_machines, 0, 2);
+    tcase_add_loop_test(tcase, a_lasting_name_needs_a_lease, 0, 2);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

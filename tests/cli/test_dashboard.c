@@ -1,0 +1,67 @@
+/* Who may talk to `shoal dashboard`. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "dashboard.h"
+
+#define KEY    "11111111111111111111111111111111"
+#define COOKIE "22222222222222222222222222222222"
+
+static enum gate_verdict judge(const char *key, const char *target, const char *host,
+                               const char *more)
+{
+    char text[1024];
+    struct http_head head;
+    unsigned status = 0;
+    int chars =
+        snprintf(text, sizeof(text), "GET %s HTTP/1.1\r\nHost: %s\r\n%s\r\n", target, host, more);
+    const struct bytes input = {(const uint8_t *)text, (size_t)chars};
+    ck_assert_int_eq(http_read_request(input, &head, &status), HTTP_COMPLETE);
+    return gate_judge(&head, key, COOKIE, 8600);
+}
+
+static const struct {
+    const char *key, *target, *host, *more;
+    enum gate_verdict verdict;
+} cases[] = {
+    {KEY, "/?key=" KEY, "localhost:8600", "", GATE_ENTER},
+    {KEY, "/?key=" KEY, "127.0.0.1:8600", "", GATE_ENTER},
+    {"", "/?key=" KEY, "localhost:8600", "", GATE_STRANGE}, /* used */
+    {"", "/?key=", "localhost:8600", "", GATE_STRANGE},
+    {KEY, "/?key=" COOKIE, "localhost:8600", "", GATE_STRANGE},
+    {KEY, "/", "localhost:8600", "", GATE_STRANGE},
+    {"", "/", "localhost:8600", "Cookie: shoal-8600=" COOKIE "\r\n", GATE_OPEN},
+    {"", "/", "localhost:8600", "Cookie: a=b; shoal-8600=" COOKIE "; c=d\r\n", GATE_OPEN},
+    {"", "/", "localhost:8600", "Cookie: shoal-8600=" KEY "\r\n", GATE_STRANGE},
+    {"", "/", "localhost:8600", "Cookie: shoal-8601=" COOKIE "\r\n", GATE_STRANGE},
+    /* A name that leads here by trick, and another page in the same browser. */
+    {"", "/", "evil.example:8600", "Cookie: shoal-8600=" COOKIE "\r\n", GATE_STRANGE},
+    {"", "/", "localhost:8600",
+     "Cookie: shoal-8600=" COOKIE "\r\nOrigin: http://localhost:8600\r\n", GATE_OPEN},
+    {"", "/", "localhost:8600", "Cookie: shoal-8600=" COOKIE "\r\nOrigin: http://localhost:80\r\n",
+     GATE_STRANGE},
+    {"", "/", "localhost:8600", "Cookie: shoal-8600=" COOKIE "\r\nOrigin: null\r\n", GATE_STRANGE},
+};
+
+START_TEST(only_its_own_page_may_ask)
+{
+    ck_assert_int_eq(judge(cases[_i].key, cases[_i].target, cases[_i].host, cases[_i].more),
+                     cases[_i].verdict);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("dashboard");
+    TCase *gate = tcase_create("gate");
+    tcase_add_loop_test(gate, only_its_own_page_may_ask, 0,
+                        (int)(sizeof(cases) / sizeof(cases[0])));
+    suite_add_tcase(suite, gate);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,161 @@
+/* volume list, volume move */
+#include <stdlib.h>
+#include <string.h>
+
+#include "fake.h"
+#include "objects.h"
+
+#define CLAIMS "/api/v1/namespaces/default/persistentvolumeclaims"
+#define CLAIM                                                                                      \
+    "{\"metadata\":{\"name\":\"db\",\"namespace\":\"default\"},\"spec\":{\"volumeName\":"          \
+    "\"pvc-1\",\"resources\":{\"requests\":{\"storage\":\"10Gi\"}}},\"status\":{\"phase\":"        \
+    "\"Bound\",\"shoal\":{\"node\":\"m2\"}}}"
+#define PENDING                                                                                    \
+    "{\"metadata\":{\"name\":\"new\",\"namespace\":\"default\",\"uid\":\"u1\"},\"spec\":{"         \
+    "\"dataSource\":{\"name\":\"db\"},\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}},"        \
+    "\"status\":{\"phase\":\"Pending\"}}"
+#define USER(name, phase)                                                                          \
+    "{\"metadata\":{\"name\":\"" name "\",\"namespace\":\"default\"},\"spec\":{\"volumes\":[{"     \
+    "\"persistentVolumeClaim\":{\"claimName\":\"db\"}}]},\"status\":{\"phase\":\"" phase "\"}}"
+#define MACHINES                                                                                   \
+    "{\"items\":[{\"node\":\"m1\",\"volumes\":[],\"discarded\":[{\"name\":\"pvc-0\",\"claim\":"    \
+    "\"persistentvolumeclaims/default/old\",\"bytes\":1048576,\"incomplete\":true,\"since\":"      \
+    "\"2026-01-31T11:00:00Z\"},{\"name\":\"pvc-9\",\"claim\":"                                     \
+    "\"persistentvolumeclaims/other/old\",\"bytes\":1,\"incomplete\":false,\"since\":"             \
+    "\"2026-01-31T11:00:00Z\"}]},{\"node\":\"m2\",\"volumes\":[{\"name\":\"pvc-1\",\"claim\":"     \
+    "\"persistentvolumeclaims/default/db\",\"bytes\":2097152,\"incomplete\":false}],"              \
+    "\"discarded\":[]}]}"
+
+START_TEST(claims_are_joined_with_machines_and_pods)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET " CLAIMS, .status = 200, .body = LIST(CLAIM "," PENDING)},
+        {.request = "GET " PODS,
+         .status = 200,
+         .body = LIST(USER("db-0", "Running") "," USER("load", "Succeeded"))},
+        {.request = "GET /shoal/v1/volumes", .status = 200, .body = MACHINES}};
+    struct fake_run run = FAKE_RUN(script, "volume", "list");
+    ck_assert_int_eq(run.code, 0);
+    ck_assert_str_eq(run.out, "CLAIM   MACHINE   SIZE   USED   USED BY   COPY OF\n"
+                              "db      m2        10Gi   2Mi    db-0      -\n"
+                              "new     -         1Gi    -      -         db\n"
+                              "\n"
+                              "OLD DATA OF   MACHINE   USED   GIVEN UP   VOLUME\n"
+                              "old           m1        >1Mi   60m ago    pvc-0\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* A user of one namespace sees the claims, but no machine's disk. */
+START_TEST(machines_may_be_forbidden)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET " CLAIMS, .status = 200, .body = LIST(CLAIM)},
+        {.request = "GET " PODS, .status = 200, .body = LIST("")},
+        {.request = "GET /shoal/v1/volumes", .status = 403, .body = "{\"message\":\"no\"}"}};
+    struct fake_run run = FAKE_RUN(script, "volume", "list", "--no-headers");
+    ck_assert_int_eq(run.code, 0);
+    ck_assert_str_eq(run.out, "db      m2        10Gi   -      -         -\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+#define MOVE "POST /shoal/v1/volumes/move?namespace=default&claim=db&machine="
+#define COPY "POST /shoal/v1/volumes/copy?namespace=default&claim=db"
+#define OWNED                                                                                      \
+    "{\"metadata\":{\"name\":\"db-0\",\"namespace\":\"default\",\"uid\":\"u1\","                   \
+    "\"ownerReferences\":[{"                                                                       \
+    "\"kind\":\"Deployment\"}]},\"spec\":{\"nodeName\":\"m2\",\"volumes\":[{"                      \
+    "\"persistentVolumeClaim\":{\"claimName\":\"db\"}}]},\"status\":{\"phase\":\"Running\"}}"
+
+/* The pods are stopped after the claim was marked, so that none starts again before the copy. */
+START_TEST(move_stops_the_pods_and_copies)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET " CLAIMS "/db", .status = 200, .body = CLAIM},
+        {.request = "GET " PODS, .status = 200, .body = LIST(OWNED)},
+        {.request = MOVE "m3", .status = 200, .body = "{\"machine\":\"m2\"}"},
+        {.request = "GET " PODS, .status = 200, .body = LIST(OWNED)},
+        {.request = "POST " PODS "/db-0/eviction", .status = 201, .body = "{}"},
+        {.request = "GET " PODS, .status = 200, .body = LIST("")},
+        {.request = COPY,
+         .status = 200,
+         .body = "{\"copiedBytes\":1}\n{\"machine\":\"m3\",\"movingTo\":\"\"}\n"}};
+    struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
+    ck_assert_int_eq(run.code, 0);
+    ck_assert_str_eq(run.out, "stopping pod/db-0\npersistentvolumeclaim/db moved to m3\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(move_that_fails_is_taken_back)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET " CLAIMS "/db", .status = 200, .body = CLAIM},
+        {.request = "GET " PODS, .status = 200, .body = LIST("")},
+        {.request = MOVE "m3", .status = 200, .body = "{\"machine\":\"m2\"}"},
+        {.request = "GET " PODS, .status = 200, .body = LIST("")},
+        {.request = COPY, .status = 200, .body = "{\"error\":\"the disk is full\"}\n"},
+        {.request = MOVE "m2", .status = 200, .body = "{\"machine\":\"m2\"}"}};
+    struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
+    ck_assert_int_eq(run.code, 1);
+    ck_assert_str_eq(run.err, "shoal: the data stays on m2: the disk is full\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* Nobody would start it again. */
+START_TEST(move_refuses_to_end_a_pod_for_good)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET " CLAIMS "/db", .status = 200, .body = CLAIM},
+        {.request = "GET " PODS,
+         .status = 200,
+         .body = LIST("{\"metadata\":{\"name\":\"db\",\"namespace\":\"default\"},\"spec\":{"
+                      "\"nodeName\":\"m2\",\"volumes\":[{\"persistentVolumeClaim\":{"
+                      "\"claimName\":\"db\"}}]}}")}};
+    struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "pod/db uses it and was applied by itself: delete it first");
+    fake_run_fini(&run);
+}
+END_TEST
+
+#define EVENT(uid) "{\"involvedObject\":{\"uid\":\"" uid "\"},\"message\":\"the disk is full\"}"
+
+/* A copy that comes later would not be of the time that its name says. */
+START_TEST(a_copy_that_fails_is_taken_back)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET " CLAIMS "/db", .status = 200, .body = CLAIM},
+        {.request = "POST " CLAIMS, .status = 201, .body = PENDING},
+        {.request = "GET " CLAIMS "/new", .status = 200, .body = PENDING},
+        {.request = "GET /api/v1/namespaces/default/events?fieldSelector=involvedObject.name%3Dnew"
+                    "%2Creason%3DProvisioningFailed",
+         .status = 200,
+         .body = LIST(EVENT("u0") "," EVENT("u1"))},
+        {.request = "DELETE " CLAIMS "/new", .status = 200, .body = "{}"}};
+    struct fake_run run = FAKE_RUN(script, "volume", "snapshot", "db", "new");
+    ck_assert_int_ne(run.code, 0);
+    ck_assert_ptr_nonnull(strstr(run.err, "the disk is full"));
+    fake_run_fini(&run);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("cli volume");
+    TCase *tcase = tcase_create("all");
+    tcase_add_test(tcase, claims_are_joined_with_machines_and_pods);
+    tcase_add_test(tcase, machines_may_be_forbidden);
+    tcase_add_test(tcase, move_stops_the_pods_and_copies);
+    tcase_add_test(tcase, move_that_fails_is_taken_back);
+    tcase_add_test(tcase, move_refuses_to_end_a_pod_for_good);
+    tcase_add_test(tcase, a_copy_that_fails_is_taken_back);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

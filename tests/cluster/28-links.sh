@@ -1,0 +1,75 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
+# Five machines on two links, with a router between them: m4 and m5 are on the far one.
+
+# A pod on every machine that serves a large file: packets of every size have to pass, and TCP never lets them be split.
+links_pods() {
+    cat <<'YAML'
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: all}
+spec:
+  selector: {matchLabels: {app: all}}
+  template:
+    metadata: {labels: {app: all}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      containers:
+        - name: main
+          image: shoal.example/busybox:1
+          command: [/bin/sh, -c, 'mkdir /www; dd if=/dev/zero of=/www/big bs=1000 count=300 2>&1; exec httpd -f -p 8080 -h /www']
+          readinessProbe: {httpGet: {path: /big, port: 8080}, periodSeconds: 1}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: all}
+spec: {type: NodePort, selector: {app: all}, ports: [{port: 80, targetPort: 8080}]}
+YAML
+}
+
+# fetch_all POD URL...: names those that do not give the whole file.
+fetch_all() {
+    machine_exec m1 shoal exec "$1" -- sh -c 'for url; do
+        [ "$(timeout 5 wget -qO- "$url" | wc -c)" = 300000 ] || echo "$url"; done' sh "${@:2}" </dev/null
+}
+
+case_machines_on_two_links() {
+    local pod name port
+    local -a urls=()
+    rm -f -- "$MACHINES_DIR/well" # the next case gets machines on one link again
+    machines_unmake
+    machines_make 6
+    machines_far m4 m5
+    for name in $(machine_names); do # as on users' machines
+        machine_exec "$name" sh -c '[ ! -e /proc/sys/net/bridge/bridge-nf-call-iptables ] || echo 0 >/proc/sys/net/bridge/bridge-nf-call-iptables'
+    done
+    cluster_start "$CLUSTER_SIZE" "${agent_flags[@]}"
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m6 sh -c 'mkdir /tmp/www && head -c 300000 /dev/zero >/tmp/www/big'
+    machine_spawn m6 page python3 -m http.server -d /tmp/www 8080
+    links_pods | machine_exec m1 shoal apply -f -
+    await_ready m1 5
+    port=$(service_get m1 all '.spec.ports[0].nodePort')
+    mapfile -t urls < <(pods m1 '.items[].status.podIP | "http://\(.):8080/big"')
+    for name in $(cluster_names); do urls+=("http://$(machine_address "$name"):$port/big"); done
+    urls+=("http://$(service_get m1 all .spec.clusterIP)/big" http://all/big "http://$(machine_address m6):8080/big")
+    for pod in $(pods m1 '.items[].metadata.name'); do
+        expect_equal "what $pod does not reach" "" "$(fetch_all "$pod" "${urls[@]}")"
+    done
+    expect_match "direct routes on one link" "via $(machine_address m2) dev eth0" "$(machine_exec m1 ip route show proto 83)"
+    expect_no_match "and only there" "via $(machine_address m4) dev eth0" "$(machine_exec m1 ip route show proto 83)"
+    # Where the kernel has no WireGuard, users are told what that means.
+    expect_equal "plain VXLAN is named" "$(machine_exec m1 ip link | grep -c ' vxshoal0')" \
+        "$(machine_exec m3 shoal net check | grep -c 'plain VXLAN')"
+
+    # The router loses what goes between the pods of two machines.
+    machine_exec m4 nft -f - <<RULES
+table ip cut {
+    chain input { type filter hook prerouting priority raw; ip saddr $(machine_address m1) udp dport { 7601, 7602 } drop; }
+}
+RULES
+    expect_fail 1 machine_exec m2 shoal net check
+    expect_match "the pair, and why" "m1 +pods +m4 +no answer within 1 s.*UDP port 760[12]" "$output"
+    expect_no_match "no others" "m[235] +pods +m" "$output"
+    machine_signal m6 page TERM
+}

@@ -1,0 +1,47 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
+# A machine that was a node for a while is what it was before.
+# shellcheck source=tests/lib/traces.sh
+source "$SHOAL_ROOT/tests/lib/traces.sh"
+
+case_a_machine_that_leaves_is_as_it_was() {
+    local before
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m6 sh -c 'nft add table ip mine; nft add chain ip mine own; nft add rule ip mine own counter accept
+        echo 0 >/proc/sys/net/ipv4/ip_forward; echo 0 >/proc/sys/net/ipv4/conf/all/accept_redirects'
+    before=$(network_of m6)
+    machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/token
+    cluster_await_members m1 6
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: guest}
+spec:
+  nodeName: m6
+  terminationGracePeriodSeconds: 1
+  containers:
+    - name: main
+      image: shoal.example/busybox:1
+      command: [httpd, -f, -p, '8080']
+      ports: [{containerPort: 8080, hostPort: 8088, hostIP: 127.0.0.1}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: front}
+spec: {type: LoadBalancer, selector: {app: nobody}, ports: [{port: 8000}]}
+YAML
+    await_ready m1 1
+    expect_match "forwarding is on" 1 "$(machine_exec m6 cat /proc/sys/net/ipv4/ip_forward)"
+    # Killed and started again, it still knows how the machine was.
+    machine_signal m6 agent KILL
+    machine_agent_start m6
+    expect_soon 10 "the next agent has the pod" eval '[[ $(machine_exec m6 shoal get pods 2>&1) == *guest*Running* ]]'
+    machine_exec m1 shoal delete pod guest
+    machine_exec m6 shoal leave
+    expect_soon 10 "its agent has ended" eval '! machine_spawned m6 agent'
+    expect_equal "the network of m6" "$before" "$(network_of m6)"
+    machine_exec m6 sh -c 'nft delete table ip mine; rm -rf /var/lib/shoal/*'
+    machine_exec m1 shoal delete service front
+    then_clean
+}

@@ -1,0 +1,60 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
+# Devices that pods ask for by name. Harmless ones of the kernel play the GPUs.
+
+# Two of them on a machine: what is read from one is endless zeros, as from the other.
+accelerators() {
+    jq -n '{cdiVersion: "0.6.0", kind: "example.com/gpu", containerEdits: {env: ["ACCELERATED=yes"]},
+        devices: [range(2) | {name: "gpu-\(.)", containerEdits: {
+            deviceNodes: [{path: "/dev/accel/\(.)", type: "c", major: 1, minor: (5 + 2 * .)}]}}]}'
+}
+accelerated_pods() {
+    cat <<'YAML'
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: train}
+spec:
+  replicas: 4
+  selector: {matchLabels: {app: train}}
+  template:
+    metadata: {labels: {app: train}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      containers:
+      - name: main
+        image: shoal.example/busybox:1
+        command: [sleep, '3600']
+        resources: {limits: {example.com/gpu: 1}}
+YAML
+}
+# node/device of each ready pod.
+accelerators_used() {
+    local pod node
+    while read -r pod node; do
+        printf '%s/%s\n' "$node" "$(machine_exec m1 shoal exec "$pod" -- sh -c 'ls /dev/accel; echo "$ACCELERATED"' | tr '\n' ' ')"
+    done < <(pods m1 '.items[] | select(ready) | .metadata.name + " " + .spec.nodeName') | sort
+}
+
+case_each_pod_has_devices_of_its_own() {
+    local n used
+    given_cluster
+    for n in 2 3; do accelerators | machine_exec "m$n" sh -c 'mkdir -p /run/cdi && cat > /run/cdi/gpu.json'; done
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    accelerated_pods | machine_exec m1 shoal apply -f -
+    await_ready m4 4
+    used=$(accelerators_used)
+    expect_equal "the devices of four pods" $'m2/0 yes \nm2/1 yes \nm3/0 yes \nm3/1 yes ' "$used"
+    expect_match "describe tells which" 'Devices: +example.com/gpu gpu-[01]' "$(machine_exec m5 shoal describe pods)"
+    machine_exec m1 shoal scale deployment train --replicas 5
+    expect_soon 10 "the fifth waits and says why" eval 'machine_exec m5 shoal status | grep -q "not enough example.com/gpu"'
+    # Whoever comes next gets what has come free, also from an agent that did not give it.
+    machine_signal m2 agent KILL
+    cluster_agent_start m2
+    machine_exec m1 shoal scale deployment train --replicas 4
+    machine_exec m1 shoal delete "$(pods m1 '[.items[] | select(.spec.nodeName == "m2")][0] | "pod/" + .metadata.name')"
+    expect_soon 15 "four again" eval '[[ $(pods_ready m1) == 4 && $(pods_count m1) == 4 ]]'
+    expect_equal "the devices afterwards" "$used" "$(accelerators_used)"
+    for n in 2 3; do machine_exec "m$n" rm -r /run/cdi; done
+    machine_exec m1 shoal delete deployment train
+    then_clean
+}

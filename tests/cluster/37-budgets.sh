@@ -1,0 +1,63 @@
+# shellcheck shell=bash
+# PodDisruptionBudgets while machines are worked on.
+
+# record_healthy FILE: how many pods are Ready as m5 sees it, a line each time, until FILE.stop is there.
+record_healthy() {
+    while [[ ! -e $1.stop ]]; do pods_ready m5 >>"$1"; done
+}
+
+# budget AMOUNT: of the pods of web.yaml.
+budget() {
+    machine_exec m2 shoal apply --ack all -f - <<YAML
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: web}
+spec: {$1, selector: {matchLabels: {app: web}}}
+YAML
+}
+
+case_a_budget_keeps_a_machine_and_lets_one_pod_go() {
+    local name sockets=()
+    given_cluster
+    sed 's|replicas: 10|replicas: 5|' "$SHOAL_ROOT/examples/web.yaml" | machine_exec m1 shoal apply -f -
+    budget 'maxUnavailable: 0'
+    await_ready m1 5
+    expect_fail 1 machine_exec m5 shoal leave --timeout 1s
+    expect_match "why it stays" 'node m5: 1 pod is still there; pod/web-.* waits: The disruption budget web needs 5 healthy' "$output"
+    expect_no_match "it takes pods again" SchedulingDisabled "$(machine_exec m1 shoal get node m5)"
+    budget 'maxUnavailable: 1'
+    for name in m1 m2 m3 m4 m5; do sockets+=("$(agent_socket "$name")"); done
+    expect_equal "evictions at five peers at once" 1 "$(python3 "$SHOAL_ROOT/tests/cluster/evict.py" "${sockets[@]}")"
+    machine_exec m1 shoal delete pdb web
+    machine_exec m1 shoal delete deployment web
+    then_clean
+}
+
+case_two_drains_at_once_share_a_budget() {
+    local seen=$MACHINES_DIR/healthy-seen recorder first second
+    given_cluster
+    # Each pod takes a moment to be Ready, so that one which went too early is missed.
+    sed 's|replicas: 10|replicas: 5|; s|^        imagePullPolicy.*|&\n        readinessProbe: {tcpSocket: {port: 8080}, initialDelaySeconds: 1, periodSeconds: 1}|' \
+        "$SHOAL_ROOT/examples/web.yaml" | machine_exec m1 shoal apply -f -
+    budget 'minAvailable: 4'
+    await_ready m5 5
+    expect_match "what may go" 'web +4 +N/A +1 ' "$(machine_exec m3 shoal get pdb)"
+    rm -f "$seen" "$seen.stop"
+    record_healthy "$seen" &
+    recorder=$!
+    machine_exec m1 shoal drain --timeout 30s m3 >"$seen.first" &
+    first=$!
+    machine_exec m2 shoal drain --timeout 30s m4 >"$seen.second" &
+    second=$!
+    wait "$first" || fail "the first drain ends with $?: $(<"$seen.first")"
+    wait "$second" || fail "the second drain ends with $?: $(<"$seen.second")"
+    : >"$seen.stop"
+    wait "$recorder"
+    expect_match "one waited, and said why" 'waits: The disruption budget web needs 4 healthy pods and has 4 currently' \
+        "$(cat "$seen.first" "$seen.second")"
+    expect_equal "the fewest that were Ready" 4 "$(sort -n "$seen" | head -n 1)"
+    machine_exec m5 shoal uncordon m3 m4
+    machine_exec m1 shoal delete pdb web
+    machine_exec m1 shoal delete deployment web
+    then_clean
+}

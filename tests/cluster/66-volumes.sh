@@ -1,0 +1,187 @@
+# shellcheck shell=bash
+# PersistentVolumeClaims: data outlives pods and machines, and pods run where it is.
+
+apply_diary() { # writes a line into its volume at each start
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: diary}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: diary}
+spec:
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: diary}}
+  template:
+    metadata: {labels: {app: diary}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      securityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 2000}
+      volumes: [{name: data, persistentVolumeClaim: {claimName: diary}}]
+      containers:
+      - name: main
+        image: shoal.example/busybox:1
+        command: [/bin/sh, -c, 'echo "start" >>/data/diary; wc -l </data/diary; ls -ln /data/diary; sleep 1000']
+        volumeMounts: [{name: data, mountPath: /data}]
+YAML
+}
+diary_says() { # LINES, of the Ready pod
+    [[ $(machine_exec "${2:-m1}" shoal logs "$(pods "${2:-m1}" '[.items[] | select(ready) | .metadata.name] | join(" ")')" | head -n 1) == "$1" ]]
+}
+diary_node() { pods m1 '[.items[] | select(ready) | .spec.nodeName] | join(" ")'; }
+
+case_a_volume_outlives_its_pods_and_keeps_them_on_its_machine() {
+    local node other
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    expect_match "what it waits for is foreseen" '1 pod waits: persistentvolumeclaim "absent" not found' "$(machine_exec m2 shoal plan -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: early}
+spec:
+  volumes: [{name: data, persistentVolumeClaim: {claimName: absent}}]
+  containers: [{name: main, image: "shoal.example/busybox:1", volumeMounts: [{name: data, mountPath: /data}]}]
+YAML
+    )"
+    apply_diary
+    expect_soon 20 "the first pod" diary_says 1
+    expect_equal "a look into it" "seen" "$(machine_exec m2 shoal debug deployment/diary --image shoal.example/busybox:1 -- echo seen)"
+    node=$(diary_node)
+    expect_match "the claim" "diary +Bound +pvc-[0-9a-f-]{36} +10Mi +RWO" "$(machine_exec m2 shoal get pvc)"
+    expect_match "the volume" "10Mi +RWO +Delete +Bound +default/diary" "$(machine_exec m2 shoal get pv)"
+    machine_exec m1 shoal delete pod --all
+    expect_soon 20 "its successor finds the data" diary_says 2
+    expect_equal "the machine" "$node" "$(diary_node)"
+    expect_match "the list" "diary +$node +10Mi +[0-9.]+[A-Za-z]* +diary-" "$(machine_exec m4 shoal volume list)"
+    other=m1; [[ $node != m1 ]] || other=m2
+    machine_power_off "$node"
+    expect_soon 30 "the pod waits for its machine" diary_waits "$other" "$node"
+    machine_power_on "$node"
+    cluster_agent_start "$node"
+    expect_soon 40 "the data is back with the machine" diary_says 3 "$other"
+    machine_exec m3 shoal delete deployment/diary pvc/diary
+    expect_soon 10 "the volume goes with its claim" no_volumes
+    then_clean
+}
+diary_waits() { machine_exec "$1" shoal describe deployment diary | grep -q "the data of its claim \"diary\" is on $2, which is down"; }
+no_volumes() { [[ -z $(machine_exec m2 shoal get pv -o name) ]]; }
+
+case_a_volume_moves_with_its_data() {
+    local node other said
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    apply_diary
+    expect_soon 20 "the first pod" diary_says 1
+    node=$(diary_node)
+    other="m4"; [[ $node != m4 ]] || other="m3"
+    # The other machine cannot take it: everything is as before.
+    machine_exec "$other" sh -c 'mv /var/lib/shoal/volumes /var/lib/shoal/away 2>/dev/null; : >/var/lib/shoal/volumes'
+    said=$(! machine_exec m5 shoal volume move diary "$other" 2>&1)
+    expect_match "the failure" "the data stays on $node: .*Not a directory" "$said"
+    expect_soon 20 "the pod goes on where it was" diary_says 2
+    expect_equal "the machine" "$node" "$(diary_node)"
+    machine_exec "$other" sh -c 'rm /var/lib/shoal/volumes; mv /var/lib/shoal/away /var/lib/shoal/volumes 2>/dev/null; :'
+    said=$(machine_exec m5 shoal volume move diary "$other" 2>&1)
+    expect_match "the answer" "persistentvolumeclaim/diary moved to $other" "$said"
+    expect_soon 20 "the pod finds its data" diary_says 3
+    expect_equal "the new machine" "$other" "$(diary_node)"
+    expect_match "the owner of its files" "1000 +2000 .*/data/diary" "$(machine_exec m1 shoal logs deploy/diary)"
+    expect_match "the volume's machine" "$other" "$(machine_exec m2 shoal get pv -o jsonpath='{.items[0].spec.nodeAffinity.required.nodeSelectorTerms[0].matchExpressions[0].values[0]}')"
+    machine_exec m3 shoal delete deployment/diary pvc/diary
+    then_clean
+}
+
+case_a_claim_begins_with_the_data_of_a_snapshot() {
+    local node
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    apply_diary
+    expect_soon 20 "the first pod" diary_says 1
+    node=$(diary_node)
+    expect_equal "the answer" "persistentvolumeclaim/monday is a copy of diary" "$(machine_exec m5 shoal volume snapshot diary monday)"
+    expect_match "the list" "monday +$node +10Mi +[0-9.]+[A-Za-z]* +- +diary" "$(machine_exec m4 shoal volume list)"
+    machine_exec m1 shoal delete deployment/diary pvc/diary
+    machine_exec m2 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: tuesday}
+spec:
+  terminationGracePeriodSeconds: 0
+  volumes: [{name: data, persistentVolumeClaim: {claimName: tuesday}}]
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [/bin/sh, -c, 'ls -ln /data/diary; cat /data/diary; sleep 1000']
+    volumeMounts: [{name: data, mountPath: /data}]
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: tuesday}
+spec:
+  accessModes: [ReadWriteOnce]
+  resources: {requests: {storage: 10Mi}}
+  dataSource: {kind: PersistentVolumeClaim, name: monday}
+YAML
+    expect_soon 20 "the pod finds the data" _tuesday_says ' 1000 +2000 .*/data/diary start$'
+    machine_exec m1 shoal delete pod/tuesday pvc/tuesday pvc/monday
+    then_clean
+}
+_tuesday_says() { machine_exec m3 shoal logs tuesday | tr '\n' ' ' | sed 's/ $//' | grep -qE "$1"; }
+
+case_a_claim_gets_the_folder_that_a_user_describes() {
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    machine_exec m3 sh -c 'mkdir -p /var/lib/photos; echo "of m3" >/var/lib/photos/name'
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: photos}
+spec:
+  capacity: {storage: 10Gi}
+  accessModes: [ReadWriteMany]
+  storageClassName: manual
+  local: {path: /var/lib/photos}
+  nodeAffinity:
+    required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [m3]}]}]}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: photos}
+spec: {accessModes: [ReadWriteMany], storageClassName: manual, resources: {requests: {storage: 3Gi}}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: more}
+spec: {accessModes: [ReadWriteMany], storageClassName: manual, resources: {requests: {storage: 3Gi}}}
+YAML
+    _photos_pod first photos
+    expect_soon 20 "the pod sees the folder of m3" _photos_says first "of m3"
+    expect_match "the volume" "photos +10Gi +RWX +Retain +Bound" "$(machine_exec m2 shoal get pv)"
+    _photos_pod second more
+    expect_soon 20 "the folder is taken" _photos_waits second 'no PersistentVolume fits its claim "more"'
+    machine_exec m1 shoal delete pod/first pod/second pvc/photos pvc/more pv/photos
+    expect_equal "the user's file" "of m3" "$(machine_exec m3 cat /var/lib/photos/name)"
+    then_clean
+}
+_photos_pod() { # NAME CLAIM
+    machine_exec m2 shoal apply -f - <<YAML
+apiVersion: v1
+kind: Pod
+metadata: {name: $1}
+spec:
+  terminationGracePeriodSeconds: 0
+  volumes:
+  - {name: photos, persistentVolumeClaim: {claimName: $2, readOnly: true}}
+  - name: scratch
+    ephemeral: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}}
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [/bin/sh, -c, 'cat /photos/name; touch /scratch/x && ! touch /photos/x && sleep 1000']
+    volumeMounts: [{name: photos, mountPath: /photos}, {name: scratch, mountPath: /scratch}]
+YAML
+}
+_photos_says() { [[ $(machine_exec m4 shoal logs "$1" 2>/dev/null | head -n 1) == "$2" ]]; }
+_photos_waits() { machine_exec m4 shoal describe pod "$1" | grep -qF "$2"; }

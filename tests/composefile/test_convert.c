@@ -1,0 +1,219 @@
+/* What Compose files become. `shop.yaml` has what people use most; COMPOSEFILE_GOLDEN_UPDATE=1
+ * writes its result anew. Everything that comes out must be a manifest that `shoal apply` takes. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/base64.h"
+#include "composefile/composefile.h"
+#include "spec/field.h"
+#include "spec/load.h"
+#include "spec/yaml_out.h"
+
+#define SERVICE(fields) "services:\n  web:\n    image: i\n" fields
+
+/* ---- a world with few files and variables */
+
+static struct buf said;
+
+static const char *variable(void *context, const char *name)
+{
+    (void)context;
+    return strcmp(name, "SET") == 0 ? "value" : strcmp(name, "EMPTY") == 0 ? "" : NULL;
+}
+
+static void resolve(void *context, const char *path, struct buf *ret_path)
+{
+    (void)context;
+    buf_printf(ret_path, "/project/%s", path);
+}
+
+static int read_files(void *context, const char *path, bool *ret_folder, json_t **ret_files,
+                      struct error *error)
+{
+    static const struct {
+        const char *path, *name, *content;
+    } files[] = {
+        {"./nginx.conf", "nginx.conf", "events {}\n"},
+        {"./start.sh", "start.sh", "#!/bin/sh\n"},
+        {"./conf.d", "a.conf", "server {}\n"},
+        {"./variables", "variables", "# of the shop\nPORT=8000\nexport NAME='two words'\n"},
+        {"./password", "password", "secret"}};
+    (void)context;
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        struct buf encoded = BUF_INIT;
+        if (strcmp(files[i].path, path) != 0)
+            continue;
+        base64_encode((struct bytes){(const uint8_t *)files[i].content, strlen(files[i].content)},
+                      &encoded);
+        *ret_files = json_pack("{s:s}", files[i].name, buf_text(&encoded));
+        *ret_folder = strcmp(path, "./conf.d") == 0;
+        buf_fini(&encoded);
+        return 0;
+    }
+    return error_set(error, ERROR_NOT_FOUND, "there is no %s", path);
+}
+
+static void say(void *context, bool note, struct spec_position position, const char *path,
+                const char *message)
+{
+    (void)context;
+    buf_printf(&said, "%u:%u %s%s: %s\n", position.line, position.column, note ? "note: " : "",
+               path, message);
+}
+
+/* NULL: it was refused. */
+static json_t *convert(const char *text)
+{
+    static const char *const profiles[] = {"debug"};
+    const struct composefile_options options = {
+        .project = "shop", .profiles = profiles, .profiles_count = 1};
+    const struct composefile_world world = {
+        .variable = variable, .resolve = resolve, .read = read_files, .say = say};
+    json_t *objects = NULL;
+    buf_clear(&said);
+    int result = composefile_convert(text, strlen(text), &options, &world, &objects);
+    ck_assert(result == 0 ? objects != NULL : objects == NULL);
+    return objects;
+}
+
+static void assert_applies(json_t *objects)
+{
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        struct spec_object object = {.canonical = NULL};
+        struct spec_issues issues;
+        json_t *json = json_deep_copy(json_array_get(objects, i));
+        int result = spec_load_json(json, NULL, &object, &issues);
+        ck_assert_msg(result == 0, "%s %s: %s: %s", field_text(json, "kind"),
+                      field_text(json, "metadata.name"),
+                      issues.count > 0 ? issues.items[0].path : "",
+                      issues.count > 0 ? issues.items[0].message : "");
+        spec_object_fini(&object);
+        spec_issues_fini(&issues);
+        json_decref(json);
+    }
+}
+
+/* ---- the golden file */
+
+static void read_golden(const char *name, struct buf *text)
+{
+    char piece[4096];
+    size_t size_bytes = 0;
+    char path[512];
+    (void)snprintf(path, sizeof(path), "%s/%s", FOLDER, name);
+    FILE *file = fopen(path, "re");
+    ck_assert_msg(file != NULL, "%s", path);
+    while ((size_bytes = fread(piece, 1, sizeof(piece), file)) > 0)
+        buf_append(text, piece, size_bytes);
+    (void)fclose(file);
+}
+
+START_TEST(shop)
+{
+    struct buf source = BUF_INIT, wanted = BUF_INIT, made = BUF_INIT;
+    struct error error = ERROR_INIT;
+    read_golden("shop.yaml", &source);
+    json_t *objects = convert(buf_text(&source));
+    ck_assert_msg(objects != NULL, "%s", buf_text(&said));
+    assert_applies(objects);
+    for (size_t i = 0; i < json_array_size(objects); i++)
+        ck_assert_int_eq(spec_yaml_write(json_array_get(objects, i), &made, &error), 0);
+    buf_printf(&made, "---\n# %s", "What it says:\n");
+    buf_append_text(&made, buf_text(&said));
+    if (getenv("COMPOSEFILE_GOLDEN_UPDATE") != NULL) {
+        FILE *file = fopen(FOLDER "/shop.expected", "we");
+        ck_assert_ptr_nonnull(file);
+        (void)fwrite(made.data, 1, made.size_bytes, file);
+        (void)fclose(file);
+    }
+    read_golden("shop.expected", &wanted);
+    ck_assert_str_eq(buf_text(&made), buf_text(&wanted));
+    json_decref(objects);
+    buf_fini(&source);
+    buf_fini(&wanted);
+    buf_fini(&made);
+}
+END_TEST
+
+/* ---- single fields */
+
+static const struct {
+    const char *text;
+    const char *said; /* a part of it; "" when nothing may be said */
+    bool refused;
+} cases[] = {
+    {"services: [a]", "`services:`, a map", true},
+    {"image: nginx", "unknown field", true},
+    {"a: [", "not valid YAML", true},
+    {"services: {web: {}}", "needs an `image` or a `build`", true},
+    {SERVICE("    imagee: x\n"), "4:5 services.web.imagee: unknown field; did you mean image?",
+     true},
+    {SERVICE("    x-mine: 1\n    container_name: c\n"), "", false},
+    {SERVICE("    ports: '80:80'\n"), "web.ports: must be a list", true},
+    {SERVICE("    volumes: ['./conf.d:/c:z,ro']\n"), "", false},
+    {SERVICE("    ports: ['a:b']\n"), "write it as PUBLISHED:CONTAINER", true},
+    {SERVICE("    ports: ['3000-3010:3000-3005']\n"), "write it as PUBLISHED:CONTAINER", true},
+    {SERVICE("    volumes: ['data:/data']\n"), "'data' must stand under `volumes:`", true},
+    {SERVICE("    volumes: [/var/run/docker.sock:/s]\n"), "no Docker on the machines", false},
+    {SERVICE("    volumes: ['./large:/large']\n"), "./large must be on each machine", false},
+    {SERVICE("    volumes: ['./password:/etc/password']\n"), "", false},
+    {SERVICE("    mem_limit: many\n"), "no size such as 512m", true},
+    {SERVICE("    stop_grace_period: 1x\n"), "no duration such as 1m30s", true},
+    {SERVICE("    user: postgres\n"), "a pod takes numbers", false},
+    {SERVICE("    environment: [A=$SET, 'B=${EMPTY:-b}', 'C=${NONE-c}', 'D=$$E']\n"), "", false},
+    {SERVICE("    environment: [A=$NONE]\n"), "NONE is not set", false},
+    {SERVICE("    environment: ['A=${NONE:?say it}']\n"), "NONE must be set: say it", true},
+    {SERVICE("    environment: ['A=${']\n"), "write ${NAME}", true},
+    {SERVICE("    command: \"a 'b\"\n"), "a quote has no end", true},
+    {SERVICE("    profiles: [debug]\n"), "", false},
+    {SERVICE("    profiles: [other]\n"), "--profile adds", false},
+    {SERVICE("    deploy: {placement: {constraints: [disk]}}\n"), "node.labels.NAME == VALUE",
+     true},
+    {SERVICE("    deploy: {mode: everywhere}\n"), "there are replicated, global", true},
+    {SERVICE("    network_mode: 'service:db'\n"), "belong into one pod", true},
+    {SERVICE("    env_file: none\n"), "there is no none", true},
+    {SERVICE("    env_file: [{path: none, required: false}]\n"), "", false},
+};
+
+START_TEST(fields)
+{
+    json_t *objects = convert(cases[_i].text);
+    ck_assert_msg((objects == NULL) == cases[_i].refused, "%s%s", cases[_i].text, buf_text(&said));
+    if (cases[_i].said[0] == '\0')
+        ck_assert_str_eq(buf_text(&said), "");
+    ck_assert_msg(strstr(buf_text(&said), cases[_i].said) != NULL, "%s%s", cases[_i].text,
+                  buf_text(&said));
+    assert_applies(objects);
+    json_decref(objects);
+}
+END_TEST
+
+/* Kubernetes would put a value for $(NAME); Compose passes it on as it is. */
+START_TEST(references_stay)
+{
+    json_t *objects = convert(SERVICE("    command: [sh, -c, 'echo $$(A) $$(date)']\n"
+                                      "    environment: {A: 1}\n"));
+    const json_t *containers =
+        field_at(json_array_get(objects, 0), "spec.template.spec.containers");
+    const json_t *words = json_object_get(json_array_get(containers, 0), "args");
+    ck_assert_str_eq(json_string_value(json_array_get(words, 2)), "echo $$(A) $(date)");
+    json_decref(objects);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("composefile");
+    TCase *tcase = tcase_create("convert");
+    tcase_add_test(tcase, shop);
+    tcase_add_loop_test(tcase, fields, 0, sizeof(cases) / sizeof(cases[0]));
+    tcase_add_test(tcase, references_stay);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

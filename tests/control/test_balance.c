@@ -1,0 +1,142 @@
+/* proto/placement.md 12: machines that come back get work; workloads that fill machines. */
+#include <stdlib.h>
+
+#include "world.h"
+
+#define NEVER "\"shoal.dev/rebalance\":\"never\""
+#define PACK  "\"shoal.dev/placement\":\"pack\""
+
+static struct world world;
+
+static void setup(void)
+{
+    world_init(&world, 5);
+}
+static void teardown(void)
+{
+    world_fini(&world);
+}
+
+static void apply_twenty(const char *annotation, const char *pod)
+{
+    for (uint32_t i = 1; i <= 10; i++)
+        world_apply_other(&world, 0, i,
+                          &(struct world_spec){.replicas = 2,
+                                               .image = (int)i,
+                                               .cpu = "300m",
+                                               .annotation = annotation,
+                                               .pod = pod});
+}
+
+/* Twenty pods on four machines, and then on five. */
+static void given_an_empty_node(const char *annotation, const char *pod, uint32_t away_ms)
+{
+    world_run(&world, 10000);
+    world_kill(&world, 4);
+    apply_twenty(annotation, pod);
+    world_run(&world, away_ms);
+    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).ready, 20);
+    world_restart(&world, 4, false, NULL);
+    world_watch(&world);
+}
+
+START_TEST(who_comes_back_gets_its_share_and_nobody_stops_first)
+{
+    given_an_empty_node(NULL, NULL, _i == 0 ? 5000 : 1500);
+    world_run(&world, 10000);
+    ck_assert_uint_ge(world_count(&world, -1, 4).ready, 3);
+    world_run(&world, 70000);
+    ck_assert_uint_eq(world_count(&world, -1, 4).ready, 4);
+    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 20);
+    ck_assert_uint_eq(world.ready_min, 20);
+    ck_assert_uint_le(world.pods_started, 25); /* 1.3 times the four that it takes */
+    for (int image = 1; image <= 10; image++)
+        for (size_t i = 0; i < 5; i++)
+            ck_assert_uint_le(world_count(&world, image, i).pods, 1);
+}
+END_TEST
+
+START_TEST(who_was_drained_gets_its_share_again)
+{
+    world_run(&world, 10000);
+    world_cordon(&world, 4, true);
+    apply_twenty(NULL, NULL);
+    world_run(&world, 60000);
+    ck_assert_uint_eq(world_count(&world, -1, 4).pods, 0);
+    world_watch(&world);
+    world_cordon(&world, 4, false);
+    world_run(&world, 10000);
+    ck_assert_uint_ge(world_count(&world, -1, 4).ready, 3);
+    world_run(&world, 70000);
+    ck_assert_uint_eq(world_count(&world, -1, 4).ready, 4);
+    ck_assert_uint_eq(world.ready_min, 20);
+    ck_assert_uint_le(world.pods_started, 25);
+}
+END_TEST
+
+START_TEST(what_shall_stay_or_has_data_stays)
+{
+    given_an_empty_node(_i == 0 ? NEVER : NULL,
+                        _i == 1 ? "\"volumes\":[{\"name\":\"v\",\"emptyDir\":{}}]," : NULL, 5000);
+    world_run(&world, 70000);
+    ck_assert_uint_eq(world_count(&world, -1, 4).pods, 0);
+    ck_assert_uint_eq(world.pods_started, 20);
+}
+END_TEST
+
+/* All offers are lost; counts those that a node makes to get rid of a pod, wherever it goes. */
+static bool offers_are_lost(const struct world *seen, size_t to, const struct wire_message *message)
+{
+    (void)seen;
+    (void)to;
+    if (message->type != WIRE_MESSAGE_OFFER)
+        return false;
+    world.judged += !message->as.offer.balances;
+    return true;
+}
+
+START_TEST(what_the_new_machine_does_not_take_stays)
+{
+    given_an_empty_node(NULL, NULL, 5000);
+    world.is_lost = offers_are_lost;
+    world_run(&world, 70000);
+    ck_assert_uint_eq(world_count(&world, -1, 4).pods, 0);
+    ck_assert_uint_eq(world.judged, 0);
+}
+END_TEST
+
+/* Four fit a machine. */
+START_TEST(what_packs_fills_one_machine_after_another)
+{
+    uint32_t used = 0, full = 0;
+    world_apply(&world, 0,
+                &(struct world_spec){.replicas = 9, .image = 1, .cpu = "1", .annotation = PACK});
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 9);
+    for (size_t i = 0; i < 5; i++) {
+        used += world_count(&world, 1, i).pods > 0;
+        full += world_count(&world, 1, i).pods == 4;
+    }
+    ck_assert_uint_eq(used, 3);
+    ck_assert_uint_eq(full, 2);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("balance");
+    TCase *tcase = tcase_create("balance");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_set_timeout(tcase, 60);
+    tcase_add_loop_test(tcase, who_comes_back_gets_its_share_and_nobody_stops_first, 0, 2);
+    tcase_add_test(tcase, who_was_drained_gets_its_share_again);
+    tcase_add_loop_test(tcase, what_shall_stay_or_has_data_stays, 0, 2);
+    tcase_add_test(tcase, what_the_new_machine_does_not_take_stays);
+    tcase_add_test(tcase, what_packs_fills_one_machine_after_another);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

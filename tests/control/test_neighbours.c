@@ -1,0 +1,246 @@
+/* proto/placement.md 9: rules about other pods. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "control_internal.h"
+#include "world.h"
+
+#define HOST "\"topologyKey\":\"kubernetes.io/hostname\""
+#define ZONE "\"topologyKey\":\"topology.kubernetes.io/zone\""
+#define ALL  "\"labelSelector\":{\"matchLabels\":{\"app\":\"w\"}}" /* of all workloads here */
+#define REQUIRE(kind, term)                                                                        \
+    "\"affinity\":{\"" kind "\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{" term "}]}" \
+    "},"
+#define PREFER(kind, term)                                                                         \
+    "\"affinity\":{\"" kind "\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{"           \
+    "\"weight\":10,\"podAffinityTerm\":{" term "}}]}},"
+#define SPREAD(term) "\"topologySpreadConstraints\":[{\"maxSkew\":1," term "}],"
+
+static struct world world;
+
+/* Six nodes in three zones. */
+static void setup(void)
+{
+    world_init(&world, 6);
+    world_label(&world, 2);
+}
+static void teardown(void)
+{
+    world_fini(&world);
+}
+
+static uint32_t ready_in_zone(int image, size_t zone)
+{
+    return world_count(&world, image, 2 * zone).ready +
+           world_count(&world, image, 2 * zone + 1).ready;
+}
+
+static uint32_t most_in_a_zone(int image)
+{
+    uint32_t most = 0;
+    for (size_t zone = 0; zone < 3; zone++)
+        most = ready_in_zone(image, zone) > most ? ready_in_zone(image, zone) : most;
+    return most;
+}
+
+/* What has no place waits with the reason, and gets one when another pod goes. */
+START_TEST(pods_that_must_be_apart_are)
+{
+    char why[512];
+    struct world_spec spec = {
+        .replicas = 5, .image = 1, .pod = REQUIRE("podAntiAffinity", ALL "," ZONE)};
+    world_apply(&world, 0, &spec);
+    world_run(&world, 20000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 3);
+    ck_assert_uint_eq(most_in_a_zone(1), 1);
+    ck_assert_uint_eq(world.pods_started, 3); /* nothing came and went */
+    struct control_view view = {.now = {.boot_ms = 1000 + world.now_ms},
+                                .store = world.nodes[5].store,
+                                .members = world.nodes[5].members,
+                                .members_count = world.nodes[5].members_count,
+                                .disk_late_boot_ms = BOOT_MS_NEVER,
+                                .may_heal = true};
+    uint32_t waiting = 0;
+    for (uint32_t i = 0; i < 5; i++)
+        waiting += strstr(control_why(world.nodes[5].control, &view, world.workload_uid, i, why,
+                                      sizeof(why)),
+                          "podAntiAffinity") != NULL;
+    ck_assert_uint_eq(waiting, 2);
+    /* A node of each zone is left: the dead one's pod finds its place there. */
+    for (size_t i = 0; i < 6; i++)
+        if (world_count(&world, 1, i).ready > 0) {
+            world_kill(&world, i);
+            break;
+        }
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 3);
+    ck_assert_uint_eq(most_in_a_zone(1), 1);
+}
+END_TEST
+
+/* The rule of one holds for the other, too, whoever comes first. */
+START_TEST(one_rule_keeps_both_apart)
+{
+    const struct world_spec with = {
+        .replicas = 2, .image = 1, .pod = REQUIRE("podAntiAffinity", ALL "," ZONE)};
+    const struct world_spec without = {.replicas = 6, .image = 2};
+    world_apply_other(&world, 0, 1, _i == 0 ? &with : &without);
+    world_run(&world, 1000);
+    world_apply_other(&world, 3, 2, _i == 0 ? &without : &with);
+    world_run(&world, 20000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, _i == 0 ? 2 : 0);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 6);
+    for (size_t zone = 0; zone < 3; zone++)
+        ck_assert(ready_in_zone(1, zone) == 0 || ready_in_zone(2, zone) == 0);
+}
+END_TEST
+
+START_TEST(pods_go_where_those_are_that_they_must_be_near)
+{
+    world_apply_other(
+        &world, 0, 2,
+        &(struct world_spec){.replicas = 3,
+                             .image = 2,
+                             .pod = REQUIRE("podAffinity", "\"labelSelector\":{\"matchLabels\":{"
+                                                           "\"own\":\"w-1\"}}," ZONE)});
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 0);
+    world_apply_other(&world, 1, 1, &(struct world_spec){.replicas = 1, .image = 1});
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 3);
+    for (size_t zone = 0; zone < 3; zone++)
+        ck_assert_uint_eq(ready_in_zone(2, zone), ready_in_zone(1, zone) * 3);
+}
+END_TEST
+
+START_TEST(what_prefers_is_heeded_and_refuses_nothing)
+{
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 1});
+    world_run(&world, 500);
+    world_apply_other(
+        &world, 2, 2,
+        &(struct world_spec){.replicas = 2,
+                             .image = 2,
+                             .pod = _i == 0 ? PREFER("podAffinity", ALL "," HOST)
+                                            : PREFER("podAffinity",
+                                                     "\"labelSelector\":{\"matchLabels\":{"
+                                                     "\"own\":\"nobody\"}}," HOST)});
+    world_run(&world, 500);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 2);
+    uint32_t together = 0;
+    for (size_t i = 0; i < 6; i++)
+        if (world_count(&world, 1, i).ready > 0)
+            together = world_count(&world, 2, i).ready;
+    ck_assert_uint_eq(together, _i == 0 ? 2 : 0);
+}
+END_TEST
+
+/* A zone comes back empty: pods go there, one after the other, and new ones start first. */
+START_TEST(a_spread_that_is_broken_mends)
+{
+    world_kill(&world, 4);
+    world_kill(&world, 5);
+    world_apply(&world, 0,
+                &(struct world_spec){
+                    .replicas = 6,
+                    .image = 1,
+                    .pod = SPREAD("\"whenUnsatisfiable\":\"DoNotSchedule\"," ALL "," ZONE)});
+    world_run(&world, 1000);
+    ck_assert_uint_eq(ready_in_zone(1, 0), 3);
+    ck_assert_uint_eq(ready_in_zone(1, 1), 3);
+    world_restart(&world, 4, false, NULL);
+    world_label(&world, 2);
+    world_watch(&world);
+    world_run(&world, 60000);
+    for (size_t zone = 0; zone < 3; zone++)
+        ck_assert_uint_eq(ready_in_zone(1, zone), 2);
+    ck_assert_uint_eq(world.ready_min, 6);
+    ck_assert_uint_eq(world.pods_started, 8);
+}
+END_TEST
+
+/* Two peers place pods at the same moment that must not meet; both start. The younger one goes. */
+START_TEST(pods_that_met_by_accident_part)
+{
+    static const char pod[] = REQUIRE("podAntiAffinity", ALL "," ZONE);
+    for (size_t i = 2; i < 6; i++)
+        world_kill(&world, i);
+    if (_i == 1)
+        world_label(&world, 1);
+    for (size_t i = 0; i < 2; i++)
+        world.lost_news[i] = true;
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 1, .pod = pod});
+    world_run(&world, 1500);
+    world_apply_other(&world, 1, 2, &(struct world_spec){.replicas = 1, .image = 2, .pod = pod});
+    world_run(&world, 1500);
+    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).ready, 2);
+    world.lost_news[0] = world.lost_news[1] = false;
+    if (_i == 1) { /* the labels came later: what runs goes on */
+        world_label(&world, 2);
+        world_run(&world, 10000);
+        ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).ready, 2);
+        return;
+    }
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 0);
+}
+END_TEST
+
+static bool offers_are_lost(const struct world *seen, size_t to, const struct wire_message *message)
+{
+    (void)seen;
+    (void)to;
+    return message->type == WIRE_MESSAGE_OFFER;
+}
+
+/* The only node that could take it dies, and then the pod gets a new template: it is replaced where
+ * it is, and does not wait for ever for another node. */
+START_TEST(a_rollout_replaces_a_pod_that_was_to_move)
+{
+    static const char pod[] = REQUIRE("podAntiAffinity", ALL "," ZONE);
+    static const char may_stop[] = "{\"rollingUpdate\":{\"maxUnavailable\":1}}";
+    for (size_t i = 2; i < 6; i++)
+        world_kill(&world, i);
+    world.lost_news[0] = world.lost_news[1] = true;
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 1, .pod = pod});
+    world_run(&world, 1500);
+    world_apply_other(&world, 1, 2, &(struct world_spec){.replicas = 1, .image = 2, .pod = pod});
+    world_run(&world, 1500);
+    world.lost_news[0] = world.lost_news[1] = false;
+    world.is_lost = offers_are_lost;
+    world_restart(&world, 2, false, NULL);
+    world_label(&world, 2);
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 2, 1).ready, 1);
+    world_kill(&world, 2);
+    world_apply_other(
+        &world, 1, 2,
+        &(struct world_spec){.replicas = 1, .image = 3, .pod = pod, .strategy = may_stop});
+    world_run(&world, 1000);
+    world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 0, .image = 1, .pod = pod});
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 1);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("neighbours");
+    TCase *tcase = tcase_create("rules about other pods");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_set_timeout(tcase, 60);
+    tcase_add_test(tcase, pods_that_must_be_apart_are);
+    tcase_add_loop_test(tcase, one_rule_keeps_both_apart, 0, 2);
+    tcase_add_test(tcase, pods_go_where_those_are_that_they_must_be_near);
+    tcase_add_loop_test(tcase, what_prefers_is_heeded_and_refuses_nothing, 0, 2);
+    tcase_add_test(tcase, a_spread_that_is_broken_mends);
+    tcase_add_loop_test(tcase, pods_that_met_by_accident_part, 0, 2);
+    tcase_add_test(tcase, a_rollout_replaces_a_pod_that_was_to_move);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,224 @@
+/* StatefulSets: in which order their pods start, change and stop, and that each name runs once. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "control_internal.h"
+#include "world.h"
+
+static struct world world;
+
+static void setup(void)
+{
+    world_init(&world, 5);
+}
+static void teardown(void)
+{
+    world_fini(&world);
+}
+
+/* Bit i: member i has a pod, or one that is Ready, of that image (-1: any). */
+struct members {
+    const struct wire_claim *claims[WORLD_PODS_MAX];
+    uint32_t there, ready;
+};
+
+static bool note_member(void *context, const struct wire_claim *claim)
+{
+    struct members *members = context;
+    ck_assert_uint_lt(claim->slot.ordinal, 32);
+    members->there |= 1U << claim->slot.ordinal;
+    members->ready |= (uint32_t)claim->ready << claim->slot.ordinal;
+    members->claims[claim->slot.ordinal] = claim;
+    return true;
+}
+
+static struct members members(void)
+{
+    struct members members = {.there = 0};
+    size_t at = 0;
+    while (!world.nodes[at].on)
+        at++;
+    store_each_claim_of(world.nodes[at].store, world.workload_uid, note_member, &members);
+    return members;
+}
+
+static void await(uint32_t ready, uint64_t ms)
+{
+    for (uint64_t i = 0; i < ms && (members().ready != ready || members().there != ready); i++)
+        world_run(&world, 1);
+    ck_assert_msg(members().ready == ready && members().there == ready, "there %x, ready %x",
+                  members().there, members().ready);
+}
+
+START_TEST(members_start_in_order_or_at_once)
+{
+    world_apply_statefulset(&world, 0, 1, 4,
+                            _i == 0 ? "" : "\"podManagementPolicy\":\"Parallel\",");
+    bool at_once = false;
+    while (members().ready != 0xf && world.now_ms < 5000) {
+        struct members now = members();
+        at_once = at_once || now.there >> 1 > now.ready;
+        world_run(&world, 1);
+    }
+    ck_assert_int_eq(at_once, _i == 1);
+    ck_assert_uint_eq(members().ready, 0xf);
+    ck_assert_int_eq(memcmp(members().claims[3]->pod_name.data, "s-3", 3), 0);
+}
+END_TEST
+
+START_TEST(the_last_member_stops_first)
+{
+    world.grace_ms = 100;
+    world_apply_statefulset(&world, 0, 1, 4, "");
+    await(0xf, 5000);
+    world_apply_statefulset(&world, 1, 1, 1, "");
+    uint32_t seen = 0xf;
+    for (; members().there != 1 && world.now_ms < 9000; world_run(&world, 1)) {
+        uint32_t there = members().there;
+        ck_assert_msg(there == 0xf || there == 7 || there == 3, "%x", there);
+        seen &= there;
+    }
+    ck_assert_uint_eq(seen, 3);
+    await(1, 1000);
+}
+END_TEST
+
+START_TEST(names_begin_where_users_say)
+{
+    world_apply_statefulset(&world, 0, 1, 4, "");
+    await(0xf, 5000);
+    uint8_t uid[16];
+    memcpy(uid, members().claims[2]->pod_uid, sizeof(uid));
+    world_apply_statefulset(&world, 0, 1, 4, "\"ordinals\":{\"start\":2},"); /* 2 and 3 stay */
+    await(0x3c, 9000);
+    ck_assert_mem_eq(uid, members().claims[2]->pod_uid, sizeof(uid));
+}
+END_TEST
+
+/* Mutation: `stopping` does not grow in advance(); all four stop at once. */
+START_TEST(an_update_goes_from_the_last_to_the_first)
+{
+    world_apply_statefulset(&world, 0, 1, 4, "");
+    await(0xf, 5000);
+    world_watch(&world);
+    world.broken[2] = true;
+    world_apply_statefulset(&world, 1, 2, 4, "");
+    world_run(&world, 3000);
+    ck_assert_uint_eq(members().ready, 7); /* the new version does not work: it goes no further */
+    world_apply_statefulset(&world, 1, 3, 4, "");
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 4);
+    ck_assert_uint_eq(world.ready_min, 3);
+    ck_assert_uint_eq(world.pods_max, 4);
+}
+END_TEST
+
+static const struct {
+    const char *members;
+    uint32_t updated, ready_min;
+} updates[] = {
+    {"\"updateStrategy\":{\"rollingUpdate\":{\"partition\":3}},", 1, 3},
+    {"\"updateStrategy\":{\"rollingUpdate\":{\"maxUnavailable\":2}},", 4, 2},
+    {"\"updateStrategy\":{\"type\":\"OnDelete\"},", 0, 4},
+};
+
+START_TEST(an_update_goes_as_far_as_users_say)
+{
+    world_apply_statefulset(&world, 0, 1, 4, "");
+    await(0xf, 5000);
+    world_watch(&world);
+    world_apply_statefulset(&world, 1, 2, 4, updates[_i].members);
+    world_run(&world, 5000);
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, updates[_i].updated);
+    ck_assert_uint_eq(world.ready_min, updates[_i].ready_min);
+    /* A member that is made anew has the template that it should have. */
+    size_t holder = 0;
+    const struct wire_claim *claim = world_claim_of_slot(&world, 0, 0, &holder);
+    world_pod_lost(&world, holder, claim->pod_uid);
+    world_run(&world, 5);
+    await(0xf, 3000);
+    uint32_t on_delete = _i == 2;
+    ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, updates[_i].updated + on_delete);
+}
+END_TEST
+
+/* Mutation: lease_allows says yes. */
+START_TEST(the_heir_waits_until_the_name_is_free)
+{
+    char why[512];
+    size_t holder = 0;
+    world_apply_statefulset(&world, 0, 1, 1, "");
+    await(1, 3000);
+    (void)world_claim_of_slot(&world, 0, 0, &holder);
+    world_kill(&world, holder);
+    size_t at = holder == 0 ? 1 : 0;
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, -1, at).pods, 0);
+    ck_assert_uint_eq(members().there, 1);
+    ck_assert_uint_eq(members().ready, 0);
+    struct world_node *node = &world.nodes[at];
+    const struct control_view view = {.store = node->store,
+                                      .members = node->members,
+                                      .members_count = node->members_count,
+                                      .may_heal = true};
+    ck_assert_ptr_nonnull(
+        strstr(control_why(node->control, &view, world.workload_uid, 0, why, sizeof(why)),
+               "s-0 may still run on"));
+    await(1, 8000);
+}
+END_TEST
+
+/* Else its keeper would end it, and nothing would start it again. */
+START_TEST(a_member_of_an_earlier_version_keeps_its_lease_when_the_agent_restarts)
+{
+    static const char with_data[] =
+        "\"updateStrategy\":{\"type\":\"OnDelete\"},\"volumeClaimTemplates\":[{\"metadata\":{"
+        "\"name\":\"v\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{"
+        "\"requests\":{\"storage\":\"1Gi\"}}}}],";
+    size_t holder = 0;
+    world_apply_statefulset(&world, 0, 1, 1, "");
+    await(1, 3000);
+    (void)world_claim_of_slot(&world, 0, 0, &holder);
+    world_apply_statefulset(&world, 0, 2, 1, with_data);
+    world_run(&world, 1000);
+    world_restart(&world, holder, true, NULL);
+    world_run(&world, 30000);
+    ck_assert_uint_eq(world_count(&world, 1, holder).ready, 1);
+    ck_assert_uint_gt(world.leases[0].until_ms, world.now_ms);
+}
+END_TEST
+
+START_TEST(without_a_majority_a_member_ends_in_time)
+{
+    world_apply_statefulset(&world, 0, 1, 1, "");
+    await(1, 3000);
+    world.no_majority = true;
+    world_run(&world, 5000); /* a short cut does no harm */
+    ck_assert_uint_eq(members().ready, 1);
+    world_run(&world, 9000);
+    ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 0);
+    world.no_majority = false;
+    await(1, 3000);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("control: statefulset");
+    TCase *tcase = tcase_create("statefulset");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, members_start_in_order_or_at_once, 0, 2);
+    tcase_add_test(tcase, the_last_member_stops_first);
+    tcase_add_test(tcase, names_begin_where_users_say);
+    tcase_add_test(tcase, an_update_goes_from_the_last_to_the_first);
+    tcase_add_loop_test(tcase, an_update_goes_as_far_as_users_say, 0, 3);
+    tcase_add_test(tcase, the_heir_waits_until_the_name_is_free);
+    tcase_add_test(tcase, a_member_of_an_earlier_version_keeps_its_lease_when_the_agent_restarts);
+    tcase_add_test(tcase, without_a_majority_a_member_ends_in_time);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

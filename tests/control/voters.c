@@ -1,0 +1,45 @@
+/* The world's voters: one list of leases, which they grant as long as they have a majority. */
+#include <string.h>
+
+#include "world.h"
+
+static struct world_lease *lease_of(struct world *world, struct bytes name)
+{
+    struct world_lease *lease = world->leases;
+    ck_assert_uint_lt(name.size_bytes, sizeof(lease->name));
+    while (lease->name[0] != '\0' && (strlen(lease->name) != name.size_bytes ||
+                                      memcmp(lease->name, name.data, name.size_bytes) != 0))
+        ck_assert(++lease < world->leases + WORLD_LEASES_MAX);
+    memcpy(lease->name, name.data, name.size_bytes);
+    return lease;
+}
+
+static bool holds(const struct world_lease *lease, struct bytes holder)
+{
+    return strlen(lease->holder) == holder.size_bytes &&
+           memcmp(lease->holder, holder.data, holder.size_bytes) == 0;
+}
+
+void voters_ask(struct world *world, struct control *control, boot_ms_t now_boot_ms,
+                const struct control_lease_request *request)
+{
+    struct control_lease_answer answer = {.ticket = request->ticket};
+    struct world_lease *lease = lease_of(world, request->name);
+    bool is_free = lease->holder[0] == '\0' || world->now_ms > lease->until_ms;
+    if (!world->no_majority && request->verb == CONTROL_LEASE_RELEASE) {
+        if (holds(lease, request->holder))
+            lease->holder[0] = '\0';
+    } else if (!world->no_majority && (is_free || holds(lease, request->holder))) {
+        memcpy(lease->holder, request->holder.data, request->holder.size_bytes);
+        lease->holder[request->holder.size_bytes] = '\0';
+        lease->until_ms = world->now_ms + request->duration_ms;
+        answer.outcome = CONTROL_LEASE_GRANTED;
+        answer.token = 1;
+        answer.until_boot_ms = now_boot_ms + request->duration_ms;
+    } else if (!world->no_majority) {
+        answer.outcome = CONTROL_LEASE_TAKEN;
+        answer.holder = (struct bytes){(const uint8_t *)lease->holder, strlen(lease->holder)};
+    }
+    if (answer.ticket != 0)
+        control_leased(control, &answer, now_boot_ms);
+}

@@ -1,0 +1,252 @@
+/* Made-up machines: folders with what the kernel, NVIDIA's driver and CDI files would show. */
+#include <check.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/architecture.h"
+#include "device/device.h"
+#include "dirtree/dirtree.h"
+
+static char root[64];
+
+static void make_folders(char *path)
+{
+    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        ck_assert(mkdir(path, 0755) == 0 || errno == EEXIST);
+        *slash = '/';
+    }
+}
+
+static void put(const char *path, const char *text)
+{
+    char full[512];
+    (void)snprintf(full, sizeof(full), "%s%s", root, path);
+    make_folders(full);
+    FILE *file = fopen(full, "w");
+    ck_assert_ptr_nonnull(file);
+    ck_assert(fputs(text, file) >= 0);
+    ck_assert_int_eq(fclose(file), 0);
+}
+
+static void put_link(const char *path, const char *to)
+{
+    char full[512];
+    (void)snprintf(full, sizeof(full), "%s%s", root, path);
+    make_folders(full);
+    ck_assert_int_eq(symlink(to, full), 0);
+}
+
+static void setup(void)
+{
+    (void)snprintf(root, sizeof(root), "/tmp/shoal-test-device-XXXXXX");
+    ck_assert_ptr_nonnull(mkdtemp(root));
+}
+
+static void teardown(void)
+{
+    int dir_fd = open("/tmp", O_PATH | O_DIRECTORY);
+    ck_assert_int_eq(dirtree_remove(dir_fd, root + strlen("/tmp/")), 0);
+    ck_assert_int_eq(close(dir_fd), 0);
+}
+
+/* Two GPUs, listed by the kernel in the other order. */
+static void put_gpus(void)
+{
+    put("/proc/devices",
+        "Character devices:\n  1 mem\n195 nvidia\n195 nvidiactl\n511 nvidia-uvm\n\n"
+        "Block devices:\n  8 sd\n");
+    put("/proc/driver/nvidia/version",
+        "NVRM version: NVIDIA UNIX Open Kernel Module for x86_64  550.54.14  Release Build\n"
+        "GCC version: gcc 12.2.0\n");
+    put("/proc/driver/nvidia/gpus/0000:0a:00.0/information",
+        "Model: \t\t NVIDIA A100\nIRQ:   \t\t 90\nGPU UUID: \t GPU-bbbb\nBus Type: \t PCIe\n"
+        "Device Minor: \t 1\n");
+    put("/proc/driver/nvidia/gpus/0000:3b:00.0/information",
+        "Model: \t\t NVIDIA A100\nGPU UUID: \t GPU-????????\nDevice Minor: \t 0\n");
+    put(ARCHITECTURE_LIBRARIES "/libcuda.so.550.54.14", "elf");
+    put_link(ARCHITECTURE_LIBRARIES "/libcuda.so.1", "libcuda.so.550.54.14");
+    put_link(ARCHITECTURE_LIBRARIES "/libcuda.so", "libcuda.so.1");
+    put(ARCHITECTURE_LIBRARIES "/libnvidia-ml.so.550.54.14", "elf");
+    put(ARCHITECTURE_LIBRARIES "/libc.so.6", "elf");
+    put("/usr/bin/nvidia-smi", "elf");
+}
+
+static const struct device_file *file_at(const struct device_edits *edits, const char *target)
+{
+    for (size_t i = 0; i < edits->files_count; i++)
+        if (strcmp(edits->files[i].target, target) == 0)
+            return &edits->files[i];
+    return NULL;
+}
+
+static const struct device_node *node_at(const struct device_edits *edits, const char *path)
+{
+    for (size_t i = 0; i < edits->nodes_count; i++)
+        if (strcmp(edits->nodes[i].path, path) == 0)
+            return &edits->nodes[i];
+    return NULL;
+}
+
+START_TEST(nothing_is_there)
+{
+    struct device_table table;
+    device_table_find(root, &table);
+    ck_assert_uint_eq(table.kinds_count, 0);
+    ck_assert_str_eq(buf_text(&table.troubles), "");
+    device_table_fini(&table);
+}
+END_TEST
+
+START_TEST(the_drivers_gpus_are_found)
+{
+    struct device_table table;
+    put_gpus();
+    device_table_find(root, &table);
+    const struct device_kind *gpus = device_table_get(&table, "nvidia.com/gpu");
+    ck_assert_ptr_nonnull(gpus);
+    ck_assert_str_eq(buf_text(&table.troubles), "");
+    ck_assert_uint_eq(gpus->count, 2);
+    ck_assert_str_eq(gpus->items[0].name, "0000:3b:00.0"); /* its UUID is not known yet */
+    ck_assert_str_eq(gpus->items[1].name, "GPU-bbbb");
+    ck_assert_str_eq(gpus->list_variable, "NVIDIA_VISIBLE_DEVICES");
+    /* Each brings its own device file and no other's. */
+    ck_assert_uint_eq(gpus->items[1].edits.nodes_count, 1);
+    const struct device_node *own = node_at(&gpus->items[1].edits, "/dev/nvidia1");
+    ck_assert(own != NULL && own->major == 195 && own->minor == 1 && !own->block);
+    const struct device_node *memory = node_at(&gpus->common, "/dev/nvidia-uvm");
+    ck_assert(memory != NULL && memory->major == 511 && memory->minor == 0);
+    ck_assert_ptr_null(node_at(&gpus->common, "/dev/nvidia0"));
+    /* The library by all of its names, which lead to the one file. */
+    static const char *const names[] = {"libcuda.so", "libcuda.so.1", "libcuda.so.550.54.14"};
+    for (size_t i = 0; i < 3; i++) {
+        const struct device_file *file = file_at(&gpus->common, names[i]);
+        ck_assert(file != NULL && file->library);
+        ck_assert_ptr_nonnull(strstr(file->source, "/libcuda.so.550.54.14"));
+    }
+    ck_assert_ptr_nonnull(file_at(&gpus->common, "libnvidia-ml.so.550.54.14"));
+    ck_assert_ptr_null(file_at(&gpus->common, "libc.so.6"));
+    ck_assert_ptr_nonnull(file_at(&gpus->common, "/usr/bin/nvidia-smi"));
+    device_table_fini(&table);
+}
+END_TEST
+
+START_TEST(what_is_missing_is_said)
+{
+    struct device_table table;
+    put_gpus();
+    put("/proc/driver/nvidia/version", "NVRM version: NVIDIA UNIX x86_64 Kernel Module  535.1.2\n");
+    put("/proc/devices", "Character devices:\n195 nvidia-frontend\n");
+    device_table_find(root, &table);
+    ck_assert_uint_eq(device_table_get(&table, "nvidia.com/gpu")->count, 2);
+    ck_assert_ptr_nonnull(strstr(buf_text(&table.troubles), "modprobe nvidia-uvm"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&table.troubles), "version 535.1.2"));
+    device_table_fini(&table);
+}
+END_TEST
+
+START_TEST(described_devices_are_found)
+{
+    struct device_table table;
+    put("/usr/lib/libexample.so.2", "elf");
+    put("/etc/cdi/example.yaml",
+        "cdiVersion: 0.6.0\nkind: example.com/fpga\ncontainerEdits:\n  env: [EXAMPLE=yes]\n"
+        "  deviceNodes: [{path: /dev/control, type: c, major: 240, minor: 9}]\n"
+        "  mounts: [{hostPath: /usr/lib/libexample.so.2, containerPath: "
+        "/usr/lib/libexample.so.2}]\n"
+        "devices:\n"
+        "- name: '0'\n  containerEdits: {deviceNodes: [{path: /dev/f0, type: c, major: 240, minor: "
+        "0}]}\n"
+        "- name: '1'\n  containerEdits: {deviceNodes: [{path: /dev/f1, type: b, major: 240, minor: "
+        "1,"
+        " fileMode: 0640, gid: 44}]}\n"
+        "- name: uuid-of-1\n  containerEdits: {deviceNodes: [{path: /dev/f1, type: b, major: 240,"
+        " minor: 1}]}\n"
+        "- name: all\n  containerEdits: {deviceNodes: [{path: /dev/f0, type: c, major: 240, minor: "
+        "0},"
+        " {path: /dev/f1, type: b, major: 240, minor: 1}]}\n");
+    put("/run/cdi/more.json",
+        "{\"cdiVersion\": \"0.6.0\", \"kind\": \"example.com/fpga\", \"devices\": [{\"name\": "
+        "\"2\","
+        " \"containerEdits\": {\"deviceNodes\": [{\"path\": \"/dev/f2\", \"type\": \"c\","
+        " \"major\": 240, \"minor\": 2}]}}]}");
+    device_table_find(root, &table);
+    ck_assert_str_eq(buf_text(&table.troubles), "");
+    ck_assert_uint_eq(table.kinds_count, 1);
+    const struct device_kind *fpgas = device_table_get(&table, "example.com/fpga");
+    ck_assert(fpgas != NULL && fpgas->count == 3);
+    ck_assert_str_eq(fpgas->items[0].name, "2");
+    ck_assert_str_eq(fpgas->items[2].name, "1");
+    const struct device_node *second = &fpgas->items[2].edits.nodes[0];
+    ck_assert(second->block && second->gid == 44 && second->mode == 0640);
+    ck_assert_str_eq(fpgas->common.variables[0].value, "yes");
+    ck_assert(file_at(&fpgas->common, "libexample.so.2")->library);
+    device_table_fini(&table);
+}
+END_TEST
+
+static const char *const bad_files[] = {
+    "kind: example.com/x\ndevices: [", /* no YAML */
+    "kind: nonsense\n",
+    "kind: example.com/x\ncontainerEdits: {deviceNodes: [{path: /etc/passwd}]}\n",
+    "kind: example.com/x\ncontainerEdits: {deviceNodes: [{path: /dev/../etc/x, type: c, major: "
+    "1}]}\n",
+    "kind: example.com/x\ncontainerEdits: {deviceNodes: [{path: /dev/missing}]}\n",
+    "kind: example.com/x\ncontainerEdits: {mounts: [{hostPath: relative, containerPath: /x}]}\n",
+    "kind: example.com/x\ncontainerEdits: {mounts: [{hostPath: /missing, containerPath: /x}]}\n",
+    "kind: example.com/x\ncontainerEdits: {env: [NOTHING]}\n",
+};
+
+START_TEST(a_bad_file_costs_only_its_own)
+{
+    struct device_table table;
+    put("/etc/cdi/bad.yaml", bad_files[_i]);
+    put("/etc/cdi/good.yaml",
+        "kind: example.com/good\ndevices: [{name: a, containerEdits: {env: [A=1]}}]\n");
+    device_table_find(root, &table);
+    ck_assert_ptr_nonnull(strstr(buf_text(&table.troubles), "/etc/cdi/bad.yaml: "));
+    ck_assert_uint_eq(device_table_get(&table, "example.com/good")->count, 1);
+    const struct device_kind *bad = device_table_get(&table, "example.com/x");
+    ck_assert(bad == NULL || bad->count == 0);
+    device_table_fini(&table);
+}
+END_TEST
+
+START_TEST(libraries_go_where_the_image_looks)
+{
+    char first[512], second[512];
+    const char *const layers[] = {first, second};
+    put("/first/etc/x", "");
+    put("/second" ARCHITECTURE_LIBRARIES "/libc.so.6", "");
+    (void)snprintf(first, sizeof(first), "%s/first", root);
+    (void)snprintf(second, sizeof(second), "%s/second", root);
+    ck_assert_str_eq(device_library_dir(layers, 2), ARCHITECTURE_LIBRARIES);
+    ck_assert_str_eq(device_library_dir(layers, 1), "/usr/lib64");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("device");
+    TCase *cases = tcase_create("device");
+    tcase_add_checked_fixture(cases, setup, teardown);
+    tcase_add_test(cases, nothing_is_there);
+    tcase_add_test(cases, the_drivers_gpus_are_found);
+    tcase_add_test(cases, what_is_missing_is_said);
+    tcase_add_test(cases, described_devices_are_found);
+    tcase_add_loop_test(cases, a_bad_file_costs_only_its_own, 0,
+                        (int)(sizeof(bad_files) / sizeof(bad_files[0])));
+    tcase_add_test(cases, libraries_go_where_the_image_looks);
+    suite_add_tcase(suite, cases);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

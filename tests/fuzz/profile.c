@@ -1,0 +1,21 @@
+/* Seccomp profiles of a machine's owner: any text is compiled or refused, and what is compiled fits
+ * the kernel. */
+#include "seccomp/own.h"
+
+#include <stdlib.h>
+
+#include "seccomp/profile.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
+{
+    struct buf program = BUF_INIT;
+    struct error error = ERROR_INIT;
+    int result = seccomp_own_compile((struct bytes){data, size_bytes}, 0, &program, &error);
+    if (result == 0 && (program.size_bytes == 0 || program.size_bytes > SECCOMP_BPF_BYTES_MAX))
+        abort();
+    if (result < 0 && error.code == ERROR_NONE)
+        abort();
+    buf_fini(&program);
+    return 0;
+}

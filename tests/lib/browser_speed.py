@@ -1,0 +1,149 @@
+"""The dashboard beside a thousand pods of a Deployment `crowd`: browser_speed.py LINK. On each page: how long until a change is
+seen, and how evenly it moves while somebody scrolls and while a hundred pods come and go."""
+import json
+import sys
+import time
+
+from chromium import await_text, complaints, open_browser, shoal
+
+SEEN_S_MAX = 1
+FRAME_MS_MAX = 50  # of 95 in 100; a frame of the screen is 17 ms
+TASK_MS_MAX = 200  # for so long at most the page answers nobody
+
+PROBE = """
+window.probe = { seen: 0, tasks: [] };
+new PerformanceObserver((list) => probe.tasks.push(...list.getEntries().map((entry) => entry.duration))).observe({ type: 'longtask' });
+probe.expect = (word) => {
+  if (document.querySelector('main').textContent.includes(word)) throw new Error(`${word} is there already`);
+  probe.seen = 0;
+  const look = () => {
+    if (!document.querySelector('main').textContent.includes(word)) return;
+    watch.disconnect();
+    requestAnimationFrame(() => { probe.seen = Date.now(); });
+  };
+  const watch = new MutationObserver(look);
+  watch.observe(document.body, { subtree: true, childList: true, characterData: true });
+};
+// Calls `step` with the time since it began, once a frame for `ms`, and then `done` with how long frames took.
+probe.frames = (ms, step, done) => {
+  const frames = [];
+  let begin, before;
+  const next = (now) => {
+    if (begin !== undefined) frames.push(now - before);
+    begin ??= now;
+    before = now;
+    if (now - begin > ms) return done(frames);
+    step(now - begin);
+    requestAnimationFrame(next);
+  };
+  requestAnimationFrame(next);
+};
+"""
+# As fast as a finger throws a page. A long table scrolls by itself.
+SCROLL = "probe.frames(3000, (ms) => (document.querySelector('.long') ?? document.documentElement).scrollTo(0, ms * 6), arguments[0])"
+CROWD = "workload/Deployment/default/crowd"
+STAY = "probe.frames(6000, () => {}, arguments[0])"
+
+
+def pod(name):
+    return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": {
+        "terminationGracePeriodSeconds": 0,
+        "containers": [{"name": "main", "image": "shoal.example/busybox:1", "command": ["sleep", "100000"]}]}})
+
+
+class Visit:
+    """A page, and what was wrong with it."""
+
+    def __init__(self, browser, link):
+        self.browser, self.page, self.faults = browser, link.split("?")[0], []
+
+    def open(self, place):
+        self.browser.get(f"{self.page}#/{place}")
+        time.sleep(1.5)
+
+    def judge(self, what, value, unit, limit):
+        print(f"figures: {what} {value:.2f} {unit}")
+        if value > limit:
+            self.faults.append(f"{what}: {value:.2f} {unit}, more than {limit}")
+
+    def sees(self, title, place, word, change):
+        """From before the command is given until the word is drawn; the command's own time is not held against the page.
+        `change` may return the time from which to count."""
+        self.open(place)
+        self.browser.execute_script("probe.expect(arguments[0])", word)
+        begin = time.time()
+        told = change()
+        ended = time.time()
+        since = told if isinstance(told, float) else begin
+        while not (seen := self.browser.execute_script("return probe.seen")):
+            if time.time() - ended > 15:
+                sys.exit(f"{title}: {word!r} is not seen")
+            time.sleep(0.02)
+        self.judge(f"{title}: seen after", seen / 1000 - since, "s", SEEN_S_MAX + ended - since)
+
+    def moves(self, title, script):
+        self.browser.execute_script("probe.tasks = []; scrollTo(0, 0)")
+        frames = sorted(self.browser.execute_async_script(script))
+        tasks = self.browser.execute_script("return probe.tasks")
+        self.judge(f"{title}: 95 of 100 frames within", frames[int(0.95 * len(frames))], "ms", FRAME_MS_MAX)
+        self.judge(f"{title}: busy at a stretch", max(tasks, default=0), "ms", TASK_MS_MAX)
+
+
+def scale(count):
+    shoal("scale", "deployment/crowd", "--replicas", str(count))
+
+
+def await_doubt():
+    """Asks the test for a machine that falls silent. What counts is when the agent doubts it."""
+    with open("/run/doubt", "w", encoding="ascii"):
+        pass
+    while "suspect" not in shoal("gossip", "status"):
+        pass
+    return time.time()
+
+
+def see_changes(visit, count):
+    one, two = (f"new-{time.time_ns() // 1000000 + i}" for i in range(2))  # nothing has told of them yet
+    visit.sees("workload", CROWD, f"/{count - 1} ready", lambda: scale(count - 1))
+    visit.sees("overview", "", one, lambda: shoal("apply", "-f", "-", given=pod(one)))
+    visit.sees("pod", f"pod/default/{one}", "not there", lambda: shoal("delete", "pod", one))
+    visit.sees("events", "events", two, lambda: shoal("apply", "-f", "-", given=pod(two)))
+    visit.sees("machine", "machine/m2", "takes no new pods", lambda: shoal("cordon", "m2"))
+    shoal("uncordon", "m2")
+    visit.sees("jobs", "jobs", one, lambda: shoal("create", "job", one, "--image=shoal.example/busybox:1", "--", "true"))
+    visit.sees("pipelines", "pipelines", one, lambda: shoal("pipeline", "run", "prices", "--name", one))
+    visit.sees("run", f"run/default/{two}", "Steps", lambda: shoal("pipeline", "run", "prices", "--name", two))
+    scale(count)
+
+
+def main():
+    link = sys.argv[1]
+    browser = open_browser()
+    try:
+        since = time.monotonic()
+        browser.get(link)
+        await_text(browser, "Machines", 60)
+        browser.execute_script(PROBE)
+        visit = Visit(browser, link)
+        print(f"figures: first page after {time.monotonic() - since:.2f} s")
+        count = int(shoal("get", "deployment", "crowd", "-o", "jsonpath={.spec.replicas}"))
+        see_changes(visit, count)
+        for title, place in {"overview": "", "workload": CROWD, "machine": "machine/m1", "events": "events"}.items():
+            visit.open(place)
+            visit.moves(f"{title}, scrolled", SCROLL)
+        for title, place in {"overview": "", "workload": CROWD}.items():
+            visit.open(place)
+            scale(count - 100)
+            visit.moves(f"{title}, while pods go", STAY)
+            scale(count)
+            visit.moves(f"{title}, while pods come", STAY)
+        visit.sees("gossip", "gossip", "suspect", await_doubt)
+        # What a machine's pods use is missing (404) while it is too busy to answer.
+        visit.faults += [entry for entry in complaints(browser) if "/metrics.k8s.io/" not in entry]
+    finally:
+        browser.quit()
+    if visit.faults:
+        sys.exit("\n".join(visit.faults))
+
+
+main()

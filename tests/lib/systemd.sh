@@ -1,0 +1,28 @@
+# shellcheck shell=bash
+# The machines of machines.sh have no systemd, so `shoal install` finds programs that do the same for one service. Sourced after
+# machines.sh.
+
+# shellcheck disable=SC2034 # For the caller.
+# What a shell there has as PATH: what was installed comes first.
+SYSTEMD_PATH=/run/systemd/bin:/usr/local/bin:/usr/sbin:/usr/bin
+
+# systemd_make NAME: for that machine. It notes what it is told in /run/systemd/calls.
+systemd_make() {
+    machine_exec "$1" bash -c 'mkdir -p /run/systemd/{system,bin} /etc/systemd/system && mount -t tmpfs none /usr/local/bin'
+    machine_exec "$1" install -m 755 /dev/stdin /run/systemd/bin/systemctl <<'BASH'
+#!/bin/bash
+echo "$*" >>/run/systemd/calls
+pid=$(cat /run/systemd/pid 2>/dev/null)
+case $* in
+*is-active*) kill -0 "$pid" 2>/dev/null ;;
+restart*)
+    ! kill "$pid" 2>/dev/null || while kill -0 "$pid" 2>/dev/null; do sleep 0.05; done
+    source /etc/shoal/agent.conf
+    line=$(sed -n 's/^ExecStart=//p' /etc/systemd/system/shoal.service)
+    PATH=/usr/sbin:/usr/bin setsid ${line/\$SHOAL_AGENT/$SHOAL_AGENT} </dev/null >>/run/systemd/log 2>&1 &
+    echo $! >/run/systemd/pid
+    ;;
+esac
+BASH
+    machine_exec "$1" install -m 755 /dev/stdin /run/systemd/bin/journalctl <<<$'#!/bin/sh\nexec tail -n 3 /run/systemd/log'
+}

@@ -1,0 +1,168 @@
+/* Containers with a seccomp profile of the machine's own. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "common/fs.h"
+#include "rig.h"
+
+/* What a start takes would end its process, but the profile is for the program. */
+#define STRICT                                                                                     \
+    "{\"defaultAction\": \"SCMP_ACT_ALLOW\", \"syscalls\": [{\"names\": [\"execveat\", "           \
+    "\"setresuid\", \"setgroups\", \"capset\", \"seccomp\"], \"action\": "                         \
+    "\"SCMP_ACT_KILL_PROCESS\"}, {\"names\": [\"mkdir\", \"mkdirat\"], \"action\": "               \
+    "\"SCMP_ACT_ERRNO\", \"errnoRet\": 95}]}"
+#define OPEN "{\"defaultAction\": \"SCMP_ACT_ALLOW\"}"
+
+static struct rig rig;
+
+static void write_profile(const char *name, const char *text)
+{
+    char path[300];
+    snprintf(path, sizeof(path), "%s/seccomp/folder", rig.data_dir);
+    ck_assert_int_eq(fs_make_dirs(path, 0700), 0);
+    snprintf(path, sizeof(path), "%s/seccomp/%s", rig.data_dir, name);
+    ck_assert_int_eq(fs_write_text(path, text, 0600), 0);
+}
+
+static void set_up(void)
+{
+    rig_init(&rig);
+    rig_open(&rig);
+    write_profile("folder/strict.json", STRICT);
+}
+
+static void tear_down(void)
+{
+    rig_fini(&rig);
+}
+
+static void make_spec(struct rig_spec *spec, unsigned number, const char *profile,
+                      const char *script)
+{
+    rig_script(&rig, spec, number, script);
+    spec->containers[0].seccomp = RUNTIME_SECCOMP_OWN;
+    spec->containers[0].seccomp_profile = profile;
+    spec->containers[0].no_new_privs = true;
+}
+
+static void expect_log(const char *expected)
+{
+    rig_wait_terminated(&rig, 1);
+    char *text = rig_log(&rig, 1, NULL);
+    ck_assert_msg(strcmp(text, expected) == 0, "\"%s\", not \"%s\" %s", text, expected,
+                  rig_pod(&rig, 1)->containers[0].last.message);
+    mem_free(text);
+}
+
+START_TEST(a_profile_is_for_the_program_alone)
+{
+    struct rig_spec spec;
+    make_spec(&spec, 1, "folder/strict.json",
+              "mkdir /x 2>&1; grep Seccomp: /proc/self/status; id -u; ls /proc/self/fd | wc -l");
+    spec.containers[0].run_as_uid = spec.containers[0].run_as_gid = 33;
+    rig_start(&rig, &spec);
+    expect_log("mkdir: can't create directory '/x': Operation not supported\nSeccomp:\t2\n33\n4\n");
+}
+END_TEST
+
+/* Without no_new_privs only who still has all rights can install a filter. */
+START_TEST(a_program_that_may_gain_rights_has_it_too)
+{
+    struct rig_spec spec;
+    write_profile("open.json", OPEN);
+    make_spec(&spec, 1, "open.json", "grep -e Seccomp: -e NoNewPrivs /proc/self/status");
+    spec.containers[0].no_new_privs = false;
+    spec.containers[0].run_as_uid = 33;
+    rig_start(&rig, &spec);
+    expect_log("NoNewPrivs:\t0\nSeccomp:\t2\n");
+}
+END_TEST
+
+static bool is_ready(struct rig *the_rig, void *user)
+{
+    (void)user;
+    return rig_pod(the_rig, 1)->status.ready;
+}
+
+/* Also when the file has changed meanwhile, and another agent has come. */
+START_TEST(who_enters_later_has_the_same)
+{
+    static const char *const check[] = {"/bin/sh", "-c", "test -e /go && ! mkdir /x"};
+    struct rig_spec spec;
+    make_spec(&spec, 1, "folder/strict.json", "sleep 1; touch /go; exec sleep 1000");
+    spec.containers[0].readiness_probe =
+        (struct runtime_probe){.action = {RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 3},
+                               .period_ms = 50,
+                               .timeout_ms = 5000};
+    rig_start(&rig, &spec);
+    rig_wait_running(&rig, 1);
+    write_profile("folder/strict.json", OPEN);
+    rig_close(&rig);
+    rig_open(&rig);
+    rig_wait(&rig, is_ready, NULL, "no folder made by who enters");
+}
+END_TEST
+
+static bool waits_because(struct rig *the_rig, void *user)
+{
+    const char *const *message = user;
+    const struct runtime_container_status *container = &rig_pod(the_rig, 1)->containers[0];
+    return container->state == RUNTIME_CONTAINER_WAITING &&
+           strcmp(container->reason, "CreateContainerError") == 0 &&
+           strstr(container->message, *message) != NULL;
+}
+
+static void expect_waiting(const char *message)
+{
+    rig_wait(&rig, waits_because, &message, message);
+}
+
+START_TEST(a_container_waits_for_its_profile)
+{
+    struct rig_spec spec;
+    make_spec(&spec, 1, "late.json", "echo here");
+    rig_start(&rig, &spec);
+    expect_waiting("seccomp profile late.json: this node has no such file in");
+    write_profile("late.json", "{\n\"defaultAction\": \"SCMP_ACT_ALOW\"}");
+    expect_waiting("seccomp profile late.json: the profile: defaultAction");
+    write_profile("late.json", OPEN);
+    expect_log("here\n");
+}
+END_TEST
+
+/* Nor does a link lead out of the folder. */
+START_TEST(a_profile_is_a_file_of_the_folder)
+{
+    struct rig_spec spec;
+    char path[300], outside[300];
+    snprintf(outside, sizeof(outside), "%s/outside.json", rig.dir);
+    ck_assert_int_eq(fs_write_text(outside, OPEN, 0600), 0);
+    snprintf(path, sizeof(path), "%s/seccomp/link.json", rig.data_dir);
+    ck_assert_int_eq(symlink(outside, path), 0);
+    make_spec(&spec, 1, _i == 0 ? "link.json" : "folder", "true");
+    rig_start(&rig, &spec);
+    expect_waiting(_i == 0 ? "no such file" : "no file that can be read");
+}
+END_TEST
+
+static Suite *suite(void)
+{
+    Suite *s = suite_create("runtime_confined");
+    TCase *c = tcase_create("profiles");
+    tcase_set_timeout(c, 120);
+    tcase_add_checked_fixture(c, set_up, tear_down);
+    tcase_add_test(c, a_profile_is_for_the_program_alone);
+    tcase_add_test(c, a_program_that_may_gain_rights_has_it_too);
+    tcase_add_test(c, who_enters_later_has_the_same);
+    tcase_add_test(c, a_container_waits_for_its_profile);
+    tcase_add_loop_test(c, a_profile_is_a_file_of_the_folder, 0, 2);
+    suite_add_tcase(s, c);
+    return s;
+}
+
+int main(int argc, char **argv)
+{
+    return rig_main(argc, argv, suite);
+}

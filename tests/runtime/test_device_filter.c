@@ -1,0 +1,89 @@
+/* What the kernel makes of the program for devices, in a cgroup v2 of the test's own. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <check.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/wait.h>
+
+#include "cgroup/device_filter.h"
+#include "common/fs.h"
+
+static char group[256], below[300], folder[64];
+
+static void set_up(void)
+{
+    const char *mount_point =
+        access("/sys/fs/cgroup/unified", F_OK) == 0 ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
+    snprintf(group, sizeof(group), "%s/shoal-test-%d", mount_point, (int)getpid());
+    snprintf(below, sizeof(below), "%s/below", group);
+    snprintf(folder, sizeof(folder), "/tmp/shoal-test-%d", (int)getpid());
+    ck_assert_int_eq(mkdir(group, 0755), 0);
+    ck_assert_int_eq(mkdir(below, 0755), 0);
+    ck_assert_int_eq(mkdir(folder, 0755), 0);
+}
+
+static void tear_down(void)
+{
+    ck_assert_int_eq(rmdir(below), 0);
+    ck_assert_int_eq(rmdir(group), 0);
+    ck_assert_int_eq(rmdir(folder), 0);
+}
+
+/* errno of opening a new node of that device in a process of the group; 0: it worked. */
+static int open_in(const char *directory, unsigned major, unsigned minor)
+{
+    char procs[400], path[128];
+    int status = 0;
+    snprintf(procs, sizeof(procs), "%s/cgroup.procs", directory);
+    snprintf(path, sizeof(path), "%s/%u.%u", folder, major, minor);
+    pid_t child = fork();
+    if (child == 0) {
+        if (fs_put_text(procs, "0") < 0 || mknod(path, S_IFCHR | 0666, makedev(major, minor)) < 0)
+            _exit(255);
+        _exit(open(path, O_RDONLY | O_CLOEXEC) < 0 ? errno : 0);
+    }
+    ck_assert_int_eq(waitpid(child, &status, 0), child);
+    ck_assert_int_eq(unlink(path), 0);
+    ck_assert(WIFEXITED(status) && WEXITSTATUS(status) != 255);
+    return WEXITSTATUS(status);
+}
+
+START_TEST(only_what_is_allowed_can_be_opened)
+{
+    const struct runtime_device kmsg = {.path = "/dev/kmsg", .major = 1, .minor = 11, .mode = 0600};
+    const struct runtime_container plain = {.name = "plain"};
+    const struct runtime_container with = {.name = "with", .devices = &kmsg, .devices_count = 1};
+    struct device_rule rules[DEVICE_RULES_MAX];
+    struct error error = ERROR_INIT;
+    ck_assert_msg(device_filter_try(group, &error) == 0, "%s", error.message);
+    ck_assert_int_eq(open_in(below, 1, 11), 0);
+    ck_assert_int_eq(device_filter_attach(group, rules, device_rules_of(&with, rules), &error), 0);
+    ck_assert_int_eq(open_in(below, 1, 11), 0);
+    ck_assert_int_eq(open_in(below, 1, 3), 0);
+    ck_assert_int_eq(open_in(below, 1, 1), EPERM);
+    /* A group below can only lose. */
+    ck_assert_int_eq(device_filter_attach(below, rules, device_rules_of(&plain, rules), &error), 0);
+    ck_assert_int_eq(open_in(below, 1, 11), EPERM);
+    ck_assert_int_eq(open_in(below, 1, 3), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("runtime_device_filter");
+    TCase *c = tcase_create("filter");
+    tcase_add_checked_fixture(c, set_up, tear_down);
+    tcase_add_test(c, only_what_is_allowed_can_be_opened);
+    suite_add_tcase(s, c);
+    SRunner *runner = srunner_create(s);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,357 @@
+/* What is mounted for a pod, or by one: the files of images, and mounts that others see. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+
+#include "base/memory.h"
+#include "common/fs.h"
+#include "rig.h"
+
+static struct rig rig;
+static char top[256], bottom[256];
+static const char *const layers[] = {top, bottom};
+
+static void write_file(const char *layer, const char *name, const char *text, mode_t mode)
+{
+    char path[400];
+    snprintf(path, sizeof(path), "%s/%s", layer, name);
+    *strrchr(path, '/') = '\0';
+    ck_assert_int_eq(fs_make_dirs(path, 0755), 0);
+    path[strlen(path)] = '/';
+    ck_assert_int_eq(fs_write_text(path, text, mode), 0);
+    ck_assert_int_eq(chmod(path, mode), 0);
+}
+
+/* An image of two layers: the upper one changes a file of the lower one and deletes another. */
+static void set_up(void)
+{
+    char path[300];
+    rig_init(&rig);
+    rig_open(&rig);
+    snprintf(top, sizeof(top), "%s/top", rig.dir);
+    snprintf(bottom, sizeof(bottom), "%s/bottom", rig.dir);
+    write_file(bottom, "model/weights", "old\n", 0644);
+    write_file(bottom, "model/size", "7\n", 0600);
+    write_file(bottom, "gone", "x", 0644);
+    write_file(bottom, "bin/hello", "#!/bin/sh\necho hello\n", 04755);
+    write_file(top, "model/weights", "new\n", 0644);
+    snprintf(path, sizeof(path), "%s/gone", top);
+    ck_assert_int_eq(mknod(path, S_IFCHR, makedev(0, 0)), 0);
+}
+
+static void tear_down(void)
+{
+    rig_fini(&rig);
+}
+
+/* `is_single`: the image has its lower layer alone. */
+static void make_spec(struct rig_spec *spec, const char *script, bool is_single, bool own_users)
+{
+    static struct runtime_volume volume;
+    static const struct runtime_mount mounts[] = {
+        {.volume = "model", .target = "/all", .read_only = true},
+        {.volume = "model", .target = "/part", .sub_path = "model", .read_only = true},
+        {.volume = "model", .target = "/size", .sub_path = "model/size", .read_only = true}};
+    struct error error = ERROR_INIT;
+    volume = (struct runtime_volume){.name = "model",
+                                     .kind = RUNTIME_VOLUME_IMAGE,
+                                     .layers = is_single ? &layers[1] : layers,
+                                     .layers_count = is_single ? 1 : 2};
+    rig_script(&rig, spec, 1, script);
+    spec->pod.volumes = &volume;
+    spec->pod.volumes_count = 1;
+    spec->containers[0].mounts = mounts;
+    spec->containers[0].mounts_count = 3;
+    if (own_users)
+        ck_assert_int_eq(
+            runtime_choose_users(rig.runtime, spec->pod.id, &spec->pod.users_base, &error), 0);
+}
+
+static void expect_log(const char *expected)
+{
+    rig_wait_terminated(&rig, 1);
+    char *text = rig_log(&rig, 1, NULL);
+    ck_assert_msg(strcmp(text, expected) == 0, "\"%s\", not \"%s\" %s", text, expected,
+                  rig_pod(&rig, 1)->containers[0].last.message);
+    mem_free(text);
+}
+
+/* Bits of the loop's index: one layer, users of its own. */
+START_TEST(a_pod_sees_the_files_of_an_image)
+{
+    static const char script[] =
+        "cat /all/model/weights /part/weights /size; stat -c %u /size; ls /all; /all/bin/hello; "
+        "touch /all/x 2>/dev/null || echo read-only; grep -c ' /all ro,nosuid,nodev' "
+        "/proc/self/mountinfo";
+    bool is_single = (_i & 1) != 0;
+    struct rig_spec spec;
+    make_spec(&spec, script, is_single, (_i & 2) != 0);
+    rig_start(&rig, &spec);
+    expect_log(is_single ? "old\nold\n7\n0\nbin\ngone\nmodel\nhello\nread-only\n1\n"
+                         : "new\nnew\n7\n0\nbin\nmodel\nhello\nread-only\n1\n");
+}
+END_TEST
+
+START_TEST(a_later_start_has_them_too)
+{
+    struct rig_spec spec;
+    make_spec(&spec, "cat /size; until test -e /again; do touch /again; done; exit 1", false, true);
+    spec.pod.restart_policy = RUNTIME_RESTART_ON_FAILURE;
+    rig_start(&rig, &spec);
+    rig_wait_restarts(&rig, 1, 1);
+    rig_close(&rig);
+    rig_open(&rig);
+    rig_wait_restarts(&rig, 1, 3);
+    rig_wait_log(&rig, 1, "7\n");
+}
+END_TEST
+
+START_TEST(a_folder_that_an_image_does_not_have_is_said)
+{
+    static const struct runtime_mount mount = {
+        .volume = "model", .target = "/x", .sub_path = "no/such", .read_only = true};
+    struct rig_spec spec;
+    make_spec(&spec, "true", false, false);
+    spec.containers[0].mounts = &mount;
+    spec.containers[0].mounts_count = 1;
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    const char *message = rig_pod(&rig, 1)->containers[0].last.message;
+    ck_assert_msg(strstr(message, "subPath no/such") != NULL &&
+                      strstr(message, "No such file or directory") != NULL,
+                  "%s", message);
+}
+END_TEST
+
+/* ---- mounts that others see */
+
+static char shared_dir[256];
+
+/* A folder of the node, on a mount that is shared or not. */
+static void make_shared_dir(unsigned long propagation)
+{
+    snprintf(shared_dir, sizeof(shared_dir), "%s/shared", rig.dir);
+    ck_assert_int_eq(fs_make_dirs(shared_dir, 0755), 0);
+    ck_assert_int_eq(mount(shared_dir, shared_dir, NULL, MS_BIND, NULL), 0);
+    ck_assert_int_eq(mount(NULL, shared_dir, NULL, propagation, NULL), 0);
+}
+
+static bool has_file(struct rig *the_rig, void *user)
+{
+    (void)the_rig;
+    return access(user, F_OK) == 0;
+}
+
+static void wait_file(const char *name)
+{
+    char path[400];
+    snprintf(path, sizeof(path), "%s/%s", shared_dir, name);
+    rig_wait(&rig, has_file, path, name);
+}
+
+/* Privileged, with the node's folder, and with a volume of the pod's own in it. */
+static void make_driver(struct rig_spec *spec, unsigned number, const char *script)
+{
+    static struct runtime_volume volumes[] = {
+        {.name = "node", .kind = RUNTIME_VOLUME_HOST_PATH, .host_path = shared_dir},
+        {.name = "own", .kind = RUNTIME_VOLUME_MEMORY},
+    };
+    static const struct runtime_mount mounts[] = {
+        {.volume = "node", .target = "/node", .sharing = RUNTIME_SHARING_NODE},
+        {.volume = "own", .target = "/node/own"},
+    };
+    rig_script(&rig, spec, number, script);
+    spec->pod.volumes = volumes;
+    spec->pod.volumes_count = 2;
+    spec->containers[0].privileged = true;
+    spec->containers[0].message_path = "/node/last-words";
+    spec->containers[0].mounts = mounts;
+    spec->containers[0].mounts_count = 2;
+}
+
+static unsigned count_mounts(const char *text)
+{
+    struct buf mounts = BUF_INIT;
+    struct error error;
+    unsigned count = 0;
+    ck_assert_int_eq(fs_read_all("/proc/self/mountinfo", 16 << 20, &mounts, &error), 0);
+    for (const char *at = buf_text(&mounts); (at = strstr(at, text)) != NULL; at++)
+        count++;
+    buf_fini(&mounts);
+    return count;
+}
+
+/* The node, a pod that was there before, and one that comes later. What we mount for the container
+ * stays with it; what it has mounted itself outlives it (Kubernetes). */
+START_TEST(the_node_sees_what_a_driver_mounts)
+{
+    struct rig_spec early, driver, late;
+    make_shared_dir(MS_SHARED);
+    make_driver(&early, 1, "until test -e /node/disk/file; do sleep 0.1; done; echo seen");
+    early.containers[0].privileged = false;
+    struct runtime_mount plain = {.volume = "node", .target = "/node"};
+    early.containers[0].mounts = &plain;
+    early.containers[0].mounts_count = 1;
+    rig_start(&rig, &early);
+    rig_wait_running(&rig, 1);
+    make_driver(
+        &driver, 2,
+        "touch /node/own/x /dev/shm/x && mkdir /node/disk && mount -t tmpfs disk /node/disk && "
+        "touch /node/disk/file && exec sleep 1000");
+    rig_start(&rig, &driver);
+    wait_file("disk/file");
+    expect_log("seen\n");
+    ck_assert_uint_eq(count_mounts("/shared/own"), 0);
+    ck_assert_uint_eq(count_mounts("/shared/last-words"), 0);
+    rig_stop(&rig, 2, 0);
+    rig_wait_gone(&rig, 2);
+    ck_assert_uint_eq(count_mounts("/shared/disk"), 1);
+    make_driver(&late, 3, "test -e /node/disk/file && umount /node/disk && echo unmounted");
+    rig_start(&rig, &late);
+    rig_wait_log(&rig, 3, "unmounted\n");
+    ck_assert_uint_eq(count_mounts("/shared/disk"), 0);
+    ck_assert_int_eq(umount(shared_dir), 0);
+}
+END_TEST
+
+/* The node's root has the container's own below it, which is not shown again. */
+START_TEST(a_volume_may_enclose_the_container)
+{
+    static struct runtime_volume volume = {
+        .name = "all", .kind = RUNTIME_VOLUME_HOST_PATH, .host_path = "/"};
+    static const struct runtime_mount mount = {.volume = "all", .target = "/all"};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               "grep -c ' /all/.*/c/main/' /proc/self/mountinfo; mkdir /b && mount --bind / /b && "
+               "test -e /b/bin/busybox && test -e /all/proc/1 && echo ok");
+    spec.pod.volumes = &volume;
+    spec.pod.volumes_count = 1;
+    spec.containers[0].privileged = true;
+    spec.containers[0].mounts = &mount;
+    spec.containers[0].mounts_count = 1;
+    rig_start(&rig, &spec);
+    expect_log("0\nok\n");
+}
+END_TEST
+
+START_TEST(a_mount_that_is_not_shared_is_said)
+{
+    struct rig_spec spec;
+    make_shared_dir(MS_PRIVATE);
+    make_driver(&spec, 1, "true");
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    const char *message = rig_pod(&rig, 1)->containers[0].last.message;
+    ck_assert_msg(strstr(message, "is not shared (mount --make-rshared /)") != NULL, "%s", message);
+    ck_assert_int_eq(umount(shared_dir), 0);
+}
+END_TEST
+
+/* A sidecar mounts something for the pod, on a volume of each kind that has a folder of its own.
+ * The node sees nothing of it, and nothing is left. */
+START_TEST(a_pod_sees_what_its_container_mounts)
+{
+    static struct runtime_volume volume;
+    static const struct runtime_mount shared = {
+        .volume = "data", .target = "/data", .sharing = RUNTIME_SHARING_POD};
+    static const struct runtime_mount plain = {.volume = "data", .target = "/data"};
+    static const char *const script[] = {
+        "/bin/sh", "-c",
+        "mkdir /data/m && mount -t tmpfs m /data/m && touch /data/m/file && exec "
+        "sleep 1000"};
+    struct rig_spec spec;
+    make_shared_dir(MS_SHARED);
+    volume = (struct runtime_volume){.name = "data",
+                                     .kind = (enum runtime_volume_kind)_i,
+                                     .host_path = shared_dir,
+                                     .persistent = _i == RUNTIME_VOLUME_HOST_PATH};
+    rig_script(&rig, &spec, 1,
+               "until test -e /data/m/file; do sleep 0.1; done; touch /data/again; "
+               "echo seen; test -e /twice || { touch /twice; exit 1; }; exit 1");
+    spec.pod.volumes = &volume;
+    spec.pod.volumes_count = 1;
+    spec.pod.restart_policy = RUNTIME_RESTART_ON_FAILURE;
+    spec.containers[0].mounts = &plain;
+    spec.containers[0].mounts_count = 1;
+    spec.containers[1] = spec.containers[0];
+    spec.containers[1].name = "driver";
+    spec.containers[1].argv = script;
+    spec.containers[1].privileged = true;
+    spec.containers[1].mounts = &shared;
+    spec.pod.containers_count = 2;
+    rig_start(&rig, &spec);
+    rig_wait_restarts(&rig, 1, 2); /* who starts later sees it, too */
+    ck_assert_uint_eq(count_mounts("/m "), 0);
+    rig_stop(&rig, 1, 0);
+    rig_wait_gone(&rig, 1);
+    ck_assert_int_eq(umount(shared_dir), 0);
+}
+END_TEST
+
+static bool has_seen(struct rig *the_rig, void *user)
+{
+    char *text = rig_log(the_rig, *(const unsigned *)user, "main");
+    bool seen = strcmp(text, "seen\n") == 0;
+    mem_free(text);
+    return seen;
+}
+
+/* The kernel passes no mounts on to copies without a place, as containers make them when they
+ * start: many pods whose containers begin at once. */
+START_TEST(a_mount_made_during_a_start_is_seen)
+{
+    static const struct runtime_mount shared = {
+        .volume = "data", .target = "/data", .sharing = RUNTIME_SHARING_POD};
+    static const struct runtime_mount plain = {.volume = "data", .target = "/data"};
+    static const char *const script[] = {"/bin/sh", "-c",
+                                         "mkdir /data/m && mount -t tmpfs m /data/m && touch "
+                                         "/data/m/file && exec sleep 1000"};
+    static struct runtime_volume volume = {.name = "data"};
+    struct rig_spec specs[20];
+    for (unsigned i = 0; i < 20; i++) {
+        rig_script(&rig, &specs[i], i + 1,
+                   "until test -e /data/m/file; do sleep 0.1; done; echo seen; exec sleep 1000");
+        specs[i].pod.volumes = &volume;
+        specs[i].pod.volumes_count = 1;
+        specs[i].containers[0].mounts = &plain;
+        specs[i].containers[0].mounts_count = 1;
+        specs[i].containers[1] = specs[i].containers[0];
+        specs[i].containers[1].name = "driver";
+        specs[i].containers[1].argv = script;
+        specs[i].containers[1].privileged = true;
+        specs[i].containers[1].mounts = &shared;
+        specs[i].pod.containers_count = 2;
+        rig_start(&rig, &specs[i]);
+    }
+    for (unsigned i = 0; i < 20; i++)
+        rig_wait(&rig, has_seen, &(unsigned){i + 1}, "what its other container has mounted");
+}
+END_TEST
+
+static Suite *suite(void)
+{
+    Suite *s = suite_create("runtime_volumes");
+    TCase *c = tcase_create("volumes");
+    tcase_set_timeout(c, 120);
+    tcase_add_checked_fixture(c, set_up, tear_down);
+    tcase_add_loop_test(c, a_pod_sees_the_files_of_an_image, 0, 4);
+    tcase_add_test(c, a_later_start_has_them_too);
+    tcase_add_test(c, a_folder_that_an_image_does_not_have_is_said);
+    tcase_add_test(c, the_node_sees_what_a_driver_mounts);
+    tcase_add_test(c, a_volume_may_enclose_the_container);
+    tcase_add_test(c, a_mount_that_is_not_shared_is_said);
+    tcase_add_loop_test(c, a_pod_sees_what_its_container_mounts, RUNTIME_VOLUME_EMPTY_DIR,
+                        RUNTIME_VOLUME_HOST_PATH + 1);
+    tcase_add_test(c, a_mount_made_during_a_start_is_seen);
+    suite_add_tcase(s, c);
+    return s;
+}
+
+int main(int argc, char **argv)
+{
+    return rig_main(argc, argv, suite);
+}

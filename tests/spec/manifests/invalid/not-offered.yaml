@@ -1,0 +1,26 @@
+# Kinds that there are elsewhere: each says what to do instead.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: x}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata: {name: x}
+---
+apiVersion: policy/v1beta1
+kind: PodSecurityPolicy
+metadata: {name: x}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: x}
+---
+apiVersion: networking.k8s.io/v1beta1
+kind: Ingress
+metadata: {name: wrong}
+spec:
+  rules: [{http: {paths: [{path: /, backend: {serviceName: Web_1, servicePort: 80}}]}}]
+---
+apiVersion: extensions/v1
+kind: Deployment
+metadata: {name: no-such-version}

@@ -1,0 +1,117 @@
+#!/bin/sh
+# Runs in the virtual machine, whose kernel has WireGuard: five agents on two links with a router in between. Each is in a network
+# namespace; a, b and c are on one link, d and e on the other. /opt/ip is iproute2's.
+set -u
+
+say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }
+fail() {
+    say "FAILED: $*"
+    shoal get pods -o wide
+    shoal net check
+    for name in a b c d e; do echo "--- $name" && tail -n 12 "/run/$name.log"; done
+    exit 1
+}
+# soon SECONDS WHAT COMMAND...
+soon() {
+    seconds=$1 what=$2
+    shift 2
+    until=$(($(cut -d. -f1 /proc/uptime) + seconds))
+    while ! "$@" >/dev/null 2>&1; do
+        [ "$(cut -d. -f1 /proc/uptime)" -lt "$until" ] || fail "not within $seconds s: $what"
+        sleep 0.5
+    done
+    say "ok: $what"
+}
+# inside NAME COMMAND...: in that machine's network.
+inside() {
+    machine=$1
+    shift
+    nsenter -n -t "$(cat "/run/$machine.pid")" "$@"
+}
+
+# machine NAME LINK: an interface on that link, with the router as its way out.
+machine() {
+    number=$((number + 1))
+    unshare -n sh -c "echo \$\$ >/run/$1.pid; exec sleep 100000" &
+    until [ -s "/run/$1.pid" ]; do sleep 0.1; done
+    /opt/ip link add "port-$1" type veth peer name eth0 netns "$(cat "/run/$1.pid")"
+    /opt/ip link set "port-$1" master "link$2" up
+    inside "$1" /opt/ip address add "10.$2.0.1$number/24" dev eth0
+    inside "$1" /opt/ip link set lo up
+    inside "$1" /opt/ip link set eth0 up
+    inside "$1" /opt/ip route add default via "10.$2.0.1"
+    echo "10.$2.0.1$number" >"/run/$1.address"
+}
+agent() {
+    name=$1
+    shift
+    inside "$name" shoal agent --name "$name" --data-dir "/var/lib/$name" --run-dir "/run/$name" --cgroup-parent "shoal-$name" \
+        --profile wan "$@" >"/run/$name.log" 2>&1 &
+}
+members_are() { [ "$(shoal get nodes --no-headers | grep -c ' Ready ')" = "$1" ]; }
+pods_are_ready() { [ "$(shoal get pods --no-headers | grep -c ' 1/1 ')" = "$1" ]; }
+field() { shoal get "$1" -o "jsonpath=$2"; }
+
+number=0
+for link in 1 2; do
+    /opt/ip link add "link$link" type bridge
+    /opt/ip address add "10.$link.0.1/24" dev "link$link"
+    /opt/ip link set "link$link" up
+done
+echo 1 >/proc/sys/net/ipv4/ip_forward
+for name in a b c; do machine "$name" 1; done
+for name in d e; do machine "$name" 2; done
+mkdir -p /run/www && head -c 100000 /dev/zero >/run/www/big
+httpd -p 8080 -h /run/www # the outside
+
+export SHOAL_SERVER=unix:/run/a/shoal.sock
+agent a
+soon 60 "the first agent answers" shoal status
+shoal token --data-dir /var/lib/a >/run/token
+chmod 600 /run/token
+for name in b c d e; do agent "$name" --join "$(cat /run/a.address)" --token-file /run/token; done
+soon 120 "five members" members_are 5
+shoal image load /images/busybox-1.tar || fail "image load"
+cat >/run/pods.yaml <<'YAML'
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: all}
+spec:
+  selector: {matchLabels: {app: all}}
+  template:
+    metadata: {labels: {app: all}}
+    spec:
+      containers:
+      - name: main
+        image: shoal.example/busybox:1
+        command: [/bin/sh, -c, 'mkdir /www; head -c 100000 /dev/zero >/www/big; exec httpd -f -p 8080 -h /www']
+---
+apiVersion: v1
+kind: Service
+metadata: {name: all}
+spec: {type: NodePort, selector: {app: all}, ports: [{port: 80, targetPort: 8080}]}
+YAML
+shoal apply -f /run/pods.yaml || fail "apply"
+soon 180 "a pod on each machine" pods_are_ready 5
+
+port=$(field service/all '{.spec.ports[0].nodePort}')
+places="$(field service/all '{.spec.clusterIP}'):80 all:80 10.1.0.1:8080"
+for address in $(field pods '{.items[*].status.podIP}'); do places="$places $address:8080"; done
+for name in a b c d e; do places="$places $(cat "/run/$name.address"):$port"; done
+for pod in $(field pods '{.items[*].metadata.name}'); do
+    # shellcheck disable=SC2016,SC2086 # for the pod's shell; a word each
+    lost=$(shoal exec "$pod" -- sh -c 'for place; do
+        [ "$(printf "GET /big HTTP/1.0\r\n\r\n" | nc -w 20 ${place/:/ } | tail -c 100000 | tr -dc "\000" | wc -c)" = 100000 ] || echo "$place"
+    done' sh $places) ||
+        fail "exec in $pod"
+    [ -z "$lost" ] || fail "$pod does not reach $lost"
+    say "ok: $pod reaches all pods, machines, the Service, its name and the outside"
+done
+
+# Between the links the packets of pods are encrypted, on one link they are routed as they are.
+tunnels=$(inside a /opt/ip -d link show type wireguard)
+[ -n "$tunnels" ] || fail "there is no WireGuard device"
+inside a /opt/ip route show proto 83 | grep -q "via $(cat /run/b.address) dev eth0" || fail "no direct route to b"
+inside a /opt/ip route show proto 83 | grep "via $(cat /run/d.address) dev eth0" && fail "a direct route to d"
+grep "do not work" /run/*.log && fail "an agent says so"
+say "all is well"
