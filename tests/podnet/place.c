@@ -86,6 +86,9 @@ int place_listen(int place, const struct address *address, int type, uint16_t po
     struct sockaddr_in at = socket_address(address, port);
     place_enter(place);
     int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0);
+    /* A closed connection of the listener before holds the port until its last ACK arrives. */
+    const int reuse = type == SOCK_STREAM;
+    ck_assert_int_eq(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof(reuse)), 0);
     ck_assert_msg(bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0, "%s", strerror(errno));
     ck_assert(type != SOCK_STREAM || listen(fd, 4) == 0);
     limit_waiting(fd, ANSWER_MS_MAX);
