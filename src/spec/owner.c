@@ -5,16 +5,19 @@
 
 #include "base/memory.h"
 #include "json.h"
+#include "spec/slice.h"
 
 const char *spec_uid_format(const uint8_t uid[static 16], char text[static SPEC_UID_TEXT_BYTES])
 {
+    static const char digits[] = "0123456789abcdef";
     size_t at = 0;
     for (int i = 0; i < 16; i++) {
         if (i == 4 || i == 6 || i == 8 || i == 10)
             text[at++] = '-';
-        (void)snprintf(text + at, 3, "%02x", uid[i]);
-        at += 2;
+        text[at++] = digits[uid[i] >> 4];
+        text[at++] = digits[uid[i] & 15];
     }
+    text[at] = '\0';
     return text;
 }
 
@@ -59,17 +62,18 @@ static json_t *references_of(const json_t *object)
     return json_object_get(json_object_get(object, "metadata"), "ownerReferences");
 }
 
-static bool read_owner(const json_t *reference, const char *namespace_name,
+static bool read_owner(struct bytes reference, const char *namespace_name,
                        struct spec_owner *ret_owner)
 {
-    const char *api_version = spec_json_text(reference, "apiVersion");
-    const char *kind = spec_json_text(reference, "kind");
-    const char *name = spec_json_text(reference, "name");
-    const char *uid = spec_json_text(reference, "uid");
+    char api_version[64], kind[64], name[SPEC_NAME_CHARS_MAX + 1], uid[2 * SPEC_UID_TEXT_BYTES];
     struct spec_key key;
-    if (api_version == NULL || kind == NULL || name == NULL || uid == NULL ||
+    if (!slice_text(slice_member(reference, "uid"), uid, sizeof(uid)) ||
         !spec_uid_parse(uid, ret_owner->uid))
         return false;
+    /* What is too long is left empty, and names no object here. */
+    (void)slice_text(slice_member(reference, "apiVersion"), api_version, sizeof(api_version));
+    (void)slice_text(slice_member(reference, "kind"), kind, sizeof(kind));
+    (void)slice_text(slice_member(reference, "name"), name, sizeof(name));
     const struct spec_kind_info *info = spec_kind_find_api(api_version, kind);
     ret_owner->key[0] = '\0';
     if (info != NULL &&
@@ -91,12 +95,16 @@ size_t spec_owners_of(struct bytes canonical, struct spec_owner ret_owners[stati
     size_t count = 0;
     if (canonical.size_bytes == 0 || !mentions_owners(canonical))
         return 0;
-    json_t *object = parse(canonical);
-    const json_t *references = references_of(object);
-    const char *namespace_name = spec_json_text(json_object_get(object, "metadata"), "namespace");
-    for (size_t i = 0; i < json_array_size(references) && count < SPEC_OWNERS_MAX; i++)
-        count += read_owner(json_array_get(references, i), namespace_name, &ret_owners[count]);
-    json_decref(object);
+    char namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
+    struct bytes metadata = slice_member(canonical, "metadata");
+    struct bytes references = slice_member(metadata, "ownerReferences");
+    (void)slice_text(slice_member(metadata, "namespace"), namespace_name, sizeof(namespace_name));
+    for (size_t i = 0; i < SPEC_OWNERS_MAX; i++) {
+        struct bytes reference = slice_item(references, i);
+        if (reference.size_bytes == 0)
+            break;
+        count += read_owner(reference, namespace_name, &ret_owners[count]);
+    }
     return count;
 }
 

@@ -7,6 +7,7 @@
 #include "json.h"
 #include "spec/field.h"
 #include "spec/owner.h"
+#include "spec/slice.h"
 
 /* A pod's name is also its host name, which has at most 63 characters (RFC 1123). */
 #define HOST_NAME_CHARS_MAX 63
@@ -90,6 +91,18 @@ long spec_revision_of(const json_t *object)
     if (json_is_integer(json_object_get(object, "revision")))
         return (long)json_integer_value(json_object_get(object, "revision"));
     return text != NULL ? strtol(text, NULL, 10) : 0;
+}
+
+long spec_revision_of_body(struct bytes canonical)
+{
+    char text[24];
+    json_t *field = slice_parse(slice_member(canonical, "revision"));
+    long number = (long)json_integer_value(field);
+    if (field == NULL &&
+        slice_text(slice_annotation(canonical, SPEC_ANNOTATION_REVISION), text, sizeof(text)))
+        number = strtol(text, NULL, 10);
+    json_decref(field);
+    return number;
 }
 
 json_t *spec_revision_template(const json_t *object)

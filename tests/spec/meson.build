@@ -21,6 +21,7 @@ foreach name, suite : {
     'query': 'unit',
     'schedule': 'unit',
     'schema': 'unit',
+    'slice': 'property',
     'typed': 'unit',
     'values': 'unit',
   }

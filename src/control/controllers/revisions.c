@@ -14,6 +14,7 @@
 #include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/revision.h"
+#include "spec/slice.h"
 
 /* Old ones that are kept, whatever revisionHistoryLimit says: the store has a limit, too. */
 #define REVISIONS_KEPT_MAX 50
@@ -36,12 +37,12 @@ struct revisions {
     size_t count;
 };
 
-static void copy_hash(const struct spec_kind_info *workload, const json_t *revision,
+static void copy_hash(const struct spec_kind_info *workload, struct bytes revision,
                       char hash[static SPEC_REVISION_HASH_BYTES])
 {
-    const json_t *labels = json_object_get(json_object_get(revision, "metadata"), "labels");
-    const char *text = json_string_value(json_object_get(labels, spec_revision_label(workload)));
-    (void)snprintf(hash, SPEC_REVISION_HASH_BYTES, "%s", text != NULL ? text : "");
+    struct bytes labels = slice_member(slice_member(revision, "metadata"), "labels");
+    (void)slice_text(slice_member(labels, spec_revision_label(workload)), hash,
+                     SPEC_REVISION_HASH_BYTES);
 }
 
 static json_t *parse(struct bytes body)
@@ -63,11 +64,9 @@ static void note_revision(void *context, const char *key)
     if (spec_key_kind(key) != revisions->workload->revisions || object == NULL ||
         !revision_is_of(revisions->owner_uid, object) || revisions->count == REVISIONS_MAX)
         return;
-    json_t *json = parse(object->body);
-    struct revision revision = {.number = spec_revision_of(json)};
+    struct revision revision = {.number = spec_revision_of_body(object->body)};
     (void)snprintf(revision.key, sizeof(revision.key), "%s", key);
-    copy_hash(revisions->workload, json, revision.hash);
-    json_decref(json);
+    copy_hash(revisions->workload, object->body, revision.hash);
     size_t at = revisions->count++;
     for (; at > 0 && revisions->items[at - 1].number < revision.number; at--)
         revisions->items[at] = revisions->items[at - 1];
@@ -109,9 +108,8 @@ static json_t *annotation_of(const struct revisions *revisions, const char *hash
     for (size_t i = 0; i < revisions->count && found == NULL; i++) {
         if (strcmp(revisions->items[i].hash, hash) != 0)
             continue;
-        json_t *before = parse(store_object(revisions->store, revisions->items[i].key)->body);
-        found = json_incref(json_object_get(field_at(before, "metadata.annotations"), name));
-        json_decref(before);
+        struct bytes body = store_object(revisions->store, revisions->items[i].key)->body;
+        found = slice_parse(slice_annotation(body, name));
     }
     return found;
 }
@@ -342,7 +340,7 @@ bool revision_status(const struct control_view *view, const struct store_object 
                                .now_wall_ms = view->now.wall_ms,
                                .min_ready_seconds = (uint32_t)json_integer_value(json_object_get(
                                    json_object_get(json, "spec"), "minReadySeconds"))};
-    copy_hash(workload, json, use.hash);
+    copy_hash(workload, object->body, use.hash);
     json_decref(json);
     store_each_claim_brief_of(view->store, owners[0].uid, count_pod, &use);
     json_t *counts = json_pack("{s:I, s:I, s:I, s:I}", "replicas", use.all, "readyReplicas",
@@ -364,7 +362,6 @@ void revision_number(const struct control_view *view, const struct control_workl
         object = store_object(view->store, spec_key_format(&revision, text));
     if (object == NULL || !revision_is_of(workload->uid, object))
         return;
-    json_t *json = parse(object->body);
-    (void)json_object_set_new(status, "revision", json_integer(spec_revision_of(json)));
-    json_decref(json);
+    (void)json_object_set_new(status, "revision",
+                              json_integer(spec_revision_of_body(object->body)));
 }

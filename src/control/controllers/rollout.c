@@ -14,6 +14,7 @@
 #include "../objects.h"
 #include "spec/field.h"
 #include "spec/revision.h"
+#include "spec/slice.h"
 
 #define COMPLETE "complete"
 #define FAILED   "failed"
@@ -153,18 +154,18 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         revision_now(view->store, view->object, view->workload->spec->template_hash);
     if (object == NULL) /* it could not be written; if it can be, the engine tries again */
         return BOOT_MS_NEVER;
-    json_t *revision = parse(object);
-    const char *before = annotation(revision, SPEC_ANNOTATION_ROLLOUT);
+    char before[sizeof(COMPLETE)];
+    (void)slice_text(slice_annotation(object->body, SPEC_ANNOTATION_ROLLOUT), before,
+                     sizeof(before));
     const char *result = result_of(view, before, &next_boot_ms);
     if (strcmp(result, before) != 0) {
+        json_t *revision = parse(object);
         json_t *undone =
             strcmp(result, FAILED) == 0 ? undo(view, writer, spec_revision_of(revision)) : NULL;
         annotate(revision, SPEC_ANNOTATION_ROLLOUT, result);
         if (undone != NULL)
             object_change(writer, undone);
         object_change(writer, revision);
-    } else {
-        json_decref(revision);
     }
     return next_boot_ms;
 }

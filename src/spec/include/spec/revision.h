@@ -48,6 +48,8 @@ bool spec_revision_key(const struct spec_key *workload, uint64_t template_hash,
 bool spec_is_revision(const char *key, struct bytes canonical);
 /* The number of a ReplicaSet or ControllerRevision; 0: it has none. */
 long spec_revision_of(const json_t *object);
+/* The same of its canonical text. */
+long spec_revision_of_body(struct bytes canonical);
 /* The pod template that it keeps, as the workload had it; NULL: none. A new reference. */
 json_t *spec_revision_template(const json_t *object);
 /* The digest of the image that this container runs, in SPEC_ANNOTATION_IMAGES; "" if it is not
