@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api_internal.h"
 #include "base/memory.h"
-#include "recorder.h"
 #include "spec/canonical.h"
 #include "spec/ingress.h"
 
@@ -30,7 +30,6 @@ static void stop(struct api *api, const struct brain_object *object, const char 
                                               .key = object->key,
                                               .body = {(const uint8_t *)body, body_bytes},
                                               .precondition_hlc = object->version.hlc};
-        record_stopped(api, object, reason);
         api->host.submit(api->host.context, &request, ignore_reply, NULL);
     }
     mem_free(body);

@@ -159,6 +159,7 @@ void api_changed(struct api *api, const struct effect *effect)
                           effect->payload);
         if (spec_decision_target(key, target))
             (void)change_note(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
+        record_stopped(api, key);
         note_owners(api, key, effect->change == EFFECT_APPEARED);
     }
 }

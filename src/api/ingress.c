@@ -24,6 +24,21 @@ bool ingress_is_served(const struct brain *brain, const char *class_name)
     return spec_ingress_class_served(object.body);
 }
 
+size_t ingress_join_progress(const struct brain *brain, const uint8_t uid[static 16],
+                             struct spec_ingress *ingress)
+{
+    struct spec_ingress_canary *canary = &ingress->canary;
+    const struct spec_key key = spec_canary_progress_key(ingress->namespace_name, uid);
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct brain_object progress;
+    if (canary->steps.count == 0 || canary->stopped[0] != '\0' ||
+        !brain_object(brain, spec_key_format(&key, text), &progress))
+        return 0;
+    size_t index = spec_canary_step_at(&canary->steps, spec_canary_progress_weight(progress.body));
+    canary->weight = canary->steps.items[index].weight;
+    return index + 1;
+}
+
 static bool add_machine(void *context, const struct brain_member *member)
 {
     json_t *list = context;
@@ -170,12 +185,31 @@ static json_t *count_requests(struct api *api, const char *key)
 
 /* ---- the status */
 
+/* Returns NULL for an Ingress that is no canary. */
+static json_t *canary_status(const struct brain *brain, const struct brain_object *object,
+                             struct spec_ingress *ingress, json_t *problems)
+{
+    const struct spec_ingress_canary *canary = &ingress->canary;
+    if (canary->weight_total == 0)
+        return NULL;
+    size_t step = ingress_join_progress(brain, object->uid, ingress);
+    if (canary->stopped[0] != '\0')
+        add_problem(problems,
+                    "this canary is stopped: %s. It goes on when its "
+                    "annotation " SPEC_ANNOTATION_CANARY_STOPPED " is taken off",
+                    canary->stopped);
+    else if (canary->steps.count > 0 && step == 0)
+        add_problem(problems,
+                    "its first step begins when its Services select pods, and all are Ready");
+    return json_pack("{s:I, s:I}", "weight", (json_int_t)canary->weight, "step", (json_int_t)step);
+}
+
 json_t *ingress_status(struct api *api, const struct brain_object *object)
 {
     struct brain *brain = api->host.brain(api->host.context);
     struct spec_ingress ingress;
     struct error error = ERROR_INIT;
-    json_t *machines = json_array(), *problems = json_array();
+    json_t *machines = json_array(), *problems = json_array(), *canary = NULL;
     if (spec_ingress_decode(object->body, &ingress, &error) < 0) {
         add_problem(problems, "%s", error.message);
     } else if (!ingress_is_served(brain, ingress.class_name)) {
@@ -185,11 +219,7 @@ json_t *ingress_status(struct api *api, const struct brain_object *object)
         const struct services *services = brain_services(brain);
         brain_each_member(brain, add_machine, machines);
         check_ports(services, problems);
-        if (ingress.canary.stopped[0] != '\0')
-            add_problem(problems,
-                        "this canary is stopped: %s. It goes on when its "
-                        "annotation " SPEC_ANNOTATION_CANARY_STOPPED " is taken off",
-                        ingress.canary.stopped);
+        canary = canary_status(brain, object, &ingress, problems);
         for (size_t i = 0; i < ingress.routes_count; i++)
             check_backend(services, ingress.namespace_name, &ingress.routes[i], problems);
         for (size_t i = 0; i < ingress.certificates_count; i++)
@@ -198,6 +228,7 @@ json_t *ingress_status(struct api *api, const struct brain_object *object)
     }
     if (error.code == 0)
         spec_ingress_fini(&ingress);
-    return json_pack("{s:{s:o}, s:{s:o, s:o}}", "loadBalancer", "ingress", machines, "shoal",
-                     "problems", problems, "requestsHere", count_requests(api, object->key));
+    return json_pack("{s:{s:o}, s:{s:o, s:o*, s:o}}", "loadBalancer", "ingress", machines, "shoal",
+                     "problems", problems, "canary", canary, "requestsHere",
+                     count_requests(api, object->key));
 }

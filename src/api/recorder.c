@@ -10,7 +10,9 @@
 #include "facts.h"
 #include "service/service.h"
 #include "spec/field.h"
+#include "spec/ingress.h"
 #include "spec/owner.h"
+#include "spec/slice.h"
 
 /* The death of a member is told by those who come after it in the order of ids, so that one of them
  * will live on, and not by everybody. */
@@ -311,9 +313,16 @@ static void tell_port_taken(struct api *api, const struct spec_kind_info *kind,
     buf_fini(&text);
 }
 
-void record_stopped(struct api *api, const struct brain_object *ingress, const char *message)
+void record_stopped(struct api *api, const char *key)
 {
-    tell_workload(api, ingress, true, "CanaryStopped", message);
+    struct brain_object ingress;
+    char reason[512];
+    if (spec_key_kind(key) == &spec_kind_ingress &&
+        brain_object(api->host.brain(api->host.context), key, &ingress) &&
+        ingress.version.node == relay_self(api) &&
+        slice_text(slice_annotation(ingress.body, SPEC_ANNOTATION_CANARY_STOPPED), reason,
+                   sizeof(reason)))
+        tell_workload(api, &ingress, true, "CanaryStopped", reason);
 }
 
 void record_written(struct api *api, const struct spec_kind_info *kind,

@@ -27,7 +27,7 @@ void record_written(struct api *api, const struct spec_kind_info *kind,
 void record_made(struct api *api, const struct brain_object *owner,
                  const struct brain_object *object);
 
-/* The cluster has stopped a canary, an Ingress. */
-void record_stopped(struct api *api, const struct brain_object *ingress, const char *message);
+/* The object has changed: tells if this node wrote it as a stopped canary. */
+void record_stopped(struct api *api, const char *key);
 
 #endif

@@ -109,14 +109,27 @@ static bool share_a_route(const struct spec_ingress *a, const struct spec_ingres
     return false;
 }
 
+static void add_share(struct table *table, const json_t *object,
+                      const struct spec_ingress_canary *canary)
+{
+    long long step = field_number(object, "status.shoal.canary.step", 0);
+    struct buf text = BUF_INIT;
+    buf_printf(&text, "%s%lld of %u", canary->mirrors ? "copies of " : "",
+               (long long)field_number(object, "status.shoal.canary.weight", canary->weight),
+               canary->weight_total);
+    if (step > 0)
+        buf_printf(&text, " (step %lld of %zu)", step, canary->steps.count);
+    table_cell(table, TONE_NONE, "%s", buf_text(&text));
+    buf_fini(&text);
+}
+
 static void add_version(struct table *table, const json_t *object,
                         const struct spec_ingress *ingress)
 {
     long long failed_count = field_number(object, "status.shoal.requestsHere.serverErrors", 0);
     table_cell(table, TONE_NONE, "%s", ingress->name);
     if (ingress->canary.weight_total > 0)
-        table_cell(table, TONE_NONE, "%s%u of %u", ingress->canary.mirrors ? "copies of " : "",
-                   ingress->canary.weight, ingress->canary.weight_total);
+        add_share(table, object, &ingress->canary);
     else
         table_cell(table, TONE_NONE, "the rest");
     table_cell(table, TONE_NONE, "%lld",

@@ -23,6 +23,7 @@ struct autoscalers;
 struct object_view {
     const struct store_object *object; /* its current version */
     const struct store *store;
+    const struct control *control; /* for the other workloads; NULL in `concerns` */
     struct instant now;
     struct autoscalers *autoscalers; /* what this node knows for them (autoscalers.h) */
     /* What is held of it, if it is a workload whose slots are not those of nodes; else NULL. */
@@ -80,7 +81,7 @@ void endings_write(const struct store *store, const struct spec_key *job,
 extern const struct object_controller object_controller_garbage, object_controller_revisions,
     object_controller_autoscaler, object_controller_job, object_controller_cronjob,
     object_controller_pipeline, object_controller_pipelinerun, object_controller_volumes,
-    object_controller_claim_templates, object_controller_rollout;
+    object_controller_claim_templates, object_controller_rollout, object_controller_canary;
 
 /* Keys of the StatefulSets that may have made the claim for a member: "a-b-c-0" is "a" of "b-c", or
  * "a-b" of "c". They need not exist. */

@@ -30,7 +30,8 @@ static const struct object_controller *const controllers[] = {
     &object_controller_autoscaler,      &object_controller_job,
     &object_controller_cronjob,         &object_controller_pipeline,
     &object_controller_pipelinerun,     &object_controller_volumes,
-    &object_controller_claim_templates, &object_controller_rollout};
+    &object_controller_claim_templates, &object_controller_rollout,
+    &object_controller_canary};
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
 /* An object that a controller shall look at. */
@@ -532,6 +533,7 @@ static boot_ms_t reconcile(const struct scene *scene, const char *key)
         struct object_writer writer = {.scene = scene, .failed = &failed};
         struct object_view view = {.object = store_object(scene->view->store, key),
                                    .store = scene->view->store,
+                                   .control = scene->control,
                                    .now = scene->view->now,
                                    .autoscalers = &scene->control->autoscalers};
         if (view.object == NULL || !spec_key_parse(key, &writer.key))

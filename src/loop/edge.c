@@ -375,7 +375,8 @@ void edge_object_changed(struct agent *agent, struct bytes key)
     const struct spec_kind_info *kind = spec_key_kind(text);
     if (kind == &spec_kind_ingress && spec_key_parse(text, &parsed))
         mark_ingress(agent->edge, &parsed);
-    else if (kind == &spec_kind_secret || kind == &spec_kind_ingressclass)
+    else if (kind == &spec_kind_secret || kind == &spec_kind_ingressclass ||
+             kind == &spec_kind_canaryprogress)
         agent->edge->ingresses_stale = true;
     else
         return;

@@ -114,6 +114,7 @@ void edge_entries_of_ingress(struct agent *agent, const char *namespace_name, co
         spec_ingress_decode(object.body, &ingress, &error) < 0)
         return;
     if (ingress_is_served(agent->brain, ingress.class_name)) {
+        (void)ingress_join_progress(agent->brain, object.uid, &ingress);
         put_routes(&ingress, object.created_wall_ms, frames);
         for (size_t i = 0; i < ingress.certificates_count; i++)
             if (ingress.certificates[i].secret[0] != '\0')

@@ -123,6 +123,15 @@ static enum wire_claim_state state_of(const struct sim_pod *pod)
                            : WIRE_CLAIM_STATE_STARTING;
 }
 
+void sim_pods_probe(struct sim *sim, struct sim_machine *machine, struct sim_pod *pod, bool ready)
+{
+    pod->ready = ready;
+    check_rollout(sim);
+    if (machine->brain != NULL)
+        tell_pod(sim, machine, EVENT_POD_STATUS, pod->uid, state_of(pod), ready,
+                 (struct bytes){.data = NULL});
+}
+
 static void end_pod(struct sim *sim, struct sim_machine *machine, struct sim_pod *pod)
 {
     struct wire_arena arena;
@@ -152,13 +161,8 @@ void sim_pods_deliver(struct sim *sim, struct sim_machine *machine, const struct
         return;
     }
     if (event->kind == SIM_POD_READY) {
-        if (pod == NULL || pod->stopping || pod->template_hash == sim->broken_template)
-            return;
-        pod->ready = !pod->late;
-        check_rollout(sim);
-        if (machine->brain != NULL)
-            tell_pod(sim, machine, EVENT_POD_STATUS, event->pod_uid, state_of(pod), pod->ready,
-                     (struct bytes){.data = NULL});
+        if (pod != NULL && !pod->stopping && pod->template_hash != sim->broken_template)
+            sim_pods_probe(sim, machine, pod, !pod->late);
         return;
     }
     if (pod != NULL)

@@ -279,6 +279,8 @@ struct sim_pod *sim_pods_next(struct sim_pod *pod);
 struct sim_pod *sim_pods_find(struct sim_machine *machine, const uint8_t uid[static 16]);
 void sim_pods_start(struct sim *sim, struct sim_machine *machine, const struct effect *effect);
 void sim_pods_stop(struct sim *sim, struct sim_machine *machine, const struct effect *effect);
+/* The readiness probe of the pod gives this answer. */
+void sim_pods_probe(struct sim *sim, struct sim_machine *machine, struct sim_pod *pod, bool ready);
 /* Nothing of the pod may run after that time, which is `at_ms` of all. */
 void sim_pods_limit(struct sim *sim, struct sim_machine *machine, const struct effect *effect,
                     uint64_t at_ms);
@@ -477,6 +479,9 @@ void check_rollouts(struct sim *sim);
 void check_rollout(struct sim *sim);
 /* The machine thinks otherwise of that member now. */
 void check_rollout_member(struct sim *sim, const struct sim_machine *machine, uint64_t node);
+
+/* ---- check_canary.c */
+void check_canary(struct sim *sim);
 
 /* ---- check_undo.c */
 void check_undo(struct sim *sim);

@@ -115,13 +115,15 @@ static struct spec_ingress_canary decode_canary(const struct spec_pairs *annotat
     const char *total = annotation(annotations, "canary-weight-total");
     const char *errors = spec_pairs_get(annotations, SPEC_ANNOTATION_CANARY_ERRORS);
     const char *stopped = spec_pairs_get(annotations, SPEC_ANNOTATION_CANARY_STOPPED);
+    const char *steps = spec_pairs_get(annotations, SPEC_ANNOTATION_CANARY_STEPS);
+    struct error ignored = ERROR_INIT;
     uint32_t errors_max_percent = 100;
     if (errors != NULL)
         (void)spec_ingress_percent(errors, &errors_max_percent);
     if (!is_true(annotation(annotations, "canary")))
         return (struct spec_ingress_canary){
             .header = "", .header_value = "", .cookie = "", .stopped = ""};
-    return (struct spec_ingress_canary){
+    struct spec_ingress_canary canary = {
         .header = text_or_empty(annotation(annotations, "canary-by-header")),
         .header_value = text_or_empty(annotation(annotations, "canary-by-header-value")),
         .cookie = text_or_empty(annotation(annotations, "canary-by-cookie")),
@@ -132,6 +134,9 @@ static struct spec_ingress_canary decode_canary(const struct spec_pairs *annotat
         .errors_max_percent = errors_max_percent,
         .stopped = text_or_empty(stopped),
     };
+    if (steps != NULL)
+        (void)spec_canary_steps_parse(steps, canary.weight_total, &canary.steps, &ignored);
+    return canary;
 }
 
 static void decode_service(struct spec_decoder *decoder, const json_t *backend,

@@ -311,6 +311,32 @@ case_a_canary_takes_its_share() {
     then_no_shop
 }
 
+_canary_says() { machine_exec m4 shoal describe ingress canary | grep -E "$1"; }
+
+case_a_canary_goes_step_by_step() {
+    given_cluster
+    ingress_shop shoal.example/web:1 1 | machine_exec m1 shoal apply -f -
+    ingress_canary "0:1s, 50" | sed 's|nginx.*canary-weight|shoal.dev/canary-steps|' | machine_exec m2 shoal apply -f -
+    expect_soon 10 "it waits for pods" _canary_says "first step begins when"
+    ingress_shop shoal.example/web:2 1 | sed 's/shop/canary/g; /^apiVersion: networking/,$d' | machine_exec m1 shoal apply -f -
+    await_ready m1 2
+    expect_soon 20 "it reaches its last step" _canary_says '50 of 100 \(step 2 of 2\)'
+    expect_soon 10 "it gets requests" canary_share m3 20
+    # The command ends with the container.
+    machine_exec m1 shoal exec deployment/canary -- sh -c 'kill 1' </dev/null || true
+    expect_soon 20 "it is stopped" _canary_says "canary is stopped: its pod canary-"
+    expect_soon 10 "an event tells it" eval 'machine_exec m3 shoal get events | grep "CanaryStopped.*its pod canary-"'
+    machine_exec m1 shoal annotate --overwrite ingress canary shoal.dev/canary-stopped- "shoal.dev/canary-steps=10:1s, 100"
+    expect_soon 40 "it begins anew, and ends" _canary_says '100 of 100'
+    expect_soon 10 "every machine has the new version" _page_everywhere "version 2"
+    machine_exec m1 shoal annotate --overwrite ingress canary "shoal.dev/canary-steps=10:1h, 100"
+    machine_exec m1 shoal set image deployment/canary '*=shoal.example/web:1'
+    expect_soon 30 "another version begins with the first step" _canary_says '10 of 100 \(step 1 of 2\)'
+    machine_exec m1 shoal delete ingress/canary service/canary deployment/canary
+    expect_soon 20 "its progress goes with it" eval '[[ -z $(machine_exec m1 shoal get canaryprogresses -o name) ]]'
+    then_no_shop
+}
+
 # A version whose every answer is 500.
 ingress_broken() {
     echo_pod | sed 's/101 Switching.*websocket/500 Broken\\r\\nContent-Length: 0\\r\\nConnection: close/; s/exec cat/exit/

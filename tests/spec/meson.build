@@ -7,6 +7,7 @@ spec_test_dep = declare_dependency(link_with: spec_test_lib, dependencies: [spec
     '-DFIELDS="' + meson.current_source_dir() / 'kubernetes-fields.tsv' + '"'])
 foreach name, suite : {
     'budget': 'unit',
+    'canary': 'unit',
     'config': 'unit',
     'document': 'unit',
     'managed': 'unit',

@@ -115,6 +115,18 @@ static void check_annotation(struct spec_checker *checker, const char *name, con
     }
 }
 
+static void check_steps(struct spec_checker *checker, const char *text, bool has_weight,
+                        uint32_t weight_total, const struct spec_path *path)
+{
+    struct spec_canary_steps steps;
+    struct error error = ERROR_INIT;
+    if (has_weight)
+        spec_check_report(checker, path, SPEC_REASON_FORBIDDEN,
+                          "sets the weight; leave canary-weight out");
+    else if (spec_canary_steps_parse(text, weight_total, &steps, &error) < 0)
+        spec_check_report(checker, path, SPEC_REASON_INVALID, "%s", error.message);
+}
+
 static void check_canary(struct spec_checker *checker, const json_t *pairs,
                          const struct spec_path *path)
 {
@@ -125,6 +137,7 @@ static void check_canary(struct spec_checker *checker, const json_t *pairs,
     const char *value = spec_json_text(pairs, SPEC_INGRESS_ANNOTATION "canary-by-header-value");
     const char *errors = spec_json_text(pairs, SPEC_ANNOTATION_CANARY_ERRORS);
     const char *mirror = spec_json_text(pairs, SPEC_ANNOTATION_CANARY_MIRROR);
+    const char *steps = spec_json_text(pairs, SPEC_ANNOTATION_CANARY_STEPS);
     uint32_t percent;
     unsigned long most = total != NULL ? strtoul(total, NULL, 10) : SPEC_INGRESS_WEIGHT_TOTAL;
     if (weight != NULL && spec_check_clean(checker) && strtoul(weight, NULL, 10) > most)
@@ -142,7 +155,11 @@ static void check_canary(struct spec_checker *checker, const json_t *pairs,
     if (mirror != NULL && !is_flag(mirror))
         spec_check_report(checker, SPEC_PATH_MAP_KEY(path, SPEC_ANNOTATION_CANARY_MIRROR),
                           SPEC_REASON_INVALID, "must be \"true\" or \"false\"");
-    if (canary == NULL && (weight != NULL || header != NULL || errors != NULL || mirror != NULL))
+    if (steps != NULL)
+        check_steps(checker, steps, weight != NULL, (uint32_t)most,
+                    SPEC_PATH_MAP_KEY(path, SPEC_ANNOTATION_CANARY_STEPS));
+    if (canary == NULL &&
+        (weight != NULL || steps != NULL || header != NULL || errors != NULL || mirror != NULL))
         spec_check_warn(checker, path,
                         "a canary needs " SPEC_INGRESS_ANNOTATION "canary: \"true\", too; "
                         "without it this Ingress gets all requests of its paths");

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "spec/canary.h"
 #include "spec/types.h"
 
 /* Who serves Ingresses here, as an IngressClass names it. */
@@ -41,6 +42,7 @@ struct spec_ingress_canary {
     bool mirrors;                  /* it gets copies of the requests, and its answers are dropped */
     uint32_t errors_max_percent;   /* 100: it is never stopped */
     const char *stopped;           /* why, and the weight is 0 for it; "" : it is not */
+    struct spec_canary_steps steps; /* with steps, `weight` is 0: their progress says what it is */
 };
 
 struct spec_ingress {

@@ -43,6 +43,7 @@
     X(ENDPOINTSLICE, endpointslice)                                                                \
     X(INGRESS, ingress)                                                                            \
     X(INGRESSCLASS, ingressclass)                                                                  \
+    X(CANARYPROGRESS, canaryprogress)                                                              \
     X(NETWORKPOLICY, networkpolicy)                                                                \
     X(PRIORITYCLASS, priorityclass)                                                                \
     X(SECRET, secret)                                                                              \

@@ -60,3 +60,24 @@ metadata:
     nginx.ingress.kubernetes.io/canary-by-header-value: beta
 spec:
   defaultBackend: {service: {name: a, port: {number: 80}}}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: steps-without-pauses
+  annotations:
+    nginx.ingress.kubernetes.io/canary: "true"
+    shoal.dev/canary-steps: 5, 25, 100
+spec:
+  defaultBackend: {service: {name: a, port: {number: 80}}}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: steps-and-weight
+  annotations:
+    nginx.ingress.kubernetes.io/canary: "true"
+    nginx.ingress.kubernetes.io/canary-weight: "5"
+    shoal.dev/canary-steps: "5:1m, 100"
+spec:
+  defaultBackend: {service: {name: a, port: {number: 80}}}

@@ -1,0 +1,260 @@
+/*
+ * Canaries with steps (spec/canary.h). The first step begins when all pods behind the canary's
+ * Services are Ready. The next begins when the pause is over and all are Ready again. A new
+ * template of these pods starts from the beginning.
+ *
+ * The progress lists the pods that were seen Ready. When one of them fails a probe or restarts, the
+ * canary is stopped by an annotation, as it is for too many errors. The death of a machine is not
+ * the new version's fault, and stops nothing.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "../control_internal.h"
+#include "../objects.h"
+#include "base/assert.h"
+#include "base/hash.h"
+#include "spec/field.h"
+#include "spec/ingress.h"
+#include "spec/owner.h"
+#include "spec/service.h"
+
+/* Claims do not wake an Ingress, so its pods are polled; no probe runs more often than this. */
+#define POLL_MS 1000
+/* Limits the pods in a progress, which all members get. A bad version shows in so many, too. */
+#define WATCHED_PODS_MAX 64
+
+/* What the pods behind a canary do now. */
+struct survey {
+    const json_t *watched_before; /* by the progress; NULL: it has none */
+    json_t *watched;              /* those of them that are still there, and further Ready ones */
+    uint64_t template_hash;       /* of the workload that is being visited */
+    uint64_t version;             /* a hash of all templates */
+    size_t pods_count, ready_count, new_count;
+    char failure[SPEC_NAME_CHARS_MAX + 64]; /* "": none */
+};
+
+static json_t *parse(const struct store_object *object)
+{
+    if (object == NULL)
+        return NULL;
+    return json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+}
+
+/* ---- pods */
+
+static json_int_t restarts_of(const struct wire_claim *claim)
+{
+    json_int_t count = 0;
+    for (size_t i = 0; i < claim->containers_count; i++)
+        count += claim->containers[i].restarts;
+    return count;
+}
+
+/* Returns how the pod has failed since it was seen Ready; NULL: it has not. The progress may arrive
+ * before the claim that it speaks of, so only a newer claim counts. */
+static const char *failure_of(const struct wire_claim *claim, const json_t *seen)
+{
+    if (claim->seq <= (uint64_t)field_number(seen, "sequence", 0))
+        return NULL;
+    if (restarts_of(claim) > field_number(seen, "restarts", 0))
+        return "has restarted";
+    return claim->ready ? NULL : "is not Ready any more";
+}
+
+static bool survey_pod(void *context, const struct wire_claim *claim)
+{
+    struct survey *survey = context;
+    char uid[SPEC_UID_TEXT_BYTES], id[SPEC_UID_TEXT_BYTES + 24];
+    if (claim->state == WIRE_CLAIM_STATE_STOPPING || claim->state == WIRE_CLAIM_STATE_SUCCEEDED ||
+        claim->state == WIRE_CLAIM_STATE_FAILED)
+        return true;
+    survey->pods_count++;
+    survey->ready_count += claim->ready && claim->template_hash == survey->template_hash;
+    /* After a restart of its node, a pod has to become Ready anew. */
+    (void)snprintf(id, sizeof(id), "%s.%" PRIu64, spec_uid_format(claim->pod_uid, uid),
+                   claim->node_generation);
+    json_t *seen = json_object_get(survey->watched_before, id);
+    if (seen != NULL) {
+        const char *failure = failure_of(claim, seen);
+        if (failure != NULL)
+            (void)snprintf(survey->failure, sizeof(survey->failure), "its pod %.*s %s",
+                           (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
+                           failure);
+        (void)json_object_set(survey->watched, id, seen);
+    } else if (claim->ready && survey->pods_count <= WATCHED_PODS_MAX) {
+        survey->new_count++;
+        (void)json_object_set_new(survey->watched, id,
+                                  json_pack("{s:I, s:I}", "sequence", (json_int_t)claim->seq,
+                                            "restarts", restarts_of(claim)));
+    }
+    return true;
+}
+
+static void survey_workload(const struct object_view *view, const struct spec_service *service,
+                            const struct control_workload *workload, struct survey *survey)
+{
+    struct spec_key key;
+    if (workload->deleted || !spec_pairs_contain(&workload->labels, &service->selector) ||
+        !spec_key_parse(workload->key, &key) ||
+        strcmp(key.namespace_name, service->namespace_name) != 0)
+        return;
+    survey->template_hash = workload->template_hash;
+    survey->version = hash64_pair(survey->version, workload->template_hash);
+    store_each_claim_of(view->store, workload->uid, survey_pod, survey);
+}
+
+/* O(workloads). */
+static void survey_service(const struct object_view *view, const char *namespace_name,
+                           const char *name, struct survey *survey)
+{
+    struct error ignored = ERROR_INIT;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    struct spec_service service;
+    if (!spec_key_set(&key, SPEC_KIND_SERVICE, namespace_name, name))
+        return;
+    const struct store_object *object = store_object(view->store, spec_key_format(&key, text));
+    if (object == NULL || spec_service_decode(object->body, &service, &ignored) < 0)
+        return;
+    const struct control_workload *workload = workloads_first(view->control);
+    for (; workload != NULL && service.selector.count > 0; workload = workloads_after(workload))
+        survey_workload(view, &service, workload, survey);
+    spec_service_fini(&service);
+}
+
+static void survey_ingress(const struct object_view *view, const struct spec_ingress *ingress,
+                           struct survey *survey)
+{
+    json_t *visited = json_object();
+    for (size_t i = 0; i < ingress->routes_count; i++) {
+        const char *name = ingress->routes[i].service;
+        if (json_object_get(visited, name) == NULL)
+            survey_service(view, ingress->namespace_name, name, survey);
+        (void)json_object_set_new(visited, name, json_true());
+    }
+    json_decref(visited);
+    ASSERT(survey->ready_count <= survey->pods_count);
+}
+
+/* ---- steps */
+
+/* One look at a canary. */
+struct canary {
+    const struct object_view *view;
+    const struct object_writer *writer;
+    struct spec_ingress ingress;
+    struct spec_key progress_key;
+    json_t *progress; /* NULL: the first step has not begun */
+    struct survey survey;
+};
+
+/* A node whose clock is behind must not date a step back, which would cut its pause short. */
+static wall_ms_t cluster_wall_ms(const struct object_view *view)
+{
+    wall_ms_t seen_wall_ms = hlc_wall_ms(store_hlc(view->store));
+    return seen_wall_ms > view->now.wall_ms ? seen_wall_ms : view->now.wall_ms;
+}
+
+static void write_progress(const struct canary *canary, size_t step, wall_ms_t since_wall_ms)
+{
+    const struct spec_canary_steps *steps = &canary->ingress.canary.steps;
+    ASSERT(step < steps->count);
+    json_t *status =
+        json_pack("{s:s, s:I, s:I, s:I, s:O}", "ingress", canary->ingress.name, "weight",
+                  (json_int_t)steps->items[step].weight, "since", (json_int_t)since_wall_ms,
+                  "version", (json_int_t)canary->survey.version, "pods", canary->survey.watched);
+    object_write(canary->writer,
+                 json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "shoal.dev/v1", "kind",
+                           "CanaryProgress", "metadata", "name", canary->progress_key.name,
+                           "namespace", canary->progress_key.namespace_name, "status", status),
+                 false);
+}
+
+static void delete_progress(const struct canary *canary)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    if (canary->progress != NULL)
+        object_delete(canary->writer, spec_key_format(&canary->progress_key, text));
+}
+
+static void stop(const struct canary *canary)
+{
+    ASSERT(canary->survey.failure[0] != '\0');
+    json_t *json = parse(canary->view->object);
+    (void)json_object_set_new(field_at(json, "metadata.annotations"),
+                              SPEC_ANNOTATION_CANARY_STOPPED, json_string(canary->survey.failure));
+    object_change(canary->writer, json);
+}
+
+static bool all_ready(const struct survey *survey)
+{
+    return survey->pods_count > 0 && survey->ready_count == survey->pods_count;
+}
+
+static void advance(const struct canary *canary)
+{
+    const struct spec_canary_steps *steps = &canary->ingress.canary.steps;
+    uint32_t weight = (uint32_t)field_number(canary->progress, "status.weight", 0);
+    wall_ms_t since_wall_ms = (wall_ms_t)field_number(canary->progress, "status.since", 0);
+    wall_ms_t now_wall_ms = cluster_wall_ms(canary->view);
+    size_t step = spec_canary_step_at(steps, weight);
+    bool is_due =
+        step + 1 < steps->count && now_wall_ms >= since_wall_ms + steps->items[step].pause_ms;
+    if (steps->items[step].weight != weight) /* the steps were edited */
+        write_progress(canary, step, now_wall_ms);
+    else if (weight == canary->ingress.canary.weight_total)
+        return; /* it has all requests; the version before may have no pods left to take them */
+    else if (canary->survey.failure[0] != '\0')
+        stop(canary);
+    else if (is_due && all_ready(&canary->survey))
+        write_progress(canary, step + 1, now_wall_ms);
+    else if (canary->survey.new_count > 0)
+        write_progress(canary, step, since_wall_ms);
+}
+
+static void follow(struct canary *canary)
+{
+    struct survey *survey = &canary->survey;
+    survey->watched_before = field_at(canary->progress, "status.pods");
+    survey->watched = json_object();
+    survey_ingress(canary->view, &canary->ingress, survey);
+    if (canary->progress == NULL) {
+        if (all_ready(survey))
+            write_progress(canary, 0, cluster_wall_ms(canary->view));
+    } else if (survey->version == (uint64_t)field_number(canary->progress, "status.version", 0)) {
+        advance(canary);
+    } else {
+        delete_progress(canary);
+    }
+    json_decref(survey->watched);
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    struct canary canary = {.view = view, .writer = writer};
+    struct error ignored = ERROR_INIT;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    if (spec_ingress_decode(view->object->body, &canary.ingress, &ignored) < 0)
+        return BOOT_MS_NEVER;
+    canary.progress_key =
+        spec_canary_progress_key(canary.ingress.namespace_name, view->object->uid);
+    canary.progress = parse(store_object(view->store, spec_key_format(&canary.progress_key, text)));
+    bool runs = canary.ingress.canary.steps.count > 0 && canary.ingress.canary.stopped[0] == '\0';
+    if (runs)
+        follow(&canary);
+    else
+        delete_progress(&canary);
+    json_decref(canary.progress);
+    spec_ingress_fini(&canary.ingress);
+    return runs ? view->now.boot_ms + POLL_MS : BOOT_MS_NEVER;
+}
+
+static bool concerns(const struct object_view *view)
+{
+    return spec_key_kind(view->object->key) == &spec_kind_ingress;
+}
+
+const struct object_controller object_controller_canary = {.concerns = concerns,
+                                                           .reconcile = reconcile};

@@ -1,0 +1,86 @@
+#include "spec/canary.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "spec/field.h"
+#include "spec/owner.h"
+#include "spec/when.h"
+
+#define WEIGHT_DIGITS_MAX 6 /* as of canary-weight */
+
+/* Reads "25:30m" or "100" with blanks around it. Returns what follows; NULL: it is no step. */
+static const char *parse_step(const char *at, struct spec_canary_step *ret_step)
+{
+    at += strspn(at, " ");
+    size_t digits_count = strspn(at, "0123456789");
+    if (digits_count == 0 || digits_count > WEIGHT_DIGITS_MAX)
+        return NULL;
+    *ret_step = (struct spec_canary_step){.weight = (uint32_t)strtoul(at, NULL, 10)};
+    at += digits_count;
+    if (*at == ':') {
+        struct error ignored = ERROR_INIT;
+        char pause[WHEN_TEXT_BYTES_MAX];
+        size_t length = strcspn(++at, ", ");
+        if (length >= sizeof(pause))
+            return NULL;
+        (void)snprintf(pause, sizeof(pause), "%.*s", (int)length, at);
+        if (when_parse_duration(pause, &ret_step->pause_ms, &ignored) < 0)
+            return NULL;
+        at += length;
+    }
+    return at + strspn(at, " ");
+}
+
+int spec_canary_steps_parse(const char *text, uint32_t weight_total,
+                            struct spec_canary_steps *ret_steps, struct error *error)
+{
+    struct spec_canary_steps steps = {.count = 0};
+    const char *at = text;
+    do {
+        struct spec_canary_step step;
+        if (steps.count == SPEC_CANARY_STEPS_MAX)
+            return error_set(error, ERROR_INVALID, "may have at most %d steps",
+                             SPEC_CANARY_STEPS_MAX);
+        at = parse_step(at, &step);
+        if (at == NULL || *at != (step.pause_ms > 0 ? ',' : '\0'))
+            return error_set(error, ERROR_INVALID,
+                             "must be weights, each but the last with a pause, for example "
+                             "\"5:10m, 25:30m, 100\"");
+        if (step.weight > weight_total ||
+            (steps.count > 0 && step.weight <= steps.items[steps.count - 1].weight))
+            return error_set(error, ERROR_INVALID,
+                             "must have weights that rise, to at most %" PRIu32, weight_total);
+        steps.items[steps.count++] = step;
+    } while (*at++ == ',');
+    *ret_steps = steps;
+    return 0;
+}
+
+size_t spec_canary_step_at(const struct spec_canary_steps *steps, uint32_t weight)
+{
+    ASSERT(steps->count > 0 && steps->count <= SPEC_CANARY_STEPS_MAX);
+    size_t index = steps->count - 1;
+    while (index > 0 && steps->items[index].weight > weight)
+        index--;
+    return index;
+}
+
+struct spec_key spec_canary_progress_key(const char *namespace_name, const uint8_t uid[static 16])
+{
+    struct spec_key key = {.kind = SPEC_KIND_CANARYPROGRESS};
+    (void)snprintf(key.namespace_name, sizeof(key.namespace_name), "%s", namespace_name);
+    (void)spec_uid_format(uid, key.name);
+    return key;
+}
+
+uint32_t spec_canary_progress_weight(struct bytes progress)
+{
+    json_t *json = json_loadb((const char *)progress.data, progress.size_bytes, 0, NULL);
+    uint32_t weight = (uint32_t)field_number(json, "status.weight", 0);
+    json_decref(json);
+    return weight;
+}
