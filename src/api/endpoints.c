@@ -25,9 +25,7 @@ static json_t *address_of(const struct service_endpoint *endpoint)
                                            (uint8_t)(endpoint->ip >> 16),
                                            (uint8_t)(endpoint->ip >> 8),
                                            (uint8_t)endpoint->ip}};
-    (void)address_format(&address, text);
-    *strrchr(text, ':') = '\0';
-    return json_string(text);
+    return json_string(address_format_ip(address.ip, text));
 }
 
 static json_t *reference_of(const struct service *service, const struct service_endpoint *endpoint)

@@ -43,12 +43,9 @@ static bool add_machine(void *context, const struct brain_member *member)
 {
     json_t *list = context;
     char text[ADDRESS_TEXT_BYTES_MAX];
-    struct address address = {.port = 1}; /* to be cut off */
     if (member->status != BRAIN_MEMBER_ALIVE && member->status != BRAIN_MEMBER_SUSPECT)
         return true;
-    memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
-    (void)address_format(&address, text);
-    *strrchr(text, ':') = '\0';
+    (void)address_format_ip(member->record->address.ip, text);
     (void)json_array_append_new(list, json_pack("{s:s}", "ip", text));
     return true;
 }

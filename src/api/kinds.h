@@ -6,7 +6,7 @@
 
 /* ---- present.c, pod_status.c, pods.c, nodes.c: new references */
 /* `spec`: of the version that the pod runs. */
-json_t *pod_status(const struct wire_claim *claim, const json_t *spec);
+json_t *pod_status(struct api *api, const struct wire_claim *claim, const json_t *spec);
 /* The canonical object. Sealed values are opened; those that do not open stay as they are, which is
  * no valid base64. */
 json_t *present_body(struct api *api, const struct brain_object *object);

@@ -121,17 +121,13 @@ static json_t *node_info(const struct wire_member *record, const json_t *labels,
 static json_t *present(struct api *api, const struct brain_member *member)
 {
     const struct wire_member *record = member->record;
-    struct address address = {.port = record->address.port};
     char address_text[ADDRESS_TEXT_BYTES_MAX];
     char id[17];
     struct instant now = api->host.now(api->host.context);
     uint64_t for_ms = now.boot_ms - member->since_boot_ms;
-    memcpy(address.ip, record->address.ip, sizeof(address.ip));
-    (void)address_format(&address, address_text);
+    (void)address_format_ip(record->address.ip, address_text);
     (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
     json_t *labels = pairs(record->labels, record->labels_count);
-    char *colon = strrchr(address_text, ':');
-    *colon = '\0';
     json_t *spec = json_pack("{s:o}", "taints", taints(record));
     if (record->unschedulable)
         (void)json_object_set_new(spec, "unschedulable", json_true());

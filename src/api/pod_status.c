@@ -11,17 +11,6 @@ static bool is_text(struct bytes bytes, const char *text)
     return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
 
-static void ip_text(struct bytes ip, char text[static ADDRESS_TEXT_BYTES_MAX])
-{
-    struct address address = {.port = 1};
-    text[0] = '\0';
-    if (ip.size_bytes != sizeof(address.ip))
-        return;
-    memcpy(address.ip, ip.data, sizeof(address.ip));
-    (void)address_format(&address, text);
-    *strrchr(text, ':') = '\0';
-}
-
 /* ---- containers */
 
 static json_t *whole_message(const struct wire_container_status *status)
@@ -256,10 +245,18 @@ static const char *phase_of(const struct wire_claim *claim, const json_t *spec)
     return "Unknown";
 }
 
-json_t *pod_status(const struct wire_claim *claim, const json_t *spec)
+/* Kubernetes shows an address twice: alone, and in a list that has one of each family. */
+static void add_ip(json_t *status, const char *name, const char *list_name,
+                   const uint8_t ip[static 16])
 {
-    char ip[ADDRESS_TEXT_BYTES_MAX];
-    ip_text(claim->ip, ip);
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    (void)json_object_set_new(status, name, json_string(address_format_ip(ip, text)));
+    (void)json_object_set_new(status, list_name, json_pack("[{s:s}]", "ip", text));
+}
+
+json_t *pod_status(struct api *api, const struct wire_claim *claim, const json_t *spec)
+{
+    struct brain_member node;
     json_t *json = json_pack("{s:s, s:o, s:o, s:o}", "phase", phase_of(claim, spec), "conditions",
                              conditions(claim, spec), "containerStatuses",
                              container_statuses(claim, spec, false), "startTime",
@@ -272,10 +269,10 @@ json_t *pod_status(const struct wire_claim *claim, const json_t *spec)
     if (json_array_size(ephemeral) > 0)
         (void)json_object_set(json, "ephemeralContainerStatuses", ephemeral);
     json_decref(ephemeral);
-    if (ip[0] != '\0') {
-        (void)json_object_set_new(json, "podIP", json_string(ip));
-        (void)json_object_set_new(json, "podIPs", json_pack("[{s:s}]", "ip", ip));
-    }
+    if (claim->ip.size_bytes == 16)
+        add_ip(json, "podIP", "podIPs", claim->ip.data);
+    if (brain_member(api->host.brain(api->host.context), claim->node, &node))
+        add_ip(json, "hostIP", "hostIPs", node.record->address.ip);
     if (claim->reason.size_bytes > 0)
         (void)json_object_set_new(json, "reason", present_text(claim->reason));
     if (claim->message.size_bytes > 0)

@@ -193,7 +193,7 @@ static json_t *present(struct pod_listing *listing, const struct wire_claim *cla
     if (json_object_get(spec, "securityContext") == NULL) /* kubectl debug relies on it */
         (void)json_object_set_new(spec, "securityContext", json_object());
     ephemeral_show(claim, spec);
-    json_t *status = pod_status(claim, spec);
+    json_t *status = pod_status(listing->api, claim, spec);
     json_t *pod =
         json_pack("{s:s, s:s, s:o, s:o, s:o}", "apiVersion", "v1", "kind", "Pod", "metadata",
                   metadata_of(listing->api, claim, key, template), "spec", spec, "status", status);

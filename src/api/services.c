@@ -26,9 +26,7 @@ static json_t *address_text(uint32_t ip)
                                            (uint8_t)(ip >> 16),
                                            (uint8_t)(ip >> 8),
                                            (uint8_t)ip}};
-    (void)address_format(&address, text);
-    *strrchr(text, ':') = '\0';
-    return json_string(text);
+    return json_string(address_format_ip(address.ip, text));
 }
 
 /* ---- reading */
@@ -77,13 +75,10 @@ static bool add_machine(void *context, const struct brain_member *member)
 {
     const struct machines *machines = context;
     char text[ADDRESS_TEXT_BYTES_MAX];
-    struct address address = {.port = 0};
     if (member->status != BRAIN_MEMBER_ALIVE || member->banned ||
         (machines->service->spec->external_local && !has_endpoint(machines->service, member)))
         return true;
-    memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
-    (void)address_format(&address, text);
-    *strrchr(text, ':') = '\0';
+    (void)address_format_ip(member->record->address.ip, text);
     (void)json_array_append_new(machines->ingress,
                                 json_pack("{s:s, s:s}", "ip", text, "ipMode", "VIP"));
     return true;

@@ -24,13 +24,18 @@ bool address_equal(const struct address *a, const struct address *b)
     return a->port == b->port && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
+const char *address_format_ip(const uint8_t ip[static 16], char text[static ADDRESS_TEXT_BYTES_MAX])
+{
+    bool ipv4 = memcmp(ip, ipv4_prefix, sizeof(ipv4_prefix)) == 0;
+    (void)inet_ntop(ipv4 ? AF_INET : AF_INET6, ipv4 ? ip + 12 : ip, text, ADDRESS_TEXT_BYTES_MAX);
+    return text;
+}
+
 const char *address_format(const struct address *address, char text[static ADDRESS_TEXT_BYTES_MAX])
 {
-    char ip[INET6_ADDRSTRLEN] = "?";
-    bool ipv4 = address_is_ipv4(address);
-    (void)inet_ntop(ipv4 ? AF_INET : AF_INET6, ipv4 ? address->ip + 12 : address->ip, ip,
-                    sizeof(ip));
-    (void)snprintf(text, ADDRESS_TEXT_BYTES_MAX, ipv4 ? "%s:%u" : "[%s]:%u", ip, address->port);
+    char ip[ADDRESS_TEXT_BYTES_MAX];
+    (void)snprintf(text, ADDRESS_TEXT_BYTES_MAX, address_is_ipv4(address) ? "%s:%u" : "[%s]:%u",
+                   address_format_ip(address->ip, ip), address->port);
     return text;
 }
 

@@ -25,17 +25,6 @@ struct nfsservers {
     struct server servers[SERVERS_MAX]; /* name "": free */
 };
 
-/* "10.0.0.1", "fd00::1": as inet_pton(3) takes it. */
-static void format_ip(const struct address *address, char text[static ADDRESS_TEXT_BYTES_MAX])
-{
-    char both[ADDRESS_TEXT_BYTES_MAX];
-    (void)address_format(address, both);
-    *strrchr(both, ':') = '\0';
-    bool bracketed = both[0] == '[';
-    both[strcspn(both, "]")] = '\0';
-    (void)snprintf(text, ADDRESS_TEXT_BYTES_MAX, "%s", both + bracketed);
-}
-
 static void on_resolved(void *context, const struct address *addresses, size_t addresses_count,
                         const struct error *error)
 {
@@ -43,7 +32,7 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
     server->resolve = NULL;
     server->until_boot_ms = agent_now().boot_ms + (error == NULL ? KNOWN_MS : FAILED_MS);
     if (addresses_count > 0)
-        format_ip(&addresses[0], server->address);
+        (void)address_format_ip(addresses[0].ip, server->address);
     else
         server->error = *error;
     if (!server->agent->closing)
@@ -85,7 +74,7 @@ bool nfsservers_find_service(const struct agent *agent, const char *name,
     json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
     bool found = address_parse(field_text(json, "spec.clusterIP"), 0, &address, &ignored) == 0;
     if (found)
-        format_ip(&address, text);
+        (void)address_format_ip(address.ip, text);
     json_decref(json);
     return found;
 }

@@ -157,8 +157,7 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
     struct wire_resources capacity = {.pods = 0};
     struct error ignored = ERROR_INIT;
     (void)machine_capacity(agent, &capacity, &ignored); /* it was right when the agent began */
-    (void)address_format(&agent->advertise, host_ip);
-    *strrchr(host_ip, ':') = '\0';
+    (void)address_format_ip(agent->advertise.ip, host_ip);
     struct address gateway;
     podnet_gateway(agent->podnet, &gateway);
     *ret_place = (struct podspec_place){
