@@ -114,9 +114,10 @@ case_a_full_disk_is_reported_and_survived() {
     apply_namespace "$spare" before
     machine_exec "$spare" dd if=/dev/zero of=/var/lib/shoal/filler bs=64k status=none 2>/dev/null || true
     machine_exec "$spare" dd if=/dev/zero of=/var/lib/shoal/filler2 bs=1k status=none 2>/dev/null || true
-    # What the file has room for is still taken: a quarter of a megabyte.
-    for ((i = 0; i < 1000; i++)); do
-        apply_namespace "$spare" "full-$i" >/dev/null 2>"$MACHINES_DIR/full" || break
+    # The state file may have room left. These are more than the whole disk, so one of them is refused.
+    for ((i = 0; i < 200; i++)); do
+        machine_exec "$spare" shoal create configmap "full-$i" --from-literal "text=$(printf '%032000d' "$i")" \
+            >/dev/null 2>"$MACHINES_DIR/full" || break
     done
     expect_match "the refusal" 'No space left|is full|cannot store' "$(cat "$MACHINES_DIR/full")"
     expect_match "$spare still tells" before "$(namespaces_on "$spare")"
