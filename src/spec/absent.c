@@ -5,51 +5,26 @@
 
 #include "spec/kind.h"
 
-#define RBAC      "rbac.authorization.k8s.io"
 #define ADMISSION "admissionregistration.k8s.io"
 
 static const struct spec_absent kinds[] = {
-    {"", "v1", "Endpoints", "endpoints", "ep", false},
-    {"", "v1", "LimitRange", "limitranges", "limits", false},
-    {"", "v1", "PersistentVolume", "persistentvolumes", "pv", true},
-    {"", "v1", "PersistentVolumeClaim", "persistentvolumeclaims", "pvc", false},
     {"", "v1", "PodTemplate", "podtemplates", NULL, false},
-    {"", "v1", "ReplicationController", "replicationcontrollers", "rc", false},
-    {"", "v1", "ResourceQuota", "resourcequotas", "quota", false},
-    {"", "v1", "Secret", "secrets", NULL, false},
-    {"", "v1", "Service", "services", "svc", false},
-    {"", "v1", "ServiceAccount", "serviceaccounts", "sa", false},
-    {"apps", "v1", "ControllerRevision", "controllerrevisions", NULL, false},
-    {"apps", "v1", "DaemonSet", "daemonsets", "ds", false},
-    {"apps", "v1", "ReplicaSet", "replicasets", "rs", false},
-    {"apps", "v1", "StatefulSet", "statefulsets", "sts", false},
-    {"batch", "v1", "CronJob", "cronjobs", "cj", false},
-    {"batch", "v1", "Job", "jobs", NULL, false},
     {"certificates.k8s.io", "v1", "CertificateSigningRequest", "certificatesigningrequests", "csr",
      true},
-    {"discovery.k8s.io", "v1", "EndpointSlice", "endpointslices", NULL, false},
-    {"networking.k8s.io", "v1", "Ingress", "ingresses", "ing", false},
-    {"networking.k8s.io", "v1", "IngressClass", "ingressclasses", NULL, true},
-    {"networking.k8s.io", "v1", "NetworkPolicy", "networkpolicies", "netpol", false},
     {"node.k8s.io", "v1", "RuntimeClass", "runtimeclasses", NULL, true},
-    {"policy", "v1", "PodDisruptionBudget", "poddisruptionbudgets", "pdb", false},
-    {"scheduling.k8s.io", "v1", "PriorityClass", "priorityclasses", "pc", true},
     {"storage.k8s.io", "v1", "CSIDriver", "csidrivers", NULL, true},
     {"storage.k8s.io", "v1", "CSINode", "csinodes", NULL, true},
-    {"storage.k8s.io", "v1", "StorageClass", "storageclasses", "sc", true},
     {"storage.k8s.io", "v1", "VolumeAttachment", "volumeattachments", NULL, true},
     {"apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", "crd",
      true},
-    {RBAC, "v1", "ClusterRole", "clusterroles", NULL, true},
-    {RBAC, "v1", "ClusterRoleBinding", "clusterrolebindings", NULL, true},
-    {RBAC, "v1", "Role", "roles", NULL, false},
-    {RBAC, "v1", "RoleBinding", "rolebindings", NULL, false},
     {ADMISSION, "v1", "MutatingWebhookConfiguration", "mutatingwebhookconfigurations", NULL, true},
     {ADMISSION, "v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations", NULL,
      true},
 };
 #define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
+#define ROUTES_ARE_INGRESSES                                                                       \
+    "write hosts, paths and certificates as an Ingress, which every machine serves"
 #define COPIES_ARE_CLAIMS                                                                          \
     "a copy of a claim's data is a claim itself: `shoal volume snapshot CLAIM` makes one"
 
@@ -66,6 +41,10 @@ static const struct {
      "operators do not work here; write the Deployments and Services that they would make"},
     {"DeviceClass", "name a device under a container's limits"},
     {"FlowSchema", "clients share each agent fairly without one"},
+    {"GRPCRoute", ROUTES_ARE_INGRESSES},
+    {"Gateway", ROUTES_ARE_INGRESSES},
+    {"GatewayClass", ROUTES_ARE_INGRESSES},
+    {"HTTPRoute", ROUTES_ARE_INGRESSES},
     {"Lease", "programs make them, not manifests"},
     {"MutatingAdmissionPolicy", "policies in CEL are not evaluated"},
     {"MutatingWebhookConfiguration",
