@@ -52,6 +52,13 @@ packages_unpack_for() {
         --include="$names" bookworm "$folder"
 }
 
+# packages_conda FOLDER SPEC: a program that Debian lacks, from conda-forge into FOLDER/bin. Needs micromamba.
+packages_conda() {
+    [[ ! -d $1/bin ]] || return 0
+    command -v micromamba >/dev/null || die "$2 comes from conda-forge: install micromamba, or name the program as an argument"
+    quietly "$SHOAL_CACHE/conda.log" micromamba create -y -p "$1" -c conda-forge "$2"
+}
+
 # package_depends NAME: the first package that NAME, a name that only points at the current version, depends on.
 package_depends() {
     _apt_lists_present || _apt_update
