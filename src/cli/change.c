@@ -1,7 +1,9 @@
 /* shoal scale, patch, label, annotate, set image */
 #include <string.h>
 
+#include "cli_internal.h"
 #include "patch.h"
+#include "spec/field.h"
 
 static const struct cli_option options[] = {
     {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
@@ -151,6 +153,12 @@ static int run_annotate(struct cli *cli, const struct cli_arguments *arguments)
     return change_metadata(cli, arguments, "annotations", "annotated");
 }
 
+static const struct cli_option pair_options[] = {
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
+    {.name = "overwrite", .help = "as kubectl has it; values are replaced without it, too"},
+    {.name = NULL},
+};
+
 const struct cli_command command_label = {
     .name = "label",
     .synopsis = "KIND NAME... KEY=VALUE... [KEY-...]",
@@ -158,7 +166,7 @@ const struct cli_command command_label = {
     .description = "KEY- removes a label.",
     .examples = "shoal label deployment web team=shop\n"
                 "shoal label deployment web team-",
-    .options = options,
+    .options = pair_options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
     .run = run_label,
@@ -170,7 +178,7 @@ const struct cli_command command_annotate = {
     .summary = "change the annotations of objects",
     .description = "KEY- removes an annotation.",
     .examples = "shoal annotate deployment web example.com/owner=ann",
-    .options = options,
+    .options = pair_options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
     .run = run_annotate,
@@ -178,24 +186,75 @@ const struct cli_command command_annotate = {
 
 /* ---- set image */
 
-/* A strategic patch of the containers named. */
-static json_t *images_patch(const struct patch_changes *changes, const struct spec_kind_info *kind)
+/* Puts what "CONTAINER=IMAGE" changes into `patch`, a strategic patch of the pod's spec. The
+ * container must be there: such a patch would add one whose name is mistyped. */
+static int change_image(const json_t *pod_spec, const char *change, json_t *patch,
+                        struct error *error)
 {
-    json_t *containers = json_array();
-    for (size_t i = 0; i < changes->count; i++) {
-        const char *equals = strchr(changes->items[i], '=');
-        if (equals != NULL)
+    static const char *const lists[] = {"containers", "initContainers"};
+    size_t name_bytes = strcspn(change, "=");
+    bool all = strncmp(change, "*=", 2) == 0, found = false;
+    struct buf names = BUF_INIT;
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        const json_t *containers = json_object_get(pod_spec, lists[i]);
+        for (size_t j = 0; j < json_array_size(containers); j++) {
+            const char *name = field_text(json_array_get(containers, j), "name");
+            buf_printf(&names, "%s%s", names.size_bytes > 0 ? ", " : "", name);
+            if (!all && (strncmp(name, change, strlen(name)) != 0 || change[strlen(name)] != '='))
+                continue;
+            found = true;
+            if (json_object_get(patch, lists[i]) == NULL)
+                (void)json_object_set_new(patch, lists[i], json_array());
             (void)json_array_append_new(
-                containers, json_pack("{s:s%, s:s}", "name", changes->items[i],
-                                      (size_t)(equals - changes->items[i]), "image", equals + 1));
+                json_object_get(patch, lists[i]),
+                json_pack("{s:s, s:s}", "name", name, "image", change + name_bytes + 1));
+        }
     }
-    json_t *patch = json_pack("{s:{s:o}}", "spec", "containers", containers);
+    if (!found)
+        (void)error_set(error, ERROR_NOT_FOUND, "no container is called '%.*s'; it has %s",
+                        (int)name_bytes, change, buf_text(&names));
+    buf_fini(&names);
+    return found ? 0 : -1;
+}
+
+/* Returns the strategic patch for `object`; NULL with an error. */
+static json_t *images_patch(const struct patch_changes *changes, const struct spec_kind_info *kind,
+                            const json_t *object, struct error *error)
+{
+    json_t *spec_patch = json_object();
     size_t depth = 0;
     while (kind->pod_keys[depth] != NULL)
-        depth++;
+        object = json_object_get(object, kind->pod_keys[depth++]);
+    for (size_t i = 0; i < changes->count; i++)
+        if (change_image(json_object_get(object, "spec"), changes->items[i], spec_patch, error) <
+            0) {
+            json_decref(spec_patch);
+            return NULL;
+        }
+    json_t *patch = json_pack("{s:o}", "spec", spec_patch);
     while (depth > 0)
         patch = json_pack("{s:o}", kind->pod_keys[--depth], patch);
     return patch;
+}
+
+static int set_images(struct cli *cli, const struct cli_arguments *arguments,
+                      const struct resource *resource, const struct patch_changes *changes)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    json_t *object = NULL;
+    if (cli_connect(cli, arguments, &client, &error) < 0 ||
+        resource_get(client, resource->kind, resource_namespace(arguments), resource->name, &object,
+                     &error) < 0)
+        return cli_fail(cli, &error);
+    json_t *patch = images_patch(changes, resource->kind, object, &error);
+    json_decref(object);
+    if (patch == NULL) {
+        (void)error_prefix(&error, "%s/%s", resource->kind->singular, resource->name);
+        return cli_fail(cli, &error);
+    }
+    return patch_all(cli, arguments, &(struct resources){.items = {*resource}, .count = 1}, NULL,
+                     PATCH_STRATEGIC, patch, "image updated");
 }
 
 static int run_set_image(struct cli *cli, const struct cli_arguments *arguments)
@@ -211,9 +270,8 @@ static int run_set_image(struct cli *cli, const struct cli_arguments *arguments)
     else if (resources.items[0].kind->pod_keys == NULL || resources.many_kinds)
         code =
             cli_misused(cli, arguments, "%s have no containers", resources.items[0].kind->plural);
-    else
-        code = patch_all(cli, arguments, &resources, NULL, PATCH_STRATEGIC,
-                         images_patch(&changes, resources.items[0].kind), "image updated");
+    for (size_t i = 0; code == CLI_OK && i < resources.count; i++)
+        code = set_images(cli, arguments, &resources.items[i], &changes);
     resources_fini(&resources);
     return code;
 }
@@ -222,7 +280,7 @@ const struct cli_command command_set_image = {
     .name = "set image",
     .synopsis = "KIND NAME... CONTAINER=IMAGE... | KIND/NAME... CONTAINER=IMAGE...",
     .summary = "run another image in a container, step by step",
-    .description = "`shoal rollout status` follows how the pods are replaced.",
+    .description = "'*=IMAGE' means all containers. `shoal rollout status` follows the change.",
     .examples = "shoal set image deployment web main=registry.example/web:2",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,

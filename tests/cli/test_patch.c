@@ -43,9 +43,23 @@ START_TEST(test_label_and_annotate)
 }
 END_TEST
 
+#define GET_CONTAINERS                                                                             \
+    {                                                                                              \
+        .request = "GET " WEB, .status = 200,                                                      \
+        .body = "{\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"name\":\"main\"}],"         \
+                "\"initContainers\":[{\"name\":\"setup\"}]}}}}"                                    \
+    }
+
 START_TEST(test_set_image)
 {
+    static const struct fake_exchange mistyped[] = {GET_CONTAINERS};
+    static const struct fake_exchange all[] = {
+        GET_CONTAINERS,
+        {.request = "PATCH " WEB,
+         .contains = "\"image\":\"y\"}],\"initContainers\":[{\"name\":\"setup\"",
+         .status = 200}};
     static const struct fake_exchange script[] = {
+        GET_CONTAINERS,
         {.request = "PATCH " WEB,
          .contains =
              "{\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"name\":\"main\",\"image\":"
@@ -53,6 +67,12 @@ START_TEST(test_set_image)
          .status = 200}};
     struct fake_run run =
         FAKE_RUN(script, "set", "image", "deployment/web", "main=r.example/web:2");
+    ck_assert_str_eq(run.out, "deployment.apps/web image updated\n");
+    fake_run_fini(&run);
+    run = FAKE_RUN(mistyped, "set", "image", "deployment/web", "mainn=y");
+    EXPECT_HAS(run.err, "no container is called 'mainn'; it has main, setup");
+    fake_run_fini(&run);
+    run = FAKE_RUN(all, "set", "image", "deployment/web", "*=y");
     ck_assert_str_eq(run.out, "deployment.apps/web image updated\n");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("set", "image", "namespace/x", "main=y");
