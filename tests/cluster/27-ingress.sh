@@ -323,7 +323,7 @@ case_a_canary_goes_step_by_step() {
     expect_soon 20 "it reaches its last step" _canary_says '50 of 100 \(step 2 of 2\)'
     expect_soon 10 "it gets requests" canary_share m3 20
     # The command ends with the container.
-    machine_exec m1 shoal exec deployment/canary -- sh -c 'kill 1' </dev/null || true
+    machine_exec m1 shoal exec deployment/canary -- /usr/sbin/nginx -s stop </dev/null || true
     expect_soon 20 "it is stopped" _canary_says "canary is stopped: its pod canary-"
     expect_soon 10 "an event tells it" eval 'machine_exec m3 shoal get events | grep "CanaryStopped.*its pod canary-"'
     machine_exec m1 shoal annotate --overwrite ingress canary shoal.dev/canary-stopped- "shoal.dev/canary-steps=10:1s, 100"
