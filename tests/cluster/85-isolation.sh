@@ -2,16 +2,12 @@
 # shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
 # What a container can reach, beside what crun with Docker's defaults would let it.
 
-# _reach_of_docker NAME CAPABILITIES: what tests/runtime/reach.c tells under crun on m1, to the file docker.NAME. crun does
-# not take hybrid control groups, so it sees the v1 ones alone.
+# _reach_of_docker NAME CAPABILITIES: what tests/runtime/reach.c tells under crun on m1, to the file docker.NAME.
 _reach_of_docker() {
     local folder=$MACHINES_DIR/shared/reach
     mkdir -p "$folder/root.$1/tmp"
     cp -- "$folder/reach" "$folder/node" "$folder/root.$1/"
-    # shellcheck disable=SC2016
-    machine_exec m1 unshare --mount bash -c 'umount /sys/fs/cgroup/unified 2>/dev/null; exec "$@"' crun \
-        "$folder/crun-as-docker" "$folder/default.json" "$folder/root.$1" "$2" /reach \
-        </dev/null 2> >(cat >"$folder/docker.$1.errors") | sort -u >"$folder/docker.$1" ||
+    crun_run "$folder/root.$1" "$2" /reach 2> >(cat >"$folder/docker.$1.errors") | sort -u >"$folder/docker.$1" ||
         fail "crun says: $(cat "$folder/docker.$1.errors")"
 }
 
@@ -38,13 +34,11 @@ _reach_has_ended() { [[ $(pods m1 '[.items[] | select(.status.phase == "Succeede
 
 case_a_container_reaches_no_more_than_docker_lets_it() {
     local folder name more
-    local profile=$SHOAL_CACHE/docker/usr/share/gocode/src/github.com/docker/docker/profiles/seccomp/default.json
     given_cluster
     folder=$MACHINES_DIR/shared/reach
-    [[ -f $profile ]] || packages_unpack "$SHOAL_CACHE/docker" golang-github-docker-docker-dev
+    crun_prepare
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     mkdir -p "$folder"
-    cp -- "$profile" "$SHOAL_ROOT/tests/cluster/crun-as-docker" "$folder/"
     gcc -O1 -static -D_GNU_SOURCE -o "$folder/reach" "$SHOAL_ROOT/tests/runtime/reach.c"
     # The node's namespaces, for the program to know them by.
     machine_exec m1 bash -c 'readlink /proc/self/ns/*' >"$folder/node"

@@ -98,6 +98,36 @@ void rig_init(struct rig *rig)
                                           .backoff_max_ms = 400};
 }
 
+static int attach(void *user, int netns_fd, const struct runtime_pod *pod,
+                  const struct address *wanted, struct address *ret_address, struct error *error)
+{
+    return podnet_attach(user, netns_fd, &(struct podnet_pod){.id = pod->id}, wanted, ret_address,
+                         error);
+}
+
+static void adopt(void *user, const struct runtime_pod *pod, const struct address *address)
+{
+    podnet_adopt(user, &(struct podnet_pod){.id = pod->id}, address);
+}
+
+static void release(void *user, const struct address *address)
+{
+    podnet_release(user, address);
+}
+
+void rig_open_podnet(struct rig *rig)
+{
+    struct podnet_config config = {.name = NULL};
+    struct podnet *podnet;
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(podnet_parse_cidr("10.99.0.0/24", &config.subnet, &config.prefix_bits, &error),
+                     0);
+    ck_assert_msg(podnet_open(&config, &podnet, &error) == 0, "%s", error.message);
+    rig->podnet = podnet;
+    rig->config.network = (struct runtime_network){
+        .user = podnet, .attach = attach, .adopt = adopt, .release = release};
+}
+
 /* --- reports
  * -------------------------------------------------------------------------------------------- */
 

@@ -56,6 +56,8 @@ struct rig {
 
 /* Makes directories, namespaces and image. Changes in `config` may follow before rig_open. */
 void rig_init(struct rig *rig);
+/* Before rig_open: pods get addresses. The caller closes `podnet` after rig_fini. */
+void rig_open_podnet(struct rig *rig);
 /* As rig_init, in the directories of another rig that is not open. */
 void rig_open(struct rig *rig);
 /* As the agent's end: pods go on. */

@@ -17,40 +17,10 @@
 
 static struct rig rig;
 
-static int attach(void *user, int netns_fd, const struct runtime_pod *pod,
-                  const struct address *wanted, struct address *ret_address, struct error *error)
-{
-    return podnet_attach(user, netns_fd, &(struct podnet_pod){.id = pod->id}, wanted, ret_address,
-                         error);
-}
-
-static void adopt(void *user, const struct runtime_pod *pod, const struct address *address)
-{
-    podnet_adopt(user, &(struct podnet_pod){.id = pod->id}, address);
-}
-
-static void release(void *user, const struct address *address)
-{
-    podnet_release(user, address);
-}
-
-static void open_podnet(void)
-{
-    struct podnet_config config = {.name = NULL};
-    struct podnet *podnet;
-    struct error error = ERROR_INIT;
-    ck_assert_int_eq(podnet_parse_cidr("10.99.0.0/24", &config.subnet, &config.prefix_bits, &error),
-                     0);
-    ck_assert_msg(podnet_open(&config, &podnet, &error) == 0, "%s", error.message);
-    rig.podnet = podnet;
-    rig.config.network = (struct runtime_network){
-        .user = podnet, .attach = attach, .adopt = adopt, .release = release};
-}
-
 static void set_up(void)
 {
     rig_init(&rig);
-    open_podnet();
+    rig_open_podnet(&rig);
     rig_open(&rig);
 }
 
@@ -59,7 +29,7 @@ static void set_up_v1(void)
 {
     rig_init(&rig);
     (void)umount2("/sys/fs/cgroup/unified", MNT_DETACH);
-    open_podnet();
+    rig_open_podnet(&rig);
     rig_open(&rig);
 }
 
@@ -141,7 +111,7 @@ START_TEST(an_adopted_pod_keeps_its_address)
     struct address ip = rig_pod(&rig, 1)->status.ip;
     rig_close(&rig);
     podnet_close(rig.podnet);
-    open_podnet();
+    rig_open_podnet(&rig);
     rig_open(&rig);
     ck_assert(address_equal(&rig_pod(&rig, 1)->status.ip, &ip));
     wait_ready(1);
@@ -542,7 +512,7 @@ START_TEST(fifty_pods)
                                      &rig_pod(&rig, 1000 + j)->status.ip));
     rig_close(&rig);
     podnet_close(rig.podnet);
-    open_podnet();
+    rig_open_podnet(&rig);
     uint64_t open_ns = uv_hrtime();
     rig_open(&rig);
     uint64_t adopted_ns = uv_hrtime();

@@ -1,0 +1,124 @@
+/* What the runtime needs for a pod's whole life and for an exec, without an agent around it. Prints
+ * one line a measurement, "NAME VALUE", for scripts/bench runtime. */
+#include <stdio.h>
+
+#include "podnet/podnet.h"
+#include "rig.h"
+#include "runtime/exec.h"
+
+#define TRIALS       100
+#define BURST_TRIALS 5
+#define BURST_PODS   50
+
+static const char *const program[] = {"/bin/true"};
+static struct rig rig;
+static unsigned pods_made_count;
+
+static double since_ms(uint64_t begin_ns)
+{
+    return (double)(uv_hrtime() - begin_ns) / 1e6;
+}
+
+/* Starts so many pods at once, and removes each when it has ended. Returns milliseconds. */
+static double cycle_ms(unsigned count)
+{
+    uint64_t begin_ns = uv_hrtime();
+    unsigned first = pods_made_count + 1;
+    pods_made_count += count;
+    for (unsigned number = first; number <= pods_made_count; number++) {
+        struct rig_spec spec;
+        rig_script(&rig, &spec, number, "");
+        spec.containers[0].argv = program;
+        spec.containers[0].argv_count = 1;
+        rig_start(&rig, &spec);
+    }
+    for (unsigned number = first; number <= pods_made_count; number++) {
+        rig_wait_terminated(&rig, number);
+        ck_assert_int_eq(rig_pod(&rig, number)->containers[0].last.exit_code, 0);
+        rig_stop(&rig, number, 0);
+    }
+    for (unsigned number = first; number <= pods_made_count; number++)
+        rig_wait_gone(&rig, number);
+    rig.pods_count = 0;
+    return since_ms(begin_ns);
+}
+
+static void on_output(void *user, bool is_error, struct bytes data)
+{
+    (void)user;
+    (void)is_error;
+    ck_assert_uint_eq(data.size_bytes, 0);
+}
+
+static void on_writable(void *user)
+{
+    (void)user;
+}
+
+static void on_ended(void *user, int exit_code, const struct error *error)
+{
+    ck_assert(exit_code == 0 && error == NULL);
+    *(bool *)user = true;
+}
+
+static double exec_ms(unsigned number)
+{
+    bool ended = false;
+    const struct runtime_exec_options options = {.argv = program, .argv_count = 1};
+    const struct runtime_exec_callbacks callbacks = {&ended, on_output, on_writable, on_ended};
+    struct error error = ERROR_INIT;
+    struct runtime_exec *exec;
+    uint64_t begin_ns = uv_hrtime();
+    ck_assert_msg(
+        runtime_exec_start(rig.runtime, rig_id(number), &options, &callbacks, &exec, &error) == 0,
+        "%s", error.message);
+    while (!ended)
+        uv_run(&rig.loop, UV_RUN_ONCE);
+    return since_ms(begin_ns);
+}
+
+START_TEST(with_loopback_only)
+{
+    struct rig_spec spec;
+    rig_init(&rig);
+    rig_open(&rig);
+    (void)cycle_ms(1); /* starts the keeper */
+    for (int i = 0; i < TRIALS; i++)
+        printf("cycle %.3f\n", cycle_ms(1));
+    rig_script(&rig, &spec, ++pods_made_count, "exec sleep 600");
+    rig_start(&rig, &spec);
+    rig_wait_running(&rig, pods_made_count);
+    for (int i = 0; i < TRIALS; i++)
+        printf("exec %.3f\n", exec_ms(pods_made_count));
+    rig_fini(&rig);
+}
+END_TEST
+
+START_TEST(with_network)
+{
+    rig_init(&rig);
+    rig_open_podnet(&rig);
+    rig_open(&rig);
+    (void)cycle_ms(1);
+    for (int i = 0; i < BURST_TRIALS; i++)
+        printf("rate %.3f\n", BURST_PODS * 1000 / cycle_ms(BURST_PODS));
+    rig_fini(&rig);
+    podnet_close(rig.podnet);
+}
+END_TEST
+
+static Suite *suite(void)
+{
+    Suite *made = suite_create("bench: runtime");
+    TCase *tcase = tcase_create("runtime");
+    tcase_set_timeout(tcase, 300);
+    tcase_add_test(tcase, with_loopback_only);
+    tcase_add_test(tcase, with_network);
+    suite_add_tcase(made, tcase);
+    return made;
+}
+
+int main(int argc, char **argv)
+{
+    return rig_main(argc, argv, suite);
+}
