@@ -6,10 +6,15 @@
  */
 #include "spec/quota.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "api_internal.h"
 #include "spec/field.h"
+
+/* Limits the claims that are counted for one workload; the store holds no more objects than this.
+ */
+#define CLAIMS_FORESEEN_MAX 20000
 
 /* What a namespace uses of one quota. */
 struct tally {
@@ -87,7 +92,7 @@ static uint32_t pods_count(const struct tally *tally, const json_t *object)
 
 /* ---- adding up */
 
-static void add(struct tally *tally, const struct spec_quota_object *object)
+static void add_one(struct tally *tally, const struct spec_quota_object *object)
 {
     const char *resource = NULL;
     json_t *hard = NULL;
@@ -97,6 +102,39 @@ static void add(struct tally *tally, const struct spec_quota_object *object)
         uint64_t more = spec_quota_amount(tally->quota, resource, object);
         uint64_t sum = more > INT64_MAX - before ? INT64_MAX : before + more;
         (void)json_object_set_new(tally->used, resource, json_integer((json_int_t)sum));
+    }
+}
+
+static bool claim_exists(const struct tally *tally, const char *name)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    struct brain_object claim;
+    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, tally->namespace_name, name))
+        return false;
+    (void)spec_key_format(&key, text);
+    return (tally->except != NULL && strcmp(text, tally->except) == 0) ||
+           brain_object(tally->api->host.brain(tally->api->host.context), text, &claim);
+}
+
+/* Adds the object, and the claims that are still to be made from its templates. */
+static void add(struct tally *tally, const struct spec_quota_object *object)
+{
+    const json_t *templates = field_at(object->json, "spec.volumeClaimTemplates");
+    long long first = field_number(object->json, "spec.ordinals.start", 0);
+    size_t left = CLAIMS_FORESEEN_MAX;
+    add_one(tally, object);
+    for (size_t i = 0; i < json_array_size(templates); i++) {
+        const struct spec_quota_object claim = {.info = &spec_kind_persistentvolumeclaim,
+                                                .json = json_array_get(templates, i)};
+        for (uint32_t member = 0; member < object->pods_count && left > 0; member++, left--) {
+            char name[SPEC_NAME_CHARS_MAX + 1];
+            (void)snprintf(name, sizeof(name), "%s-%s-%lld",
+                           field_text(claim.json, "metadata.name"),
+                           field_text(object->json, "metadata.name"), first + member);
+            if (!claim_exists(tally, name))
+                add_one(tally, &claim);
+        }
     }
 }
 

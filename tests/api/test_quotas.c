@@ -119,6 +119,27 @@ START_TEST(a_quota_counts_what_workloads_want)
 }
 END_TEST
 
+START_TEST(a_quota_counts_claims_that_are_still_to_be_made)
+{
+#define SETS "/apis/apps/v1/namespaces/default/statefulsets"
+#define SET(replicas)                                                                              \
+    "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"replicas\":" #replicas ",\"selector\":{"          \
+    "\"matchLabels\":{\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},"        \
+    "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}},\"volumeClaimTemplates\":"      \
+    "[" CLAIM("data") "]}}"
+#define CLAIM(name)                                                                                \
+    "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"         \
+    "\"resources\":{\"requests\":{\"storage\":\"1Mi\"}}}}"
+    again("POST", QUOTAS, QUOTA("\"hard\":{\"requests.storage\":\"2Mi\"}"), 201);
+    again("POST", SETS, SET(3), 403);
+    expect_text("requested: requests.storage=3Mi, used: 0, limited: 2Mi");
+    /* A claim that is there counts once. */
+    again("POST", "/api/v1/namespaces/default/persistentvolumeclaims", CLAIM("data-db-0"), 201);
+    again("POST", SETS, SET(2), 201);
+    again("PUT", SETS "/db", SET(3), 403);
+}
+END_TEST
+
 /* What an autoscaler may want is counted from the start: nobody could be told later. */
 START_TEST(a_quota_counts_what_an_autoscaler_may_want)
 {
@@ -164,6 +185,7 @@ int main(void)
     tcase_add_test(c, what_passes_a_range_is_refused_with_its_field);
     tcase_add_test(c, a_quota_counts_what_workloads_want);
     tcase_add_test(c, a_quota_counts_what_an_autoscaler_may_want);
+    tcase_add_test(c, a_quota_counts_claims_that_are_still_to_be_made);
     tcase_add_test(c, quotas_count_objects_and_heed_scopes);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
