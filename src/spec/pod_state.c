@@ -50,7 +50,7 @@ static bool take_sidecar(struct pod_state *state, const json_t *container, const
         return false;
     state->containers_count++;
     if (field_at(status, "state.running") == NULL)
-        return false;
+        return state->done; /* it was stopped when the others had ended */
     state->ready_count += field_true(status, "ready");
     return true;
 }
