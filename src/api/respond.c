@@ -118,6 +118,10 @@ void respond_failure(struct api_connection *connection, int status, const char *
     json_t *json = json_pack("{s:s, s:s, s:{}, s:s, s:s, s:s, s:i}", "kind", "Status", "apiVersion",
                              "v1", "metadata", "status", "Failure", "message", buf_text(&message),
                              "reason", reason, "code", status);
+    /* Of an invalid object, kubectl prints the causes and not the message. */
+    if (causes == NULL && strcmp(reason, "Invalid") == 0)
+        causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "field", "request",
+                           "message", buf_text(&message));
     json_t *details = details_of(&connection->request, reason, causes);
     if (details != NULL)
         (void)json_object_set_new(json, "details", details);
