@@ -271,8 +271,8 @@ static void decide(struct move *move)
     spec_binding_volume_name(move->claim_uid, own);
     if (strcmp(binding->volume, own) != 0) {
         end(move, ERROR_INVALID,
-            "its data is in the folder of a PersistentVolume that a user has described: it stays "
-            "where it is");
+            "its PersistentVolume was not made for this claim, and stays where it is; a snapshot "
+            "of the claim can be moved");
     } else if (move->copies && binding->moving_to == relay_self(move->api)) {
         copy(move);
     } else if (move->copies && binding->node != relay_self(move->api)) {

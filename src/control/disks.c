@@ -12,6 +12,7 @@ struct search {
     struct spec_claim claim;
     struct spec_key key;
     char uid[SPEC_UID_TEXT_BYTES];
+    char own_volume[SPEC_NAME_CHARS_MAX + 1]; /* that would be made for the claim */
     uint64_t best_bytes;
     const char *best_key; /* in the store */
     bool class_has_disks; /* users describe the volumes of this class */
@@ -46,7 +47,14 @@ static bool is_somewhere(const struct control_view *view, const struct spec_disk
     return false;
 }
 
-/* Those with data of Shoal's own belong to the claims that they were made for. */
+/* A volume that was made for another claim, and retained, has that claim's data: it is given only
+ * where the claim or the volume names the other. */
+static bool is_handed_on(const struct search *search, const struct spec_disk *disk)
+{
+    return strcmp(disk->name, search->own_volume) != 0 &&
+           (search->claim.volume[0] != '\0' || disk->claim_name[0] != '\0');
+}
+
 static bool note_disk(void *context, const struct store_object *object)
 {
     struct search *search = context;
@@ -55,7 +63,8 @@ static bool note_disk(void *context, const struct store_object *object)
         return true;
     bool same_class = !disk.is_made && strcmp(disk.class, search->claim.class) == 0;
     search->class_has_disks = search->class_has_disks || (same_class && disk.class[0] != '\0');
-    if (same_class && spec_disk_fits(&disk, &search->claim, &search->key, search->uid) &&
+    if ((same_class || is_handed_on(search, &disk)) &&
+        spec_disk_fits(&disk, &search->claim, &search->key, search->uid) &&
         (search->best_key == NULL || disk.size_bytes < search->best_bytes) &&
         is_somewhere(search->view, &disk) && !is_held(search, disk.name)) {
         search->best_bytes = disk.size_bytes;
@@ -80,6 +89,7 @@ void disk_choose(const struct control_view *view, const struct store_object *cla
         return;
     }
     (void)spec_uid_format(claim->uid, search.uid);
+    spec_binding_volume_name(claim->uid, search.own_volume);
     store_each_object(view->store, spec_key_prefix(&spec_kind_persistentvolume, NULL, prefix),
                       note_disk, &search);
     if (search.best_key != NULL) {

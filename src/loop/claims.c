@@ -75,13 +75,14 @@ json_t *claims_data(const struct agent *agent, const struct spec_binding *bindin
     struct buf path = BUF_INIT;
     json_t *text = NULL;
     spec_binding_volume_name(binding->claim_uid, own);
-    if (strcmp(binding->volume, own) != 0) {
+    /* Its own volume, or one that was retained of an earlier claim. */
+    if (volume_find(agent->options->data_dir, binding->volume, &path)) {
+        text = json_string(buf_text(&path));
+    } else if (strcmp(binding->volume, own) != 0) {
         text = described_data(agent, binding->volume, error);
         if (text == NULL && error->code == ERROR_NONE)
             (void)error_set(error, ERROR_NOT_FOUND, "persistentvolume \"%s\" not found",
                             binding->volume);
-    } else if (volume_find(agent->options->data_dir, binding->volume, &path)) {
-        text = json_string(buf_text(&path));
     }
     buf_fini(&path);
     return text;
