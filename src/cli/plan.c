@@ -65,6 +65,7 @@ static int plan_pods(const struct cli *cli, struct client *client, const struct 
         show_action(cli, pods, "stops", "pod stops", "pods stop");
         show_action(cli, pods, "stays", "pod stays", "pods stay");
         show_action(cli, pods, "waits", "pod waits", "pods wait");
+        show_action(cli, pods, "is not due", "pod does not start now", "pods do not start now");
         json_decref(plan);
         client_response_fini(&response);
     }

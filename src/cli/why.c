@@ -61,7 +61,8 @@ static void show(struct cli *cli, const json_t *slots)
         return;
     }
     show_slots(cli, slots);
-    show_nodes(cli, json_array_get(slots, 0));
+    if (field_at(json_array_get(slots, 0), "nodes") != NULL)
+        show_nodes(cli, json_array_get(slots, 0));
 }
 
 /* ---- what is meant */

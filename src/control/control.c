@@ -230,7 +230,7 @@ bool control_evict(struct control *control, const struct control_view *view,
         effects_pod_stop(output->effects, pod->uid, grace_ms, reason);
     else if (grace_ms > 0)
         pod->grace_ms = grace_ms;
-    pod_stop(&scene, pod, reason, false);
+    pod_disrupt(&scene, pod, reason);
     return true;
 }
 

@@ -143,6 +143,7 @@ struct control_pod {
     uint64_t sequence;
     TAILQ_ENTRY(control_pod) waiting; /* while sequence is not 0 */
     bool stopping;
+    bool disrupted;            /* it stops by pod_disrupt */
     boot_ms_t drained_boot_ms; /* it is told to stop then; BOOT_MS_NEVER: it was, or runs on */
     bool finished;             /* succeeded or failed for good: holds no resources */
     boot_ms_t
@@ -362,7 +363,7 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
 void run_show(const struct control_workload *workload, struct workload_view *view);
 void run_free(struct control_workload *workload);
 /* The cluster ended the pod, not its program. */
-bool claim_is_disrupted(const struct wire_claim *claim);
+bool claim_is_evicted(const struct wire_claim *claim);
 
 /* ---- controllers/rollout.c */
 
@@ -463,6 +464,10 @@ bool pod_claim_current(const struct scene *scene, struct control_workload *workl
 void pod_start(const struct scene *scene, struct control_workload *workload,
                struct control_pod *pod);
 void pod_stop(const struct scene *scene, struct control_pod *pod, const char *reason, bool replace);
+/* The same for a pod that is still wanted: it is deleted, evicted or preempted. Its claim has the
+ * reason REASON_DISRUPTED, which rules of Jobs look for. */
+#define REASON_DISRUPTED "Disrupted"
+void pod_disrupt(const struct scene *scene, struct control_pod *pod, const char *reason);
 bool workload_has_pods(const struct control_workload *workload);
 void pods_status_flush(const struct scene *scene);
 void pods_validate(const struct control *control, const struct control_view *view);

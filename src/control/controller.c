@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/memory.h"
 #include "control_internal.h"
 
 static const struct controller *const controllers[] = {
@@ -16,6 +17,14 @@ const struct controller *controller_of(const char *key)
         if (controllers[i]->kind == info->kind)
             return controllers[i];
     return &controller_deployment;
+}
+
+struct slot_wish *controller_wishes(const struct controller *controller,
+                                    const struct workload_view *view)
+{
+    struct slot_wish *wishes = MEM_NEW_ARRAY(struct slot_wish, view->slots_count + 1);
+    (void)controller->decide(view, wishes);
+    return wishes;
 }
 
 bool controller_wants(const struct controller *controller, const struct spec_workload *spec,

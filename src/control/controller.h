@@ -26,6 +26,7 @@ struct slot_outcome {
     bool succeeded;
     bool given_up; /* a rule of the Job's podFailurePolicy says so */
     uint32_t failures;
+    uint32_t ignored; /* further failures, which a rule does not count; as this node saw them */
     wall_ms_t failed_wall_ms; /* when the last pod that failed had been made */
     boot_ms_t failed_boot_ms; /* when this node heard of its end */
 };
@@ -126,6 +127,7 @@ enum slot_fill {
 /* Zeroed: a vacant slot is filled, and any other stays as it is. */
 struct slot_wish {
     enum slot_fill fill; /* of a vacant slot */
+    const char *idle;    /* why a vacant slot needs no node now; NULL: it does */
     /* Of a slot whose pods all have other templates; in this order, as far as there is room: */
     bool beside;  /* the new pod starts beside the old one, on the same node or else on another */
     bool instead; /* the old pod stops, and the new one takes its place */
@@ -183,6 +185,9 @@ const struct controller *controller_of(const char *key);
 /* The slot should have a pod. */
 bool controller_wants(const struct controller *controller, const struct spec_workload *spec,
                       uint32_t ordinal);
+/* Returns what it wishes of each slot, for whoever explains that to users. Freed with mem_free. */
+struct slot_wish *controller_wishes(const struct controller *controller,
+                                    const struct workload_view *view);
 
 /* ---- for several controllers */
 

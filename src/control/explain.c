@@ -213,22 +213,32 @@ static bool is_well(const struct held *held)
     return held->present && (held->ready || held_finished(held));
 }
 
+static json_t *show_idle(uint32_t ordinal, const char *why)
+{
+    return json_pack("{s:I, s:b, s:s}", "slot", (json_int_t)ordinal, "ready", false, "reason", why);
+}
+
 /* First those that wait, then the others. */
 static json_t *list_slots(const struct scene *scene, const struct control_workload *workload,
                           const struct spec_workload *spec, const struct workload_view *view)
 {
     json_t *slots = json_array();
+    struct slot_wish *wishes = controller_wishes(workload->controller, view);
     for (int well = 0; well < 2; well++)
         for (uint32_t i = 0; i < view->slots_count && json_array_size(slots) < SLOTS_SHOWN_MAX;
              i++) {
             const struct held *held = &view->slots[i].best;
-            if (is_well(held) != (well == 1))
+            const char *idle = held->present ? NULL : wishes[i].idle;
+            if ((is_well(held) || idle != NULL) != (well == 1))
                 continue;
-            json_t *slot = show_slot(scene, workload, held, view->nodes != NULL ? 0 : i);
-            if (json_array_size(slots) == 0)
+            json_t *slot = idle != NULL
+                               ? show_idle(i, idle)
+                               : show_slot(scene, workload, held, view->nodes != NULL ? 0 : i);
+            if (json_array_size(slots) == 0 && idle == NULL)
                 explain_slot(scene, workload, spec, held, view->nodes != NULL ? 0 : i, slot);
             (void)json_array_append_new(slots, slot);
         }
+    mem_free(wishes);
     return slots;
 }
 

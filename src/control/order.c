@@ -26,7 +26,8 @@ bool held_finished(const struct held *held)
     return held->state == WIRE_CLAIM_STATE_SUCCEEDED || held->state == WIRE_CLAIM_STATE_FAILED;
 }
 
-/* A finished pod outranks a running one of the same template: what is done is not done again. */
+/* A pod that succeeded outranks a running one of the same template: what is done is not done again.
+ * One that failed does not: it was lost with its machine, and the other one is its heir. */
 bool held_better(const struct held *a, const struct held *b, uint64_t template_hash)
 {
     bool a_current = a->template_hash == template_hash && !a->moves;
@@ -37,8 +38,8 @@ bool held_better(const struct held *a, const struct held *b, uint64_t template_h
         return a_current;
     if (a_stopping != b_stopping)
         return b_stopping;
-    if (held_finished(a) != held_finished(b))
-        return held_finished(a);
+    if ((a->state == WIRE_CLAIM_STATE_SUCCEEDED) != (b->state == WIRE_CLAIM_STATE_SUCCEEDED))
+        return a->state == WIRE_CLAIM_STATE_SUCCEEDED;
     if (!a_current && a->object_generation != b->object_generation)
         return a->object_generation > b->object_generation;
     if (a->ready != b->ready)
@@ -48,6 +49,8 @@ bool held_better(const struct held *a, const struct held *b, uint64_t template_h
     bool b_started = b->state != WIRE_CLAIM_STATE_INTENT;
     if (a_started != b_started)
         return a_started;
+    if (held_finished(a) != held_finished(b))
+        return held_finished(b);
     if (a->created_wall_ms != b->created_wall_ms)
         return a->created_wall_ms < b->created_wall_ms;
     if (a->rank != b->rank)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "ranges.h"
@@ -45,6 +46,7 @@ struct merging {
     const struct spec_run *spec;
     const struct store *store;
     boot_ms_t now_boot_ms;
+    bool node_is_dead; /* of the claims that are being visited, and heirs would start by now */
 };
 
 static void note_done(void *context, uint32_t ordinal)
@@ -102,11 +104,23 @@ static void merge_object(struct merging *merging, const struct control_workload 
 
 /* ---- from the claims */
 
-bool claim_is_disrupted(const struct wire_claim *claim)
+static bool is_text(struct bytes bytes, const char *text)
 {
-    static const char evicted[] = "Evicted";
-    return claim->reason.size_bytes == strlen(evicted) &&
-           memcmp(claim->reason.data, evicted, strlen(evicted)) == 0;
+    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
+}
+
+bool claim_is_evicted(const struct wire_claim *claim)
+{
+    return is_text(claim->reason, "Evicted");
+}
+
+/* Its machine lost power, and reports the pod now that it is back. */
+static bool was_lost(const struct wire_claim *claim)
+{
+    for (size_t i = 0; i < claim->containers_count; i++)
+        if (is_text(claim->containers[i].reason, "ContainerStatusUnknown"))
+            return true;
+    return false;
 }
 
 static bool is_listed(const struct spec_failure_rule *rule, int64_t code)
@@ -120,12 +134,10 @@ static bool is_listed(const struct spec_failure_rule *rule, int64_t code)
 static bool fits(const struct spec_failure_rule *rule, const struct wire_claim *claim)
 {
     if (rule->on_disruption)
-        return claim_is_disrupted(claim);
+        return claim_is_evicted(claim);
     for (size_t i = 0; i < claim->containers_count; i++) {
         const struct wire_container_status *container = &claim->containers[i];
-        bool meant = rule->container[0] == '\0' ||
-                     (container->name.size_bytes == strlen(rule->container) &&
-                      memcmp(container->name.data, rule->container, strlen(rule->container)) == 0);
+        bool meant = rule->container[0] == '\0' || is_text(container->name, rule->container);
         if (meant && container->exit_code != 0 &&
             is_listed(rule, container->exit_code) != rule->others)
             return true;
@@ -133,33 +145,66 @@ static bool fits(const struct spec_failure_rule *rule, const struct wire_claim *
     return false;
 }
 
-static enum spec_failure_action action_of(const struct merging *merging,
-                                          const struct store_claim_brief *brief)
+static enum spec_failure_action failure_action(const struct spec_run *spec,
+                                               const struct wire_claim *claim)
 {
-    const struct spec_run *spec = merging->spec;
-    const struct wire_claim *claim =
-        spec->rules_count > 0 ? store_claim(merging->store, brief->node, brief->pod_uid) : NULL;
-    for (size_t i = 0; i < spec->rules_count && claim != NULL; i++)
+    for (size_t i = 0; i < spec->rules_count; i++)
         if (fits(&spec->rules[i], claim))
             return spec->rules[i].action;
     return SPEC_FAILURE_COUNT;
 }
 
-static bool note_claim(void *context, const struct store_claim_brief *claim)
+/* A pod that the cluster takes away has not failed, unless a rule says so (docs/adr/0049). */
+static enum spec_failure_action disruption_action(const struct spec_run *spec)
 {
-    const struct merging *merging = context;
-    if (claim->ordinal >= merging->run->slots_count)
-        return true;
+    for (size_t i = 0; i < spec->rules_count; i++)
+        if (spec->rules[i].on_disruption)
+            return spec->rules[i].action;
+    return SPEC_FAILURE_IGNORE;
+}
+
+static bool is_disrupted(const struct merging *merging, const struct wire_claim *claim)
+{
+    if (claim->state == WIRE_CLAIM_STATE_FAILED)
+        return was_lost(claim);
+    if (claim->state == WIRE_CLAIM_STATE_STOPPING)
+        return is_text(claim->reason, REASON_DISRUPTED);
+    return merging->node_is_dead && claim->state != WIRE_CLAIM_STATE_INTENT;
+}
+
+static void note_failure(const struct merging *merging, const struct store_claim_brief *claim,
+                         enum spec_failure_action action)
+{
     struct slot_outcome *slot = &merging->run->slots[claim->ordinal];
-    slot->succeeded = slot->succeeded || claim->state == WIRE_CLAIM_STATE_SUCCEEDED;
-    if (claim->state != WIRE_CLAIM_STATE_FAILED || claim->created_wall_ms <= slot->failed_wall_ms)
-        return true;
+    ASSERT(claim->created_wall_ms > slot->failed_wall_ms); /* each pod counts once */
     slot->failed_wall_ms = claim->created_wall_ms;
     slot->failed_boot_ms = merging->now_boot_ms;
-    enum spec_failure_action action = action_of(merging, claim);
     slot->failures += action != SPEC_FAILURE_IGNORE;
+    slot->ignored += action == SPEC_FAILURE_IGNORE;
     slot->given_up = slot->given_up || action == SPEC_FAILURE_END_INDEX;
     merging->run->progress.given_up |= action == SPEC_FAILURE_END_JOB;
+}
+
+static bool note_claim(void *context, const struct store_claim_brief *brief)
+{
+    const struct merging *merging = context;
+    if (brief->ordinal >= merging->run->slots_count)
+        return true;
+    struct slot_outcome *slot = &merging->run->slots[brief->ordinal];
+    slot->succeeded = slot->succeeded || brief->state == WIRE_CLAIM_STATE_SUCCEEDED;
+    enum spec_failure_action on_disruption = disruption_action(merging->spec);
+    bool failed = brief->state == WIRE_CLAIM_STATE_FAILED;
+    bool disruption_counts = on_disruption != SPEC_FAILURE_IGNORE && !slot->succeeded;
+    if ((!failed && !disruption_counts) || brief->created_wall_ms <= slot->failed_wall_ms)
+        return true;
+    const struct wire_claim *claim = store_claim(merging->store, brief->node, brief->pod_uid);
+    if (claim == NULL)
+        return true;
+    bool disrupted = is_disrupted(merging, claim);
+    if (disrupted && disruption_counts)
+        note_failure(merging, brief, on_disruption);
+    else if (failed && !disrupted)
+        note_failure(merging, brief, failure_action(merging->spec, claim));
     return true;
 }
 
@@ -186,6 +231,7 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
     resize(workload->run, workload->slots_count);
     merge_object(&merging, workload);
     store_each_claim_brief_of(view->store, workload->uid, note_claim, &merging);
+    merging.node_is_dead = view->may_heal;
     store_each_void_claim_brief_of(view->store, workload->uid, note_claim, &merging);
     workload->run->restarts = 0;
     if (workload->spec->restart_policy == SPEC_RESTART_ON_FAILURE)

@@ -65,14 +65,24 @@ static bool tell_surplus(void *context, const struct store_claim_brief *claim)
     return true;
 }
 
+/* Members that start one after the other will run side by side; the pods of a Job will not. */
+static bool is_to_start(const struct control_workload *workload, uint32_t ordinal,
+                        const struct slot_wish *wish)
+{
+    const struct controller *controller = workload->controller;
+    return wish->idle == NULL ||
+           (!controller->ends && controller_wants(controller, workload->spec, ordinal));
+}
+
 static void plan_pods(const struct planning *planning, const struct workload_view *view)
 {
     struct control_workload *workload = planning->workload;
     struct candidates candidates = {.found = false};
+    struct slot_wish *wishes = controller_wishes(workload->controller, view);
     bool *vacant = MEM_NEW_ARRAY(bool, view->slots_count + 1);
     uint64_t *nodes = MEM_NEW_ARRAY(uint64_t, view->slots_count + 1);
     for (uint32_t i = 0; i < view->slots_count; i++)
-        vacant[i] = view->slots[i].running == 0;
+        vacant[i] = view->slots[i].running == 0 && is_to_start(workload, i, &wishes[i]);
     candidates_find(planning->scene, workload, workload->spec, &candidates);
     if (view->nodes != NULL)
         memcpy(nodes, view->nodes, view->slots_count * sizeof(*nodes));
@@ -84,6 +94,10 @@ static void plan_pods(const struct planning *planning, const struct workload_vie
             tell(planning, i, "starts", nodes[i], "");
         else if (vacant[i])
             tell_waiting(planning, &candidates, i);
+        else if (view->slots[i].running == 0)
+            tell(planning, i, "is not due", 0, wishes[i].idle);
+        else if (workload->spec->run.suspended && !held_finished(held))
+            tell(planning, i, "stops", held->node, "");
         else
             tell(planning, i,
                  held->template_hash == workload->template_hash ? "stays" : "is replaced",
@@ -93,6 +107,7 @@ static void plan_pods(const struct planning *planning, const struct workload_vie
         store_each_claim_brief_of(planning->scene->view->store, workload->uid, tell_surplus,
                                   (void *)(uintptr_t)planning);
     candidates_fini(&candidates);
+    mem_free(wishes);
     mem_free(vacant);
     mem_free(nodes);
 }
@@ -110,7 +125,9 @@ static void take_uid(const struct control_view *view, const char *key, uint8_t r
 json_t *control_plan(struct control *control, const struct control_view *view, const char *key,
                      struct bytes body)
 {
-    const struct scene scene = {.control = control, .view = view};
+    struct control_view foreseen = *view;
+    foreseen.is_plan = true;
+    const struct scene scene = {.control = control, .view = &foreseen};
     struct spec_workload spec;
     struct error ignored = ERROR_INIT;
     json_t *pods = json_array();
@@ -130,9 +147,11 @@ json_t *control_plan(struct control *control, const struct control_view *view, c
     uint32_t slots_count = workload.controller->slots(&spec);
     workload.slots_count = slots_count < SLOTS_MAX ? slots_count : SLOTS_MAX;
     workload_make_slots(&workload, workload.slots_count);
+    run_refresh(view, &workload);
     workload_view_init(control, view, &workload, &spec, &workload_view);
     plan_pods(&planning, &workload_view);
     workload_view_fini(&workload_view);
+    run_free(&workload);
     mem_free(workload.slots);
     mem_free(workload.key);
     spec_workload_fini(&spec);

@@ -317,9 +317,15 @@ void pod_stop(const struct scene *scene, struct control_pod *pod, const char *re
     struct wire_claim claim = *now;
     claim.state = WIRE_CLAIM_STATE_STOPPING;
     claim.ready = false;
-    claim.reason = text_bytes("Stopping");
+    claim.reason = text_bytes(pod->disrupted ? REASON_DISRUPTED : "Stopping");
     claim.message = text_bytes(reason);
     pod_drain(scene, pod, &claim);
+}
+
+void pod_disrupt(const struct scene *scene, struct control_pod *pod, const char *reason)
+{
+    pod->disrupted = !pod->finished;
+    pod_stop(scene, pod, reason, false);
 }
 
 void pod_apply_status(const struct scene *scene, struct control_pod *pod, struct wire_claim *claim,
@@ -370,7 +376,7 @@ static void tell_images(const struct scene *scene, const struct control_pod *pod
 /* Pods that run for ever fail for no other reason. */
 static bool was_evicted(const struct control_pod *pod, const struct wire_claim *status)
 {
-    return !pod->workload->controller->ends || claim_is_disrupted(status);
+    return !pod->workload->controller->ends || claim_is_evicted(status);
 }
 
 void control_pod_status(struct control *control, const struct control_view *view,
@@ -441,7 +447,7 @@ void control_stop_all(struct control *control, const struct control_view *view,
     while (pod != NULL) {
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
-        pod_stop(&scene, pod, "the node leaves the cluster", false);
+        pod_disrupt(&scene, pod, "the node leaves the cluster");
         pod = pods_after(control, uid);
     }
 }

@@ -281,7 +281,7 @@ static void stop_victims(const struct scene *scene, const struct control_workloa
         if (victim == NULL)
             continue;
         grace_ms = victim->grace_ms > grace_ms ? victim->grace_ms : grace_ms;
-        pod_stop(scene, victim, buf_text(&reason), false);
+        pod_disrupt(scene, victim, buf_text(&reason));
     }
     pod->preempts_until_boot_ms = scene->view->now.boot_ms + grace_ms + OVERTIME_MS;
     mem_free(occupants.items);

@@ -1,13 +1,12 @@
 #include "ranges.h"
 
-void ranges_write(const struct slot_claims *slots, uint32_t slots_count,
-                  bool (*is_in)(const struct slot_claims *slot), struct buf *text)
+void ranges_write(const struct workload_view *workload, ranges_test is_in, struct buf *text)
 {
-    for (uint32_t first = 0; first < slots_count; first++) {
-        if (!is_in(&slots[first]))
+    for (uint32_t first = 0; first < workload->slots_count; first++) {
+        if (!is_in(workload, &workload->slots[first]))
             continue;
         uint32_t last = first;
-        while (last + 1 < slots_count && is_in(&slots[last + 1]))
+        while (last + 1 < workload->slots_count && is_in(workload, &workload->slots[last + 1]))
             last++;
         buf_printf(text, "%s%u", text->size_bytes > 0 ? "," : "", first);
         if (last > first)

@@ -4,9 +4,9 @@
 
 #include "controller.h"
 
+typedef bool (*ranges_test)(const struct workload_view *workload, const struct slot_claims *slot);
 /* Appends those slots for which `is_in` holds. */
-void ranges_write(const struct slot_claims *slots, uint32_t slots_count,
-                  bool (*is_in)(const struct slot_claims *slot), struct buf *text);
+void ranges_write(const struct workload_view *workload, ranges_test is_in, struct buf *text);
 /* Calls `visit` for each number below `end`; what is not such a text ends it. */
 void ranges_read(const char *text, uint32_t end, void (*visit)(void *context, uint32_t ordinal),
                  void *context);

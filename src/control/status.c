@@ -1,6 +1,7 @@
 /* What users see of a workload: the only place where its status is made. */
 #include <string.h>
 
+#include "base/memory.h"
 #include "control_internal.h"
 
 #define PENDING_SHOWN_MAX 10
@@ -18,9 +19,10 @@ void status_condition(json_t *status, const char *type, bool is_true, const char
                                                       "reason", reason, "message", message));
 }
 
-static bool is_pending(const struct slot_claims *slot)
+static bool is_pending(const struct slot_claims *slot, const struct slot_wish *wish)
 {
-    return !slot->best.present || (!slot->best.ready && !held_finished(&slot->best));
+    return slot->best.present ? !slot->best.ready && !held_finished(&slot->best)
+                              : wish->idle == NULL;
 }
 
 /* Slots without a Ready pod, with the reason that every peer knows; `placed`: a node has them. */
@@ -29,10 +31,11 @@ static void add_pending(const struct control *control, const struct control_view
                         const struct workload_view *workload_view, json_t *status)
 {
     json_t *pending = json_array();
+    struct slot_wish *wishes = controller_wishes(workload->controller, workload_view);
     char why[512];
     for (uint32_t i = 0;
          i < workload_view->slots_count && json_array_size(pending) < PENDING_SHOWN_MAX; i++)
-        if (is_pending(&workload_view->slots[i]) &&
+        if (is_pending(&workload_view->slots[i], &wishes[i]) &&
             controller_wants(workload->controller, workload_view->spec, i))
             (void)json_array_append_new(
                 pending,
@@ -46,6 +49,7 @@ static void add_pending(const struct control *control, const struct control_view
     if (json_array_size(pending) > 0)
         (void)json_object_set(status, "pendingSlots", pending);
     json_decref(pending);
+    mem_free(wishes);
 }
 
 /* Of a workload that was not looked at yet. */

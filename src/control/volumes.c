@@ -126,6 +126,8 @@ void volumes_place(const struct control_view *view, const struct spec_workload *
         struct spec_key key = {.name = ""};
         const struct store_object *claim = volumes_claim(view, spec, i, ordinal);
         (void)spec_claim_of_slot(spec, &spec->claims[i], ordinal, &key);
+        if (claim == NULL && view->is_plan && spec->claims[i].of_slot)
+            continue;
         if (claim == NULL) {
             forbid(ret_place, "persistentvolumeclaim \"%.100s\" not found", key.name);
         } else if (volumes_binding(view, claim, &binding) && binding.anywhere) {

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # PersistentVolumeClaims: data outlives pods and machines, and pods run where it is.
 
-apply_diary() { # writes a line into its volume at each start
-    machine_exec m1 shoal apply -f - <<'YAML'
+apply_diary() { # [SED]: writes a line into its volume at each start
+    sed "${1:-}" <<'YAML' | machine_exec m1 shoal apply -f -
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: diary}
@@ -45,6 +45,8 @@ spec:
   containers: [{name: main, image: "shoal.example/busybox:1", volumeMounts: [{name: data, mountPath: /data}]}]
 YAML
     )"
+    expect_match "claims that will be made are foreseen" 'pods? starts? on m' \
+        "$(machine_exec m2 shoal plan -f "$SHOAL_ROOT/examples/database.yaml")"
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
     expect_equal "a look into it" "seen" "$(machine_exec m2 shoal debug deployment/diary --image shoal.example/busybox:1 -- echo seen)"
@@ -67,6 +69,26 @@ YAML
 }
 diary_waits() { machine_exec "$1" shoal describe deployment diary | grep -q "the data of its claim \"diary\" is on $2, which is down"; }
 no_volumes() { [[ -z $(machine_exec m2 shoal get pv -o name) ]]; }
+
+case_a_retained_volume_is_claimed_again() {
+    local volume
+    given_cluster
+    kubectl_start
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    apply_diary
+    expect_soon 20 "the first pod" diary_says 1
+    expect_soon 10 "the claim is bound" eval 'machine_exec m1 shoal get pvc diary | grep Bound'
+    volume=$(machine_exec m1 shoal get pvc diary -o 'jsonpath={.spec.volumeName}')
+    expect_soon 10 "its volume is kept" k m1 patch pv "$volume" -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
+    expect_soon 20 "all agree" digests_agree
+    machine_exec m1 shoal delete deployment/diary pvc/diary
+    await_no_pods m1
+    k m1 patch pv "$volume" -p '{"spec":{"claimRef":null}}'
+    apply_diary "s/accessModes/volumeName: $volume, &/"
+    expect_soon 30 "the next claim has the data" diary_says 2
+    machine_exec m1 shoal delete deployment/diary pvc/diary "pv/$volume"
+    then_clean
+}
 
 case_a_volume_moves_with_its_data() {
     local node other said

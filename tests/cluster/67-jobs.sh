@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Jobs: pods that end. kubectl as in 77-kubectl.sh.
 
-apply_job() { # NAME SPEC COMMAND
+apply_job() { # NAME SPEC COMMAND [POD SPEC]
     machine_exec m2 shoal apply -f - <<YAML
 apiVersion: batch/v1
 kind: Job
@@ -11,6 +11,7 @@ spec:
   template:
     spec:
       restartPolicy: Never
+      ${4:-}
       terminationGracePeriodSeconds: 1
       containers: [{name: main, image: 'shoal.example/busybox:1', command: [/bin/sh, -c, '$3']}]
 YAML
@@ -22,6 +23,8 @@ case_a_job_finishes_each_index_once() {
     given_cluster
     kubectl_start
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    expect_match "the plan" "2 pods start.*2 pods do not start now: .*parallelism" \
+        "$(machine_exec m1 shoal plan -f "$SHOAL_ROOT/examples/sum.yaml")"
     sed 's|image: busybox:1|image: shoal.example/busybox:1|' "$SHOAL_ROOT/examples/sum.yaml" | machine_exec m1 shoal apply -f -
     expect_match "waited for" "condition met" "$(k m3 wait --for=condition=complete job/sum --timeout=60s)"
     expect_match "columns" "sum +(Complete +)?4/4" "$(k m4 get jobs)"
@@ -46,8 +49,35 @@ case_a_job_fails_as_it_says() {
         "$(k m4 get jobs broken fatal late -o 'jsonpath={.items[*].status.conditions[0].reason}')"
     expect_equal "the log of what failed" "sorry" "$(k m5 logs job/broken)"
     expect_soon 10 "what was late is stopped" _is_gone_pod m1 late
+    expect_match "why nothing runs" "the Job has ended" "$(machine_exec m1 shoal why job/late)"
+    expect_match "why it is refused" "end with it" "$(k m1 delete job late --cascade=orphan || true)"
     expect_soon 20 "what is over goes by itself" _is_gone_pod m1 brief
     k m1 delete jobs --all
+    then_clean
+}
+
+_jobs_are() { [[ $(machine_exec m1 shoal get jobs -o json | jq -r '[.items[].status | .conditions[0].reason // .ready] | join(" ")') == "$1" ]]; }
+
+case_a_disruption_fails_a_job_only_by_its_rule() {
+    local rule='podFailurePolicy: {rules: [{action: FailJob, onPodConditions: [{type: DisruptionTarget}]}]}'
+    local near='affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, preference:'
+    near+=' {matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [m5]}]}}]}}'
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    apply_job deleted "$rule" 'sleep 1000'
+    apply_job lost "$rule" 'sleep 1000' 'nodeName: m5'
+    apply_job patient 'backoffLimit: 0' 'sleep 1000' "$near"
+    await_ready m1 3
+    machine_exec m1 shoal delete pods -l batch.kubernetes.io/job-name=deleted
+    expect_soon 20 "a deleted pod ends its Job" _jobs_are "PodFailurePolicy 1 1"
+    machine_power_off m5
+    expect_soon 30 "a lost pod ends one Job, and has an heir in the other" _jobs_are "PodFailurePolicy PodFailurePolicy 1"
+    machine_power_on m5
+    cluster_agent_start m5
+    expect_soon 30 "the machine tells what it lost" eval 'machine_exec m1 shoal get pods | grep ContainerStatusUnknown'
+    expect_soon 20 "all agree" digests_agree
+    expect_equal "failures and pods" "0 1" "$(machine_exec m1 shoal get job patient -o 'jsonpath={.status.failed} {.status.active}')"
+    machine_exec m1 shoal delete jobs --all
     then_clean
 }
 

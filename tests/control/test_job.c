@@ -93,6 +93,16 @@ START_TEST(after_a_failure_the_next_pod_waits_longer_each_time)
 }
 END_TEST
 
+START_TEST(failures_that_do_not_count_have_their_pauses_too)
+{
+    spec.run.retries = 0;
+    slots[0].outcome = (struct slot_outcome){.ignored = 2, .failed_boot_ms = NOW};
+    expect_fill("wfww");
+    ck_assert_uint_eq(decide(), NOW + 20000);
+    ck_assert_str_eq(wishes[0].idle, "back-off after a failure");
+}
+END_TEST
+
 START_TEST(too_many_failures_end_it)
 {
     slots[0].outcome.failures = 4;
@@ -118,6 +128,10 @@ START_TEST(an_index_may_fail_without_the_others)
     expect_fill("wffw");
     slots[1].outcome.given_up = true; /* by a rule */
     expect_fill("wwff");
+    json_t *status = json_object();
+    controller_job.status(&view, status);
+    ck_assert_str_eq(json_string_value(json_object_get(status, "failedIndexes")), "0-1");
+    json_decref(status);
     spec.run.failed_indexes_max = 1;
     expect_fill("wwww");
 }
@@ -151,6 +165,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_test(tcase, as_many_run_as_parallelism_says_and_the_first_come_first);
     tcase_add_test(tcase, after_a_failure_the_next_pod_waits_longer_each_time);
+    tcase_add_test(tcase, failures_that_do_not_count_have_their_pauses_too);
     tcase_add_test(tcase, too_many_failures_end_it);
     tcase_add_test(tcase, an_index_may_fail_without_the_others);
     tcase_add_test(tcase, it_ends_at_its_deadline);

@@ -117,9 +117,10 @@ static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)
 static boot_ms_t retry_at(const struct slot_outcome *outcome)
 {
     uint64_t pause_ms = RETRY_MS;
-    for (uint32_t i = 1; i < outcome->failures && pause_ms < RETRY_MS_MAX; i++)
+    uint32_t count = outcome->failures + outcome->ignored;
+    for (uint32_t i = 1; i < count && pause_ms < RETRY_MS_MAX; i++)
         pause_ms *= 2;
-    if (outcome->failures == 0)
+    if (count == 0)
         return 0;
     return outcome->failed_boot_ms + (pause_ms < RETRY_MS_MAX ? pause_ms : RETRY_MS_MAX);
 }
@@ -137,6 +138,23 @@ static const char *why_stop(const struct workload_view *workload, const struct s
     if (slot->outcome.succeeded)
         return "another pod has finished this";
     return too_many && settled ? "the Job runs fewer pods now" : NULL;
+}
+
+static const char *why_idle(const struct workload_view *workload, const struct run *run,
+                            const struct slot_claims *slot, bool too_many)
+{
+    const struct spec_run *spec = &workload->spec->run;
+    if (run->result != NULL)
+        return "the Job has ended";
+    if (spec->suspended)
+        return "the Job is suspended";
+    if (slot->outcome.succeeded || (spec->any_completes && run->succeeded > 0))
+        return "its work is done";
+    if (index_failed(workload, slot))
+        return "its index has failed";
+    if (too_many)
+        return "the Job runs as many pods as its parallelism allows";
+    return retry_at(&slot->outcome) > workload->now.boot_ms ? "back-off after a failure" : NULL;
 }
 
 static bool is_over(const struct workload_view *workload)
@@ -222,7 +240,8 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *
         bool too_many = !over && before >= spec->parallelism;
         boot_ms_t retry_boot_ms = retry_at(&slot->outcome);
         bool pauses = retry_boot_ms > workload->now.boot_ms;
-        wishes[i].fill = none || over || too_many || pauses ? SLOT_FILL_WAIT : SLOT_FILL;
+        wishes[i].idle = why_idle(workload, &run, slot, too_many);
+        wishes[i].fill = wishes[i].idle != NULL ? SLOT_FILL_WAIT : SLOT_FILL;
         wishes[i].stop = why_stop(workload, slot, too_many);
         if (pauses && !over)
             next_boot_ms = earlier(next_boot_ms, retry_boot_ms);
@@ -237,8 +256,9 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *
 
 /* ---- what users see */
 
-static bool has_succeeded(const struct slot_claims *slot)
+static bool has_succeeded(const struct workload_view *workload, const struct slot_claims *slot)
 {
+    (void)workload;
     return slot->outcome.succeeded;
 }
 
@@ -247,6 +267,26 @@ static void set_time(json_t *status, const char *key, wall_ms_t wall_ms)
     char text[WHEN_TEXT_BYTES_MAX];
     if (wall_ms > 0)
         (void)json_object_set_new(status, key, json_string(when_format(wall_ms, text)));
+}
+
+static void set_indexes(json_t *status, const char *key, const struct workload_view *workload,
+                        ranges_test is_in)
+{
+    struct buf indexes = BUF_INIT;
+    ranges_write(workload, is_in, &indexes);
+    (void)json_object_set_new(status, key, json_string(buf_text(&indexes)));
+    buf_fini(&indexes);
+}
+
+/* Kubernetes announces a Job's end by the condition `early_type`; clients wait for either. */
+static void set_end(json_t *status, const struct run_progress *progress, const char *type,
+                    const char *early_type, const char *reason, const char *message)
+{
+    status_condition(status, type, true, reason, message);
+    status_condition(status, early_type, true, reason, message);
+    const json_t *conditions = json_object_get(status, "conditions");
+    for (size_t i = 0; i < json_array_size(conditions); i++)
+        set_time(json_array_get(conditions, i), "lastTransitionTime", progress->ended_wall_ms);
 }
 
 static void status(const struct workload_view *workload, json_t *status)
@@ -264,20 +304,19 @@ static void status(const struct workload_view *workload, json_t *status)
     set_time(status, "startTime", progress->started_wall_ms);
     if (complete)
         set_time(status, "completionTime", progress->ended_wall_ms);
-    if (workload->spec->run.indexed) {
-        struct buf indexes = BUF_INIT;
-        ranges_write(workload->slots, workload->slots_count, has_succeeded, &indexes);
-        (void)json_object_set_new(status, "completedIndexes", json_string(buf_text(&indexes)));
-        buf_fini(&indexes);
-    }
+    if (workload->spec->run.indexed)
+        set_indexes(status, "completedIndexes", workload, has_succeeded);
+    if (workload->spec->run.retries_per_index != UINT32_MAX)
+        set_indexes(status, "failedIndexes", workload, index_failed);
     if (suspended)
         status_condition(status, "Suspended", true, "JobSuspended", "Job suspended");
     if (complete)
-        status_condition(status, "Complete", true, "CompletionsReached",
-                         "Reached expected number of succeeded pods");
+        set_end(status, progress, "Complete", "SuccessCriteriaMet", "CompletionsReached",
+                "Reached expected number of succeeded pods");
     for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++)
         if (strcmp(progress->result, failures[i].reason) == 0)
-            status_condition(status, "Failed", true, failures[i].reason, failures[i].message);
+            set_end(status, progress, "Failed", "FailureTarget", failures[i].reason,
+                    failures[i].message);
 }
 
 const struct controller controller_job = {
@@ -326,7 +365,7 @@ static json_t *document_of(const struct workload_view *workload, const struct ru
         started = workload->now.wall_ms;
     if (run->result != NULL && ended == 0)
         ended = workload->now.wall_ms;
-    ranges_write(workload->slots, workload->slots_count, has_succeeded, &succeeded);
+    ranges_write(workload, has_succeeded, &succeeded);
     json_t *document =
         json_pack("{s:s, s:s, s:{s:s, s:s}, s:I, s:I, s:s, s:s, s:o}", "apiVersion", "shoal.dev/v1",
                   "kind", "JobProgress", "metadata", "name", name, "namespace",

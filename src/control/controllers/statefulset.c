@@ -35,8 +35,11 @@ static bool fill(const struct workload_view *workload, struct slot_wish *wishes)
     bool all_serve = true;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         bool wanted = wants(workload->spec, i);
-        if (!wanted || (workload->spec->in_order && !all_serve))
+        if (!wanted || (workload->spec->in_order && !all_serve)) {
             wishes[i].fill = SLOT_FILL_WAIT;
+            wishes[i].idle = wanted ? "the members before it have to be Ready first"
+                                    : "the set has no such member";
+        }
         all_serve = all_serve && (!wanted || workload->slots[i].serves);
     }
     return all_serve;

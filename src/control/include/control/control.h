@@ -50,6 +50,7 @@ struct control_view {
     bool may_heal;        /* synchronised with a peer (or alone), adoption done, isolation guard not
                              holding */
     bool leaving;
+    bool is_plan;  /* of control_plan: claims that a controller would make count as new ones */
     bool repelled; /* some member wants pods to go (place_repels) */
     /* Others may be sending requests to the claim's pod. NULL: to none. */
     bool (*has_clients)(void *context, const struct wire_claim *claim);
