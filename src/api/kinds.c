@@ -34,7 +34,7 @@ static void complete_replicaset(json_t *item)
 }
 
 static const struct api_kind kinds[SPEC_KINDS_COUNT] = {
-    [SPEC_KIND_POD] = {.each = pods_each, .find = pods_find},
+    [SPEC_KIND_POD] = {.each = pods_each, .find = pods_find, .warn = unplaced_warn},
     [SPEC_KIND_NODE] = {.each = nodes_each, .find = nodes_find, .write = nodes_write},
     [SPEC_KIND_DEPLOYMENT] = {.status = workload_status,
                               .enrich = scaled_enrich,

@@ -66,6 +66,8 @@ struct api_kind {
     bool (*each)(struct api *api, const char *namespace_name, struct list_place *place,
                  list_item add, void *context);
     json_t *(*find)(struct api *api, const char *namespace_name, const char *name);
+    /* Warns people who read a Table of what it leaves out. NULL: nothing. */
+    void (*warn)(struct api_connection *connection, const char *namespace_name);
     /* Answers every GET, where the cluster has to be asked first. */
     void (*read)(struct api_connection *connection, const struct resource_path *path);
     /* Answers every other request for objects that are not in the store. */
@@ -87,6 +89,13 @@ struct api_kind {
                    json_t *json);
 };
 const struct api_kind *api_kind(const struct spec_kind_info *info);
+
+/* ---- unplaced.c */
+#define UNPLACED_REASON_BYTES 512
+/* Says why a pod of the workload with this status has no node. False: all have one. */
+bool unplaced_reason(const json_t *status, char ret_reason[static UNPLACED_REASON_BYTES]);
+/* Adds a Warning header for such workloads of the namespace ("": of all). */
+void unplaced_warn(struct api_connection *connection, const char *namespace_name);
 
 /* ---- priorities.c */
 bool priorityclasses_each(struct api *api, const char *namespace_name, struct list_place *place,

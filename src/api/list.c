@@ -247,6 +247,8 @@ static void put_list(struct api_connection *connection, const struct resource_pa
     }
     connection->ongoing =
         (struct ongoing){.state = answer, .abandon = answer_free, .writable = pump};
+    if (view->table && path->name == NULL && api_kind(path->kind)->warn != NULL)
+        api_kind(path->kind)->warn(connection, path->namespace_name);
     begin(answer);
     pump(answer);
 }

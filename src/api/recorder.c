@@ -349,16 +349,13 @@ static bool note_claim(void *context, const struct wire_claim *claim)
 static void why_unplaced(struct brain *brain, const uint8_t uid[static 16], char text[static 512])
 {
     json_t *status = brain_workload_status(brain, uid);
-    const json_t *pending = json_object_get(status, "pendingSlots");
     bool placed = json_object_size(status) > 0;
     text[0] = '\0';
     if (!placed)
         brain_each_claim_of(brain, uid, note_claim, &placed);
     if (!placed)
         (void)brain_why_pending(brain, uid, 0, text, 512);
-    for (size_t i = 0; i < json_array_size(pending) && text[0] == '\0'; i++)
-        if (!field_true(json_array_get(pending, i), "placed"))
-            (void)snprintf(text, 512, "%s", field_text(json_array_get(pending, i), "reason"));
+    (void)unplaced_reason(status, text);
     json_decref(status);
 }
 

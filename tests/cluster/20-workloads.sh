@@ -167,7 +167,10 @@ YAML
     expect_soon 10 "describe says that cpu is short" eval 'machine_exec m3 shoal describe pod huge | grep -iE "cpu"'
     expect_equal "phase" Pending "$(pods m1 '.items[0].status.phase')"
     machine_exec m1 shoal delete pod huge
-    then_clean
+    sed 's/cpu: 10m/cpu: 900/' "$SHOAL_ROOT/examples/web.yaml" | machine_exec m1 shoal apply -f -
+    kubectl_start
+    expect_soon 20 "kubectl is warned" eval 'k m2 get pods | grep "deployment default/web has pods that wait for a node: .*cpu"'
+    then_deleted web
 }
 
 # then_deleted NAME: the deployment goes, and the case ends well.

@@ -1,0 +1,71 @@
+/* A workload's pod is listed once a node has taken it. People who list pods are warned of those
+ * that no node takes, which Kubernetes would show as Pending. */
+#include <string.h>
+
+#include "kinds.h"
+#include "spec/field.h"
+
+#define WARNINGS_MAX 5
+/* A workload that was written just now is still being placed. */
+#define PLACING_MS 3000
+
+struct search {
+    struct api_connection *connection;
+    const struct spec_kind_info *kind;
+    size_t warnings_count;
+};
+
+static void warn(struct search *search, const char *key, const char *reason)
+{
+    struct buf text = BUF_INIT;
+    buf_printf(&text, "%s %s has pods that wait for a node: %s", search->kind->singular,
+               strchr(key, '/') + 1, reason);
+    respond_warning(search->connection, buf_text(&text));
+    buf_fini(&text);
+    search->warnings_count++;
+}
+
+static bool visit(void *context, const struct brain_object *object)
+{
+    struct search *search = context;
+    struct api *api = search->connection->api;
+    char reason[UNPLACED_REASON_BYTES];
+    /* The list itself matters more: in a large namespace, only the first workloads are looked at.
+     */
+    if (search->warnings_count == WARNINGS_MAX || !work_goes_on(api))
+        return false;
+    if (api->host.now(api->host.context).wall_ms < (object->version.hlc >> 16) + PLACING_MS)
+        return true;
+    json_t *status = workload_status(api, object);
+    if (unplaced_reason(status, reason))
+        warn(search, object->key, reason);
+    json_decref(status);
+    return true;
+}
+
+bool unplaced_reason(const json_t *status, char ret_reason[static UNPLACED_REASON_BYTES])
+{
+    const json_t *slots = json_object_get(status, "pendingSlots");
+    for (size_t i = 0; i < json_array_size(slots); i++) {
+        const json_t *slot = json_array_get(slots, i);
+        if (!field_true(slot, "placed")) {
+            (void)snprintf(ret_reason, UNPLACED_REASON_BYTES, "%s", field_text(slot, "reason"));
+            return true;
+        }
+    }
+    return false;
+}
+
+void unplaced_warn(struct api_connection *connection, const char *namespace_name)
+{
+    const struct api_host *host = &connection->api->host;
+    struct search search = {.connection = connection};
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
+        search.kind = spec_kind_info((enum spec_kind)kind);
+        (void)spec_key_prefix(search.kind, namespace_name[0] != '\0' ? namespace_name : NULL,
+                              prefix);
+        if (spec_kind_is_workload(search.kind))
+            brain_each_object(host->brain(host->context), prefix, visit, &search);
+    }
+}
