@@ -58,6 +58,9 @@ static const struct {
     /* Labels of a namespace allow privileged pods. */
     {"", "namespaces", LEVEL_VIEW, LEVEL_OWNER, false},
     {"", "nodes", LEVEL_VIEW, LEVEL_OWNER, false},
+    /* They limit the users of a namespace. */
+    {"", "resourcequotas", LEVEL_VIEW, LEVEL_OWNER, false},
+    {"", "limitranges", LEVEL_VIEW, LEVEL_OWNER, false},
     /* They name folders of machines, which pods then have as their own. */
     {"", "persistentvolumes", LEVEL_VIEW, LEVEL_OWNER, false},
     {"storage.k8s.io", "storageclasses", LEVEL_VIEW, LEVEL_OWNER, false},

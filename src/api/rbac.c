@@ -242,6 +242,16 @@ static bool ask_binding(void *context, const struct brain_object *object)
     return !question->permitted;
 }
 
+/* The administrator of a namespace writes its Roles, so these give no more than that role has. */
+static bool is_within_namespace(const struct access_wish *wish)
+{
+    struct access_user admin = {.role = ACCESS_ADMIN};
+    if (wish->path != NULL || wish->namespace_name[0] == '\0')
+        return false;
+    (void)strncat(admin.namespace_name, wish->namespace_name, sizeof(admin.namespace_name) - 1);
+    return access_permits(&admin, wish);
+}
+
 bool rbac_permits(struct api *api, const struct access_user *user, const struct access_wish *wish)
 {
     struct brain *brain = api->host.brain(api->host.context);
@@ -249,7 +259,7 @@ bool rbac_permits(struct api *api, const struct access_user *user, const struct 
     if (user->role == ACCESS_NOBODY)
         return false;
     brain_each_object(brain, CLUSTER_ROLE_BINDINGS, ask_binding, &question);
-    if (!question.permitted && wish->path == NULL && wish->namespace_name[0] != '\0') {
+    if (!question.permitted && is_within_namespace(wish)) {
         struct buf prefix = BUF_INIT;
         buf_printf(&prefix, ROLE_BINDINGS "%s/", wish->namespace_name);
         brain_each_object(brain, buf_text(&prefix), ask_binding, &question);

@@ -222,7 +222,9 @@ static bool parse_resource(const struct request *request, const char *group, con
         path->name = request->parts[at + 1];
     if (at + 2 < request->parts_count)
         path->subresource = request->parts[at + 2];
-    return path->kind != NULL && request->parts_count <= at + 3;
+    /* Rights in a namespace must not reach what belongs to the whole cluster. */
+    return path->kind != NULL && request->parts_count <= at + 3 &&
+           (path->kind->namespaced || path->namespace_name[0] == '\0');
 }
 
 static bool resource_of(const struct request *request, struct resource_path *path)

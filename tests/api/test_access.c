@@ -355,6 +355,42 @@ START_TEST(the_administrator_of_a_namespace_gives_access_to_it_only)
 }
 END_TEST
 
+START_TEST(a_role_does_not_reach_beyond_its_namespace)
+{
+#define SHOP      "/api/v1/namespaces/shop"
+#define SHOP_RBAC "/apis/rbac.authorization.k8s.io/v1/namespaces/shop"
+#define BINDING(kind, role)                                                                        \
+    "{\"metadata\":{\"name\":\"b\"},\"subjects\":[{\"kind\":\"User\",\"name\":\"boss\"}],"         \
+    "\"roleRef\":{\"kind\":\"" kind "\",\"name\":\"" role "\"}}"
+    static const struct {
+        const char *method, *url, *body;
+        int status;
+    } table[] = {
+        {"POST", SHOP_RBAC "/roles",
+         "{\"metadata\":{\"name\":\"all\"},\"rules\":[{\"verbs\":[\"*\"],\"apiGroups\":[\"*\"],"
+         "\"resources\":[\"*\"]}]}",
+         201},
+        {"POST", SHOP_RBAC "/rolebindings", BINDING("Role", "all"), 201},
+        {"POST", SHOP_RBAC "/clusterrolebindings", BINDING("ClusterRole", "cluster-admin"), 403},
+        {"POST", "/apis/networking.k8s.io/v1/namespaces/shop/ingressclasses",
+         "{\"metadata\":{\"name\":\"x\"}}", 404},
+        {"GET", SHOP "/nodes", NULL, 404},
+        {"GET", "/apis/metrics.k8s.io/v1beta1/namespaces/shop/nodes", NULL, 404},
+        {"GET", SHOP "/namespaces", NULL, 404},
+        {"DELETE", SHOP "/namespaces/other", NULL, 403},
+        {"PATCH", SHOP, "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 403},
+        {"DELETE", SHOP "/resourcequotas/q", NULL, 403},
+        {"DELETE", SHOP "/limitranges/l", NULL, 403},
+    };
+    char boss[65];
+    again("POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"shop\"}}", 201);
+    give("boss", "admin", "shop", boss);
+    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+        ck_assert_msg(as(boss, table[i].method, table[i].url, table[i].body) == table[i].status,
+                      "%s %s: %s", table[i].method, table[i].url, answer.text);
+}
+END_TEST
+
 /* ---- on behalf of others, and about oneself */
 
 START_TEST(a_member_that_passes_a_request_on_says_whose_it_is)
@@ -439,6 +475,7 @@ int main(void)
     tcase_add_test(tcase, a_revoked_or_ended_access_is_refused_and_its_watches_end);
     tcase_add_test(tcase, accesses_are_listed_without_their_secrets);
     tcase_add_loop_test(tcase, nonsense_is_refused, 0, sizeof(nonsense) / sizeof(nonsense[0]));
+    tcase_add_test(tcase, a_role_does_not_reach_beyond_its_namespace);
     tcase_add_test(tcase, the_administrator_of_a_namespace_gives_access_to_it_only);
     tcase_add_test(tcase, a_member_that_passes_a_request_on_says_whose_it_is);
     tcase_add_test(tcase, clients_can_ask_what_they_may);
