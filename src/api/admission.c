@@ -34,15 +34,16 @@ static struct bytes namespace_body(struct api *api, const char *name)
  * labels can be corrected, and what violates a newer level can be scaled down. */
 static bool makes_no_pods(struct bytes before, struct bytes after)
 {
-    struct spec_workload old, new;
+    struct spec_workload old, next;
     struct error ignored = ERROR_INIT;
     if (before.data == NULL || spec_workload_decode(before, &old, &ignored) < 0)
         return false;
-    bool none = spec_workload_decode(after, &new, &ignored) == 0;
+    bool none = spec_workload_decode(after, &next, &ignored) == 0;
     if (none) {
-        none = old.template_hash == new.template_hash &&new.replicas <=
-                                        old.replicas &&new.run.parallelism <= old.run.parallelism;
-        spec_workload_fini(&new);
+        none = old.template_hash == next.template_hash && next.replicas <= old.replicas &&
+               next.first_ordinal == old.first_ordinal &&
+               next.run.parallelism <= old.run.parallelism;
+        spec_workload_fini(&next);
     }
     spec_workload_fini(&old);
     return none;

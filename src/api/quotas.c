@@ -47,16 +47,19 @@ static void note_autoscaler(struct tally *tally, const json_t *autoscaler)
     buf_fini(&target);
 }
 
-/* Its pods are those of the object that made it, which counts. */
-static bool is_made(const json_t *object)
+/* Its pods are those of the object that made it, which counts. Users may name any owner, so the uid
+ * has to agree. `stored` NULL: it is new. */
+static bool is_made(const json_t *object, const struct brain_object *stored)
 {
     const json_t *owners = field_at(object, "metadata.ownerReferences");
+    if (stored == NULL || !spec_uid_is_made(stored->uid))
+        return false;
     for (size_t i = 0; i < json_array_size(owners); i++) {
         const json_t *owner = json_array_get(owners, i);
         const struct spec_kind_info *kind =
             spec_kind_find_api(field_text(owner, "apiVersion"), field_text(owner, "kind"));
         if (field_true(owner, "controller"))
-            return kind == NULL || kind->pod_keys != NULL;
+            return kind != NULL && kind->pod_keys != NULL;
     }
     return false;
 }
@@ -78,11 +81,12 @@ static bool is_over(const struct tally *tally, const char *name)
     return over;
 }
 
-static uint32_t pods_count(const struct tally *tally, const json_t *object)
+static uint32_t pods_count(const struct tally *tally, const json_t *object,
+                           const struct brain_object *stored)
 {
     struct buf target = BUF_INIT;
     uint32_t count = spec_quota_pods(tally->info, object, tally->nodes_count);
-    if (count == 0 || is_made(object))
+    if (count == 0 || is_made(object, stored))
         return 0;
     buf_printf(&target, "%s/%s", tally->info->name, field_text(object, "metadata.name"));
     int64_t scaled = json_integer_value(json_object_get(tally->scaled, buf_text(&target)));
@@ -148,7 +152,7 @@ static bool add_stored(void *context, const struct brain_object *stored)
                                                               stored->body.size_bytes, 0, NULL)
                                                  : NULL;
     object.json = json;
-    object.pods_count = pods_count(tally, json);
+    object.pods_count = pods_count(tally, json, stored);
     if (object.pods_count > 0 && is_over(tally, field_text(json, "metadata.name")))
         object.pods_count = 0;
     add(tally, &object);
@@ -193,9 +197,11 @@ static json_t *used_of(struct api *api, const char *namespace_name, const json_t
                               add_stored, &tally);
     }
     if (json != NULL) {
+        struct brain_object stored;
         tally.info = info;
-        add(&tally, &(struct spec_quota_object){
-                        .info = info, .json = json, .pods_count = pods_count(&tally, json)});
+        uint32_t count =
+            pods_count(&tally, json, brain_object(brain, key, &stored) ? &stored : NULL);
+        add(&tally, &(struct spec_quota_object){.info = info, .json = json, .pods_count = count});
     }
     json_decref(tally.scaled);
     return tally.used;

@@ -45,6 +45,11 @@ bool spec_uid_parse(const char *text, uint8_t ret_uid[static 16])
     return digits == 32;
 }
 
+bool spec_uid_is_made(const uint8_t uid[static 16])
+{
+    return uid[6] >> 4 == 8;
+}
+
 /* Without parsing, which most objects need not. */
 static bool mentions_owners(struct bytes canonical)
 {

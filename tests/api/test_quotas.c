@@ -114,6 +114,12 @@ START_TEST(a_quota_counts_what_workloads_want)
     again("PUT", QUOTAS "/q", QUOTA("\"hard\":{\"pods\":\"2\"}"), 200);
     again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 3), 200);
     again("POST", PODS, POD("one", ""), 403);
+    again("POST", PODS,
+          "{\"metadata\":{\"name\":\"owned\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+          "\"kind\":\"Deployment\",\"name\":\"web\",\"controller\":true,"
+          "\"uid\":\"0cf874e4-7466-4db1-b9bd-b797e7f112e5\"}]},"
+          "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+          403);
     again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 1), 200);
     again("POST", PODS, POD("one", ""), 201);
 }

@@ -13,6 +13,9 @@
 /* "ddbf5a0e-...": 8-4-4-4-12 hexadecimal digits. Returns `text`. */
 const char *spec_uid_format(const uint8_t uid[static 16], char text[static SPEC_UID_TEXT_BYTES]);
 bool spec_uid_parse(const char *text, uint8_t ret_uid[static 16]);
+/* Returns true if a controller made the object: only these have uids of version 8 (RFC 9562 5.8).
+ */
+bool spec_uid_is_made(const uint8_t uid[static 16]);
 
 struct spec_owner {
     uint8_t uid[16];
