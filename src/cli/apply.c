@@ -215,8 +215,11 @@ static int run_apply(struct cli *cli, const struct cli_arguments *arguments)
     };
     if (cli_values_count(arguments, "filename") == 0)
         return cli_misused(cli, arguments, "say what to apply: -f FILE, a folder, or -");
-    if (cli_flag(arguments, "prune", false) != (cli_value(arguments, "selector") != NULL))
+    const char *selector = cli_value(arguments, "selector");
+    if (cli_flag(arguments, "prune", false) != (selector != NULL))
         return cli_misused(cli, arguments, "--prune and --selector LABELS belong together");
+    if (selector != NULL && selector[strspn(selector, " ")] == '\0')
+        return cli_misused(cli, arguments, "--selector is empty, and would prune everything");
     if (when_parse_duration(timeout != NULL ? timeout : "10m", &timeout_ms, &error) < 0)
         return cli_misused(cli, arguments, "--timeout: %s", error.message);
     buf_printf(&apply.query, "?fieldManager=shoal&force=true%s",

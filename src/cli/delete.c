@@ -251,6 +251,7 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     uint64_t timeout_ms = 0;
     const char *timeout = cli_value(arguments, "timeout");
+    const char *selector = cli_value(arguments, "selector");
     bool files = cli_values_count(arguments, "filename") > 0;
     if (timeout == NULL)
         timeout = TIMEOUT_TEXT;
@@ -258,6 +259,11 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
         return cli_misused(deletion->cli, arguments, "--timeout: %s", error.message);
     if (files == (cli_operands_count(arguments) > 0))
         return cli_misused(deletion->cli, arguments, "name what to delete: KIND NAME, or -f FILE");
+    if (selector != NULL && files)
+        return cli_misused(deletion->cli, arguments, "give -f FILE or --selector, not both");
+    if (selector != NULL && selector[strspn(selector, " ")] == '\0')
+        return cli_misused(deletion->cli, arguments,
+                           "--selector is empty; --all deletes everything");
     if (cli_connect(deletion->cli, arguments, &deletion->client, &error) < 0)
         return cli_fail(deletion->cli, &error);
     int code = files ? delete_files(deletion, arguments) : delete_named(deletion, arguments);

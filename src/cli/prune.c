@@ -6,6 +6,7 @@
 #include "output.h"
 #include "resource.h"
 #include "spec/field.h"
+#include "spec/owner.h"
 
 static bool is_named(const struct manifests *manifests, const struct spec_kind_info *kind,
                      const json_t *object)
@@ -44,6 +45,13 @@ static int delete_one(const struct prune *prune, const struct spec_kind_info *ki
     return result;
 }
 
+/* The claims of a StatefulSet have its labels and no owner, but they came from no file. */
+static bool is_made(const json_t *object)
+{
+    uint8_t uid[16];
+    return spec_uid_parse(field_text(object, "metadata.uid"), uid) && spec_uid_is_made(uid);
+}
+
 /* What others made for their own use, such as the pods of a Deployment, is theirs. */
 static int prune_kind(const struct prune *prune, const struct spec_kind_info *kind,
                       const char *namespace_name, struct error *error)
@@ -57,7 +65,7 @@ static int prune_kind(const struct prune *prune, const struct spec_kind_info *ki
         resource_select(prune->client, kind, namespace_name, buf_text(&query), &items, error);
     for (size_t i = 0; result == 0 && i < json_array_size(items); i++) {
         const json_t *object = json_array_get(items, i);
-        if (!is_named(prune->manifests, kind, object) &&
+        if (!is_named(prune->manifests, kind, object) && !is_made(object) &&
             json_array_size(field_at(object, "metadata.ownerReferences")) == 0)
             result = delete_one(prune, kind, object, error);
     }

@@ -274,6 +274,15 @@ START_TEST(test_delete_by_labels)
     ck_assert_str_eq(run.out, "configmap \"c\" deleted\n");
     ck_assert_int_eq(run.code, 0);
     fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("delete", "configmaps", "-l", "");
+    EXPECT_HAS(run.err, "is empty");
+    fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("apply", "-f", "x", "--prune", "-l", "");
+    EXPECT_HAS(run.err, "is empty");
+    fake_run_fini(&run);
+    run = FAKE_RUN_ALONE("delete", "-f", "x", "-l", "a=b");
+    EXPECT_HAS(run.err, "not both");
+    fake_run_fini(&run);
     run = FAKE_RUN_ALONE("delete", "configmap", "c", "--all");
     ck_assert_int_eq(run.code, 2);
     fake_run_fini(&run);

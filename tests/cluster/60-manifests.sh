@@ -60,3 +60,26 @@ case_a_compose_project_runs_on_the_cluster() {
     machine_exec m1 shoal delete deployment,service,configmap,pvc -l app.kubernetes.io/part-of=visitors
     then_clean
 }
+
+case_claims_of_a_statefulset_are_not_pruned() {
+    local map='{apiVersion: v1, kind: ConfigMap, metadata: {name: NAME, labels: {set: prune}}}'
+    given_cluster
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: kept}
+spec:
+  selector: {matchLabels: {set: prune}}
+  template:
+    metadata: {labels: {set: prune}}
+    spec: {nodeSelector: {no-such: node}, containers: [{name: main, image: "shoal.example/web:1"}]}
+  volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}]
+YAML
+    expect_soon 20 "its claim is made" machine_exec m1 shoal get pvc data-kept-0
+    machine_exec m1 shoal apply -f - <<<"${map/NAME/old}"
+    expect_equal "what it says" $'configmap/new created\nconfigmap/old pruned' \
+        "$(machine_exec m1 shoal apply -f - --prune -l set=prune <<<"${map/NAME/new}")"
+    machine_exec m1 shoal delete configmap/new statefulset/kept --ack all
+    machine_exec m1 shoal delete pvc data-kept-0
+    then_clean
+}
