@@ -192,7 +192,7 @@ struct question {
     const json_t *about;
     bool gone;    /* its claim is deleted, and no pod uses the data */
     bool moved;   /* another machine has the data now, and no pod here uses it */
-    bool retains; /* its PersistentVolume says so now */
+    bool retains; /* its PersistentVolume says so, or did so last */
 };
 
 /* A machine that is still to get the data keeps what it has of it. */
@@ -204,6 +204,16 @@ static bool is_elsewhere(const struct agent *agent, const char *claim_key, const
     return spec_binding_key(claim_key, uid, key) && brain_object(agent->brain, key, &object) &&
            spec_binding_read(object.body, &binding) && binding.node != agent->identity.id &&
            binding.moving_to != agent->identity.id;
+}
+
+/* A later claim may have taken the volume. */
+static bool note_binding(void *context, const struct brain_object *object)
+{
+    struct question *question = context;
+    struct spec_binding binding;
+    question->gone =
+        !spec_binding_read(object->body, &binding) || strcmp(binding.volume, question->name) != 0;
+    return question->gone;
 }
 
 static void answer(void *owner, void *context)
@@ -219,12 +229,17 @@ static void answer(void *owner, void *context)
                          ? read_object(agent, spec_key_format(&key, text), &object)
                          : NULL;
     question->retains =
-        strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Retain") == 0;
+        volume == NULL
+            ? field_true(question->about, "retain")
+            : strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Retain") == 0;
     if (spec_uid_parse(field_text(question->about, "uid"), uid)) {
         struct buf path = BUF_INIT;
         bool there = volume_find(agent->options->data_dir, question->name, &path);
         bool used = there && runtime_uses_path(agent->runtime, buf_text(&path));
         question->gone = volume == NULL && !used && brain_is_deleted(agent->brain, claim, uid);
+        if (question->gone)
+            brain_each_object(agent->brain, spec_key_prefix(&spec_kind_volumebinding, NULL, text),
+                              note_binding, question);
         question->moved = there && !used && is_elsewhere(agent, claim, uid);
         buf_fini(&path);
     }

@@ -86,6 +86,7 @@ case_a_retained_volume_is_claimed_again() {
     k m1 patch pv "$volume" -p '{"spec":{"claimRef":null}}'
     apply_diary "s/accessModes/volumeName: $volume, &/"
     expect_soon 30 "the next claim has the data" diary_says 2
+    expect_soon 20 "the volume names it" eval 'machine_exec m1 shoal get pv | grep -E "Bound +default/diary"'
     machine_exec m1 shoal delete deployment/diary pvc/diary "pv/$volume"
     then_clean
 }

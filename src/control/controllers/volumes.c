@@ -54,6 +54,28 @@ static json_t *volume_of(const struct store *store, const struct store_object *c
     return volume;
 }
 
+/* A retained volume that another claim has taken names that one, so that it is not free for all
+ * once that claim is deleted. */
+static void name_claim(const struct object_view *view, const struct object_writer *writer,
+                       const struct store_object *claim, const struct spec_binding *binding)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    const struct store_object *object =
+        spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", binding->volume)
+            ? store_object(view->store, spec_key_format(&key, text))
+            : NULL;
+    json_t *volume = object != NULL ? parse(object->body) : NULL;
+    if (field_at(volume, "spec.csi") != NULL && field_at(volume, "spec.claimRef.uid") == NULL) {
+        json_t *made = volume_of(view->store, claim, binding);
+        (void)json_object_set(json_object_get(volume, "spec"), "claimRef",
+                              field_at(made, "spec.claimRef"));
+        json_decref(made);
+        object_change(writer, json_incref(volume));
+    }
+    json_decref(volume);
+}
+
 static boot_ms_t make_volume(const struct object_view *view, const struct object_writer *writer)
 {
     struct spec_binding binding;
@@ -64,9 +86,12 @@ static boot_ms_t make_volume(const struct object_view *view, const struct object
     const struct store_object *claim = store_object(view->store, owners[0].key);
     char own[SPEC_NAME_CHARS_MAX + 1];
     spec_binding_volume_name(binding.claim_uid, own);
-    if (claim != NULL && memcmp(claim->uid, owners[0].uid, sizeof(claim->uid)) == 0 &&
-        strcmp(binding.volume, own) == 0)
+    if (claim == NULL || memcmp(claim->uid, owners[0].uid, sizeof(claim->uid)) != 0)
+        return BOOT_MS_NEVER;
+    if (strcmp(binding.volume, own) == 0)
         object_write_once(writer, volume_of(view->store, claim, &binding));
+    else
+        name_claim(view, writer, claim, &binding);
     return BOOT_MS_NEVER;
 }
 
