@@ -154,8 +154,10 @@ static json_t *ephemeral_statuses(const struct wire_claim *claim, const json_t *
 
 static bool is_initialized(const struct wire_claim *claim, const json_t *spec)
 {
-    if (claim->state == WIRE_CLAIM_STATE_SUCCEEDED)
-        return true;
+    for (size_t i = 0; i < claim->containers_count; i++)
+        if (!claim->containers[i].init && claim->containers[i].ephemeral.size_bytes == 0 &&
+            claim->containers[i].started_wall_ms > 0)
+            return true; /* sidecars may have been stopped since */
     for (size_t i = 0; i < claim->containers_count; i++)
         if (claim->containers[i].init && !is_done(&claim->containers[i], spec) &&
             !(is_sidecar(spec, claim->containers[i].name) &&
