@@ -329,7 +329,8 @@ case_a_canary_goes_step_by_step() {
     machine_exec m1 shoal annotate --overwrite ingress canary shoal.dev/canary-stopped- "shoal.dev/canary-steps=10:1s, 100"
     expect_soon 40 "it begins anew, and ends" _canary_says '100 of 100'
     expect_soon 10 "every machine has the new version" _page_everywhere "version 2"
-    machine_exec m1 shoal annotate --overwrite ingress canary "shoal.dev/canary-steps=10:1h, 100"
+    machine_exec m1 shoal annotate --overwrite ingress canary "shoal.dev/canary-steps=10:1h, 50"
+    expect_soon 10 "it takes less" eval 'machine_exec m1 shoal get canaryprogresses -o json | jq -e ".items[0].status.weight == 50"'
     machine_exec m1 shoal set image deployment/canary '*=shoal.example/web:1'
     expect_soon 30 "another version begins with the first step" _canary_says '10 of 100 \(step 1 of 2\)'
     machine_exec m1 shoal delete ingress/canary service/canary deployment/canary

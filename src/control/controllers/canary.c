@@ -1,7 +1,7 @@
 /*
  * Canaries with steps (spec/canary.h). The first step begins when all pods behind the canary's
  * Services are Ready. The next begins when the pause is over and all are Ready again. A new
- * template of these pods starts from the beginning.
+ * template of these pods starts from the beginning, unless the canary has all requests by then.
  *
  * The progress lists the pods that were seen Ready. When one of them fails a probe or restarts, the
  * canary is stopped by an annotation, as it is for too many errors. The death of a machine is not
@@ -223,7 +223,9 @@ static void follow(struct canary *canary)
     if (canary->progress == NULL) {
         if (all_ready(survey))
             write_progress(canary, 0, cluster_wall_ms(canary->view));
-    } else if (survey->version == (uint64_t)field_number(canary->progress, "status.version", 0)) {
+    } else if (survey->version == (uint64_t)field_number(canary->progress, "status.version", 0) ||
+               field_number(canary->progress, "status.weight", 0) ==
+                   canary->ingress.canary.weight_total) {
         advance(canary);
     } else {
         delete_progress(canary);
