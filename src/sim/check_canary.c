@@ -14,6 +14,10 @@
 #define PAUSES_MS_MIN 4000
 /* Many times what healing and the steps take together. */
 #define WAIT_MS_MAX 60000
+/* A time without new pods in which the controller polls several times, and how often it is tried.
+ */
+#define REST_MS   3000
+#define RESTS_MAX 20
 /* Of all seeds, one in so many: it takes half a minute of virtual time. */
 #define SEEDS_JUDGED 4
 
@@ -89,10 +93,14 @@ static void probe_all(struct sim *sim, const uint8_t workload_uid[static 16], bo
 
 static void check_failure(struct sim *sim, const uint8_t workload_uid[static 16])
 {
-    /* Pods that have just come must be seen Ready first. */
-    if (!sim_await_quiet(sim, "after the steps of a canary") ||
-        !sim_run_until(sim, sim->now_ms + 3000))
-        return;
+    /* Pods must be seen Ready first, also those that move to a machine that is back. */
+    uint64_t started_count = UINT64_MAX;
+    for (int i = 0; i < RESTS_MAX && started_count != sim->result->pods_started; i++) {
+        if (!sim_await_quiet(sim, "after the steps of a canary"))
+            return;
+        started_count = sim->result->pods_started;
+        (void)sim_run_until(sim, sim->now_ms + REST_MS);
+    }
     probe_all(sim, workload_uid, false);
     if (!await(sim, UINT32_MAX).stopped)
         sim_break(sim, "invariant 24: the pods of a canary fail, and it is not stopped");
