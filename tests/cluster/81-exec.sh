@@ -88,18 +88,19 @@ spec:
   - {name: main, image: shoal.example/busybox:1, command: [/bin/sh], stdin: true, tty: true}
 YAML
     machine_exec m1 shoal wait pod/console --for=condition=Ready --timeout=60s
+    # Sizes and keys travel apart, so the shell waits for its size.
     # A terminal that vanishes leaves the shell and what it knows.
     _terminal m2 shoal attach -it console >/dev/null <<'STEPS'
 wait #
 size 33 99
-say word=kept; stty size
+say word=kept; until stty size | grep ^33; do sleep 0.1; done
 wait 33 99
 vanish
 STEPS
     kubectl_start "${KUBECTL:-}"
     _kubectl_terminal attach -it console >/dev/null <<'STEPS'
 size 44 88
-say stty size; echo word is $word
+say until stty size | grep ^44; do sleep 0.1; done; echo word is $word
 wait 44 88
 wait word is kept
 say exit 3
