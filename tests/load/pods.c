@@ -211,6 +211,11 @@ void pin_name(const uint8_t uid[static 16], size_t index, char name[static PIN_N
     (void)snprintf(name, PIN_NAME_BYTES, "%s-%zu", id, index);
 }
 
+void pin_volume_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES])
+{
+    pin_name(uid, index, name);
+}
+
 void pods_start(struct agent *agent, const struct effect *effect)
 {
     agent_log(agent, "load: asked to start %.*s, which nothing here should",
@@ -247,6 +252,19 @@ struct agent_pod *pods_next(struct agent *agent, struct agent_pod *pod)
     (void)agent;
     (void)pod;
     return NULL;
+}
+
+struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16])
+{
+    (void)agent;
+    (void)uid;
+    return NULL;
+}
+
+void pods_tell_again(struct agent *agent, const uint8_t uid[static 16])
+{
+    (void)agent;
+    (void)uid;
 }
 
 void pods_tell_progress(struct agent *agent)
