@@ -249,6 +249,37 @@ START_TEST(readiness_follows_the_probe)
 }
 END_TEST
 
+/* The initial delays of its probes do not begin again, and the probes go on. */
+START_TEST(an_adopted_pod_is_as_ready_as_it_was)
+{
+    static const char *const check[] = {"/bin/test", "!", "-e", "/tmp/sick"};
+    const struct runtime_probe probe = {
+        .action = {.kind = RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 4},
+        .initial_delay_ms = 200,
+        .period_ms = 20,
+        .timeout_ms = 5000,
+        .failure_threshold = 2};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1,
+               "trap 'touch /tmp/sick' USR1; echo up; while :; do sleep 0.02; done");
+    spec.containers[0].startup_probe = spec.containers[0].readiness_probe = probe;
+    rig_start(&rig, &spec);
+    wait_ready(1);
+    rig_wait_log(&rig, 1, "up");
+    for (int ready = 1; ready >= 0; ready--) {
+        rig_close(&rig);
+        podnet_close(rig.podnet);
+        rig_open_podnet(&rig);
+        rig_open(&rig);
+        ck_assert_int_eq(rig_pod(&rig, 1)->status.ready, ready);
+        signal_main(SIGUSR1);
+        while (rig_pod(&rig, 1)->status.ready)
+            uv_run(&rig.loop, UV_RUN_ONCE);
+    }
+    ck_assert_uint_eq(rig_pod(&rig, 1)->containers[0].restart_count, 0);
+}
+END_TEST
+
 START_TEST(a_failed_liveness_probe_restarts)
 {
     static const char *const check[] = {"/bin/sh", "-c", "echo not well; exit 3"};
@@ -546,6 +577,7 @@ static Suite *suite(void)
     tcase_add_test(c, the_address_is_known_inside_other_texts);
     tcase_add_test(c, any_user_may_bind_a_low_port);
     tcase_add_test(c, readiness_follows_the_probe);
+    tcase_add_test(c, an_adopted_pod_is_as_ready_as_it_was);
     tcase_add_test(c, a_failed_liveness_probe_restarts);
     tcase_add_loop_test(c, a_failed_probe_has_a_grace_of_its_own, 0, 2);
     tcase_add_test(c, a_startup_probe_holds_the_others_back);

@@ -23,6 +23,8 @@ enum {
     CONTAINER_RESTARTS,
     CONTAINER_BACKOFF,
     CONTAINER_LAST,
+    CONTAINER_STARTUP_PASSED,
+    CONTAINER_READY,
 };
 enum { END_CODE = 1, END_SIGNAL, END_REASON, END_MESSAGE, END_STARTED, END_FINISHED };
 
@@ -63,6 +65,8 @@ void record_encode(const struct pod_record *record, struct buf *out)
         encode_u64(&encoder, CONTAINER_BACKOFF, container->backoff_ms);
         if (container->has_last)
             encode_end_of(&encoder, &container->last);
+        encode_bool(&encoder, CONTAINER_STARTUP_PASSED, container->startup_passed);
+        encode_bool(&encoder, CONTAINER_READY, container->ready);
         encode_end(&encoder);
     }
     encode_end(&encoder);
@@ -75,6 +79,8 @@ static void decode_container(const struct decoded *map, struct container_record 
     container->begun = decode_bool(map, CONTAINER_BEGUN);
     container->ended = decode_bool(map, CONTAINER_ENDED);
     container->final = decode_bool(map, CONTAINER_FINAL);
+    container->startup_passed = decode_bool(map, CONTAINER_STARTUP_PASSED);
+    container->ready = decode_bool(map, CONTAINER_READY);
     container->restart_count = (uint32_t)decode_u64(map, CONTAINER_RESTARTS, UINT32_MAX);
     container->backoff_ms = (uint32_t)decode_u64(map, CONTAINER_BACKOFF, UINT32_MAX);
     struct decoded end = decode_map(map, CONTAINER_LAST);

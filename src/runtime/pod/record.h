@@ -1,6 +1,7 @@
 /*
  * What the runtime remembers of a pod beside its description, so that a new agent can go on where
- * the old one was cut off. Written durably before every start and after every end.
+ * the old one was cut off. Written durably before every start, after every end, and when the
+ * verdict of a startup or readiness probe changes.
  */
 #ifndef SHOAL_RUNTIME_RECORD_H
 #define SHOAL_RUNTIME_RECORD_H
@@ -19,6 +20,8 @@ struct container_record {
     bool begun;       /* the keeper may have been told to start this attempt */
     bool ended;       /* this attempt's end is in `last` */
     bool final;       /* will not run again */
+    /* What the probes of this attempt have said; false if it has no such probe. */
+    bool startup_passed, ready;
     uint32_t restart_count;
     uint32_t backoff_ms; /* struct backoff */
     bool has_last;

@@ -67,6 +67,7 @@ void container_start(struct container_life *container)
     record->begun = true;
     record->ended = false;
     record->final = false;
+    record->startup_passed = record->ready = false;
     container->reason[0] = 0;
     container->message[0] = 0;
     container->end_reason[0] = 0;

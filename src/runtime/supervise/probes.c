@@ -35,10 +35,19 @@ static void end_container(struct container_life *container, uint32_t grace_ms, c
     container_stop(container, grace_ms);
 }
 
-static void begin_probe(struct probe_life *probe)
+/* `passed`: by what the agent before this one saw; then the initial delay is over. */
+static void begin_probe(struct probe_life *probe, bool passed)
 {
-    probe->count = (struct probe_count){.verdict = PROBE_UNKNOWN};
-    deadline_set(deadlines_of(probe->container), &probe->timer, spec_of(probe)->initial_delay_ms);
+    probe->count = (struct probe_count){.verdict = passed ? PROBE_PASSED : PROBE_UNKNOWN};
+    deadline_set(deadlines_of(probe->container), &probe->timer,
+                 passed ? 0 : spec_of(probe)->initial_delay_ms);
+}
+
+/* Writes a verdict to the disk, so that a restart of the agent takes no pod out of its Services. */
+static void keep_verdict(struct container_life *container, bool *kept, bool passed)
+{
+    *kept = passed;
+    job_save_record(container->pod, NULL);
 }
 
 /* The startup probe has passed, or there is none: the others take over. */
@@ -47,11 +56,12 @@ static void begin_service(struct container_life *container)
     const struct runtime_container *spec = container_spec(container);
     container->startup_passed = true;
     container->message[0] = 0;
-    container->ready = spec->readiness_probe.action.kind == RUNTIME_ACTION_NONE;
+    container->ready = spec->readiness_probe.action.kind == RUNTIME_ACTION_NONE ||
+                       container_record(container)->ready;
     if (spec->readiness_probe.action.kind != RUNTIME_ACTION_NONE)
-        begin_probe(&container->probes[PROBE_READINESS]);
+        begin_probe(&container->probes[PROBE_READINESS], container->ready);
     if (spec->liveness_probe.action.kind != RUNTIME_ACTION_NONE)
-        begin_probe(&container->probes[PROBE_LIVENESS]);
+        begin_probe(&container->probes[PROBE_LIVENESS], false);
     if (spec->sidecar && !container->pod->adopting) /* the next container waits for it */
         pod_life_check(container->pod);
     pod_life_mark(container->pod);
@@ -85,11 +95,13 @@ static void on_round_done(void *user, const struct action_result *result)
         probe_count_add(&probe->count, result->success, spec->success_threshold,
                         spec->failure_threshold ? spec->failure_threshold : FAILURES_DEFAULT);
     if (probe->kind == PROBE_STARTUP && verdict == PROBE_PASSED) {
+        keep_verdict(container, &container_record(container)->startup_passed, true);
         begin_service(container);
         return;
     }
     if (probe->kind == PROBE_READINESS && container->ready != (verdict == PROBE_PASSED)) {
         container->ready = verdict == PROBE_PASSED;
+        keep_verdict(container, &container_record(container)->ready, container->ready);
         pod_life_mark(container->pod);
     }
     if (container->ready)
@@ -138,10 +150,11 @@ void probes_start(struct container_life *container, bool fresh)
     if (spec->post_start.kind != RUNTIME_ACTION_NONE && fresh)
         container->hook = action_start(container, "postStart", &spec->post_start, 0,
                                        on_post_start_done, container);
-    if (spec->startup_probe.action.kind == RUNTIME_ACTION_NONE)
+    if (spec->startup_probe.action.kind == RUNTIME_ACTION_NONE ||
+        container_record(container)->startup_passed)
         begin_service(container);
     else
-        begin_probe(&container->probes[PROBE_STARTUP]);
+        begin_probe(&container->probes[PROBE_STARTUP], false);
 }
 
 void probes_stop(struct container_life *container)
