@@ -391,6 +391,11 @@ void edge_keys_changed(struct agent *agent)
     plan(agent->edge, 0);
 }
 
+bool edge_serves_http(const struct agent *agent)
+{
+    return agent->edge != NULL && agent->edge->serves_http;
+}
+
 void edge_requests_each(void *context, api_requests_visit visit, void *user)
 {
     const struct agent *agent = context;

@@ -18,6 +18,8 @@ void edge_services_changed(struct agent *agent);
 void edge_object_changed(struct agent *agent, struct bytes key);
 /* The keys with which Secrets are opened have. */
 void edge_keys_changed(struct agent *agent);
+/* Returns true if the cluster has an Ingress. */
+bool edge_serves_http(const struct agent *agent);
 /* For struct api_host: what has become of the requests to each route. `context`: the agent. */
 void edge_requests_each(void *context, api_requests_visit visit, void *user);
 /* Before the loop's last turns; the process goes on. edge_free after them. */

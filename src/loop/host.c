@@ -47,6 +47,7 @@ static void host_left(void *context)
 {
     struct agent *agent = context;
     agent_log(agent, "this node has left the cluster");
+    agent->has_left = true;
     (void)uv_timer_start(&agent->left_timer, on_left, LEFT_PAUSE_MS, 0);
 }
 

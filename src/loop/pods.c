@@ -16,6 +16,7 @@
 #include "prune.h"
 #include "pulls.h"
 #include "secretdir.h"
+#include "service/service.h"
 #include "stepfiles.h"
 #include "volumeclone.h"
 
@@ -480,10 +481,29 @@ static void leave_nothing(struct agent *agent)
         agent_log(agent, "%s", error.message);
 }
 
+static bool find_address(void *context, const struct service *service)
+{
+    bool *found = context;
+    *found = service->cluster_ip != 0;
+    return !*found;
+}
+
+/* Returns true if clients may reach pods of other machines through this one. Its agent may end
+ * only to be restarted, and they must not notice. */
+static bool forwards(struct agent *agent)
+{
+    bool found = edge_serves_http(agent);
+    if (agent->has_left || brain_is_banned(agent->brain, agent->identity.id))
+        return false;
+    if (!found)
+        services_each(brain_services(agent->brain), NULL, find_address, &found);
+    return found;
+}
+
 void pods_close(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
-    if (runtime_pods_count(agent->runtime) == 0)
+    if (runtime_pods_count(agent->runtime) == 0 && !forwards(agent))
         leave_nothing(agent);
     runtime_close(agent->runtime);
     while ((pod = RB_ROOT(&agent->pods)) != NULL)
