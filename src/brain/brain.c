@@ -79,6 +79,7 @@ void brain_free(struct brain *brain)
     for (size_t i = 0; i < brain->resumables_count; i++)
         buf_fini(&brain->resumables[i].encoded);
     mem_free(brain->replies);
+    mem_free(brain->withdrawals);
     mem_free(brain->resumables);
     mem_free(brain->candidates);
     mem_free(brain->bans.nodes);
@@ -187,26 +188,36 @@ static struct wire_claim claim_of_pod(const struct brain_pod *pod)
     return claim;
 }
 
+/* Finds the claim that the disk had of the pod, and notes that the pod runs. False: it had none. */
+static bool take_resumable(struct brain *brain, const uint8_t pod_uid[static 16],
+                           struct wire_claim *ret_claim)
+{
+    for (size_t i = 0; i < brain->resumables_count; i++) {
+        struct resumable *resumable = &brain->resumables[i];
+        struct bytes encoded = {resumable->encoded.data, resumable->encoded.size_bytes};
+        if (wire_claim_decode(encoded, &brain->arena, ret_claim) == WIRE_OK &&
+            ret_claim->state != WIRE_CLAIM_STATE_RELEASED &&
+            memcmp(ret_claim->pod_uid, pod_uid, sizeof(ret_claim->pod_uid)) == 0) {
+            resumable->adopted = true;
+            return true;
+        }
+    }
+    return false;
+}
+
 static void adopt(struct brain *brain, const struct event *event)
 {
-    struct wire_claim claim;
+    struct wire_claim claim, last;
     wire_arena_reset(&brain->arena);
     if (wire_claim_decode(event->payload, &brain->arena, &claim) != WIRE_OK) {
         effects_pod_stop(brain->effects, event->pod.pod_uid, 0, "its tag is not one of ours");
         return;
     }
-    for (size_t i = 0; i < brain->resumables_count; i++) {
-        struct wire_claim known;
-        struct bytes encoded = {brain->resumables[i].encoded.data,
-                                brain->resumables[i].encoded.size_bytes};
-        if (wire_claim_decode(encoded, &brain->arena, &known) == WIRE_OK &&
-            memcmp(known.pod_uid, claim.pod_uid, sizeof(claim.pod_uid)) == 0)
-            brain->resumables[i].adopted = true;
-    }
+    bool known = take_resumable(brain, claim.pod_uid, &last);
     struct wire_claim status = claim_of_pod(&event->pod);
     struct control_view view = control_view_of(brain);
     struct control_output output = control_output_of(brain);
-    control_adopt(brain->control, &view, &claim, &status, &output);
+    control_adopt(brain->control, &view, &claim, known ? &last : NULL, &status, &output);
 }
 
 static void finish_adoption(struct brain *brain)
@@ -388,6 +399,7 @@ static void settle(struct brain *brain)
     }
     held_settle(brain);
     acks_settle(brain);
+    withdrawals_settle(brain);
     keys_look(brain);
     rumours_flush(brain);
 }
@@ -432,6 +444,7 @@ boot_ms_t brain_deadline(const struct brain *brain)
     deadline = earlier(deadline, acks_deadline(brain));
     deadline = earlier(deadline, leaving_deadline(brain));
     deadline = earlier(deadline, held_deadline(brain));
+    deadline = earlier(deadline, withdrawals_deadline(brain));
     deadline = earlier(deadline, keys_deadline(brain));
     return earlier(deadline, swim_hold_deadline(brain));
 }

@@ -53,10 +53,11 @@ struct pending_reply {
     struct bytes payload; /* owned */
 };
 
-/* acks.c, held.c */
+/* acks.c, held.c, withdrawals.c */
 struct ack;
 struct confirmation;
 struct held;
+struct withdrawal;
 
 struct clock_sample {
     uint64_t node;
@@ -138,6 +139,8 @@ struct brain {
     bool releasing;                     /* they have waited */
     struct confirmation *confirmations; /* that other members wait for */
     size_t confirmations_count, confirmations_capacity;
+    struct withdrawal *withdrawals; /* at most one for each pod of this node */
+    size_t withdrawals_count, withdrawals_capacity;
     uint64_t uids_count;
 
     uint32_t spread_left; /* of the message under way */
@@ -321,6 +324,16 @@ bool held_take(struct brain *brain, const struct brain_request *request,
 void held_settle(struct brain *brain);
 boot_ms_t held_deadline(const struct brain *brain);
 void held_fini(struct brain *brain);
+
+/* ---- withdrawals.c: pods that stop leave the endpoints on all machines */
+/* For struct control_output. */
+void withdrawals_begin(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms);
+/* Asks members, and tells control when all have confirmed. After every step. */
+void withdrawals_settle(struct brain *brain);
+boot_ms_t withdrawals_deadline(const struct brain *brain);
+void withdrawals_take_query(struct brain *brain, uint64_t node, const struct wire_withdraw *query);
+void withdrawals_take_answer(struct brain *brain, uint64_t node,
+                             const struct wire_withdrawn *answer);
 
 /* ---- clocks.c: is our clock ahead of the others'? (proto/state.md 2) */
 /* Appends a question to a packet for a random member, when it is time. */

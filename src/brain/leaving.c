@@ -10,7 +10,7 @@
 
 /* Of the pods that have to stop here: their grace period, 30 s by default, and the time that
  * clients need to go elsewhere. */
-#define STOP_MS 35000
+#define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)
 
 static struct bytes text_bytes(const char *text)
 {

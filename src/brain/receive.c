@@ -205,6 +205,12 @@ static bool take(struct brain *brain, uint64_t node, const struct address *addre
     case WIRE_MESSAGE_EVICT:
         take_evict(brain, &message->as.evict);
         return true;
+    case WIRE_MESSAGE_WITHDRAW:
+        withdrawals_take_query(brain, node, &message->as.withdraw);
+        return true;
+    case WIRE_MESSAGE_WITHDRAWN:
+        withdrawals_take_answer(brain, node, &message->as.withdrawn);
+        return true;
     case WIRE_MESSAGE_REGISTER_PREPARE:
     case WIRE_MESSAGE_REGISTER_PROMISE:
     case WIRE_MESSAGE_REGISTER_ACCEPT:

@@ -12,7 +12,7 @@
 static bool has_clients(void *context, const struct wire_claim *claim)
 {
     const struct brain *brain = context;
-    return services_lead_to(brain->services, claim);
+    return services_may_lead_to(brain->services, claim);
 }
 
 struct control_view control_view_of(struct brain *brain)
@@ -188,6 +188,7 @@ struct control_output control_output_of(struct brain *brain)
         .write_object = write_object,
         .write_register = strong_write,
         .ask_lease = ask_lease,
+        .withdraw = withdrawals_begin,
         .publish_decline = publish_decline,
         .publish_status = publish_status,
         .send_usage = send_usage,

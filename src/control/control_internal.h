@@ -24,11 +24,6 @@
 /* An heir that holds more replicas of the workload than the first waits so much longer: the verdict
  * that a node is dead reaches the others within a second. */
 #define HEIR_CROWDED_MS 1500
-/* A pod with clients goes on for so long after the others were told that it stops: time for them to
- * hear it and to send requests elsewhere, also on a busy machine. */
-#define DRAIN_MS 1000
-/* Of larger clusters all but the first hear it by rumour, which takes less than half of that. */
-#define DRAIN_TELL_MAX 64
 /* A slot that never had a claim: the peer that took the write offers it; the heirs step in only
  * after this. */
 #define FIRST_PLACEMENT_WAIT_MS 1000
@@ -249,6 +244,11 @@ struct control {
 static inline struct bytes text_bytes(const char *text)
 {
     return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
+}
+
+static inline bool is_text(struct bytes bytes, const char *text)
+{
+    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
 
 struct candidates;
@@ -483,6 +483,9 @@ struct control_pod *workload_pods_after(const struct control_workload *workload,
 /* ---- leases.c: of pods whose names are theirs alone */
 /* Whether the pod may start, or go on, by the lease on its name. */
 bool lease_allows(const struct scene *scene, const struct control_pod *pod);
+/* Returns how long the pod may go on until it must be asked to end, unless its lease is renewed;
+ * UINT64_MAX: it has no lease. */
+uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod);
 /* The pod was found running. */
 void lease_adopt(const struct scene *scene, struct control_pod *pod,
                  const struct wire_claim *claim);

@@ -1,35 +1,66 @@
 /*
- * No new request goes to a pod that stops. Its claim says first that it is stopping, so that it
- * leaves the endpoints of its Services on all machines; only then is it asked to end.
+ * No new request goes to a pod that stops (proto/placement.md 5.2). First its claim says that it is
+ * stopping. Then all members confirm that it has left their endpoints, and a moment later it is
+ * asked to end.
  */
+#include "base/assert.h"
 #include "control_internal.h"
+
+/* A pod serves on for so long after the last member has confirmed: time for that member's kernel
+ * and proxy to follow, and for connections on their way to arrive, also on a busy machine. */
+#define DRAIN_MS 1000
 
 static void stop(const struct scene *scene, struct control_pod *pod, const struct wire_claim *claim)
 {
     struct buf reason = BUF_INIT;
+    ASSERT(pod->stopping);
     pod->drained_boot_ms = BOOT_MS_NEVER;
     buf_append(&reason, claim->message.data, claim->message.size_bytes);
     effects_pod_stop(scene->output->effects, pod->uid, pod->grace_ms, buf_text(&reason));
     buf_fini(&reason);
 }
 
+/* An adopted pod may still be in tables that were written before this agent started. */
+static bool has_clients(const struct control_view *view, const struct control_pod *pod,
+                        const struct wire_claim *claim)
+{
+    bool served = claim->ready_wall_ms != 0 || (claim->adopted && !pod->finished);
+    return served && view->has_clients != NULL && view->has_clients(view->context, claim);
+}
+
+/* Returns how long the pod waits if a member does not confirm. A short grace period says that the
+ * user is in a hurry; a pod that may lose its lease needs the rest of it to end. */
+static uint64_t drain_ms_max(const struct scene *scene, const struct control_pod *pod)
+{
+    uint64_t limit_ms = pod->grace_ms < CONTROL_DRAIN_MS_MAX ? pod->grace_ms : CONTROL_DRAIN_MS_MAX;
+    uint64_t leased_ms = lease_spare_ms(scene, pod);
+    if (leased_ms < limit_ms)
+        limit_ms = leased_ms;
+    return limit_ms > DRAIN_MS ? limit_ms : DRAIN_MS;
+}
+
 void pod_drain(const struct scene *scene, struct control_pod *pod, struct wire_claim *claim)
 {
-    const struct control_view *view = scene->view;
-    uint64_t tell[DRAIN_TELL_MAX];
-    size_t tell_count = 0;
-    bool has_clients = claim->ready_wall_ms != 0 && view->has_clients != NULL &&
-                       view->has_clients(view->context, claim);
-    for (size_t i = 0; i < view->members_count && has_clients && tell_count < DRAIN_TELL_MAX; i++)
-        if (view->members[i].node != scene->control->config.node)
-            tell[tell_count++] = view->members[i].node;
-    if (has_clients) {
-        pod->drained_boot_ms = view->now.boot_ms + DRAIN_MS;
+    ASSERT(claim->state == WIRE_CLAIM_STATE_STOPPING);
+    if (has_clients(scene->view, pod, claim)) {
+        pod->drained_boot_ms = scene->view->now.boot_ms + drain_ms_max(scene, pod);
         workload_due(scene->control, pod->workload, pod->drained_boot_ms);
+        scene->output->withdraw(scene->output->context, pod->uid, pod->drained_boot_ms);
     } else {
         stop(scene, pod, claim);
     }
-    pod_publish(scene, claim, tell, tell_count);
+    pod_publish(scene, claim, NULL, 0);
+}
+
+void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16],
+                       boot_ms_t now_boot_ms)
+{
+    struct control_pod *pod = pod_find(control, pod_uid);
+    if (pod == NULL || pod->drained_boot_ms == BOOT_MS_NEVER ||
+        pod->drained_boot_ms <= now_boot_ms + DRAIN_MS)
+        return;
+    pod->drained_boot_ms = now_boot_ms + DRAIN_MS;
+    workload_due(control, pod->workload, pod->drained_boot_ms);
 }
 
 void workload_end_drains(const struct scene *scene, struct control_workload *workload)

@@ -167,6 +167,15 @@ bool lease_allows(const struct scene *scene, const struct control_pod *pod)
            (pod->lease != NULL && scene->view->now.boot_ms + STOP_MS < pod->lease->until_boot_ms);
 }
 
+uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod)
+{
+    if (pod->lease == NULL)
+        return UINT64_MAX;
+    boot_ms_t needed_boot_ms = scene->view->now.boot_ms + STOP_MS;
+    return pod->lease->until_boot_ms > needed_boot_ms ? pod->lease->until_boot_ms - needed_boot_ms
+                                                      : 0;
+}
+
 /* A pod of an earlier version may have been started with a lease although new ones need none: their
  * claims have data that binds them. */
 static bool was_leased(const struct scene *scene, const struct control_pod *pod,

@@ -104,11 +104,6 @@ static void merge_object(struct merging *merging, const struct control_workload 
 
 /* ---- from the claims */
 
-static bool is_text(struct bytes bytes, const char *text)
-{
-    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
-}
-
 bool claim_is_evicted(const struct wire_claim *claim)
 {
     return is_text(claim->reason, "Evicted");

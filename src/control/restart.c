@@ -81,9 +81,23 @@ static struct control_pod *book_known(const struct scene *scene, const struct wi
     return pod;
 }
 
+/* The agent before this one was draining the pod, and had not told the runtime yet. */
+static void stop_again(const struct scene *scene, struct control_pod *pod,
+                       const struct wire_claim *last)
+{
+    struct buf reason = BUF_INIT;
+    ASSERT(last->state == WIRE_CLAIM_STATE_STOPPING);
+    buf_append(&reason, last->message.data, last->message.size_bytes);
+    if (is_text(last->reason, REASON_DISRUPTED))
+        pod_disrupt(scene, pod, buf_text(&reason));
+    else
+        pod_stop(scene, pod, buf_text(&reason), false);
+    buf_fini(&reason);
+}
+
 void control_adopt(struct control *control, const struct control_view *view,
-                   const struct wire_claim *claim, const struct wire_claim *status,
-                   const struct control_output *output)
+                   const struct wire_claim *claim, const struct wire_claim *last,
+                   const struct wire_claim *status, const struct control_output *output)
 {
     const struct scene scene = {.control = control, .view = view, .output = output};
     struct control_pod *pod = book_known(&scene, claim, true);
@@ -91,10 +105,14 @@ void control_adopt(struct control *control, const struct control_view *view,
     lease_adopt(&scene, pod, claim);
     struct wire_claim adopted = *claim;
     adopted.adopted = true;
+    adopted.ready_wall_ms = last != NULL ? last->ready_wall_ms : 0;
     pod_apply_status(&scene, pod, &adopted, status);
     pod_publish(&scene, &adopted, NULL, 0);
     if (is_finished(&adopted))
         pod_finish(&scene, pod);
+    else if (last != NULL && last->state == WIRE_CLAIM_STATE_STOPPING &&
+             adopted.state != WIRE_CLAIM_STATE_STOPPING)
+        stop_again(&scene, pod, last);
 }
 
 /* What the slot ran here last: it never goes back to something older. */

@@ -107,15 +107,17 @@ const struct face *services_face(const struct workload *workload, uint64_t templ
     return find_face(workload, template_hash);
 }
 
-bool services_lead_to(const struct services *services, const struct wire_claim *claim)
+bool services_may_lead_to(const struct services *services, const struct wire_claim *claim)
 {
     size_t i;
     bool found;
     const struct workload *workload = services_workload(services, claim->slot.workload_uid, &i);
     const struct face *face =
         workload != NULL ? services_face(workload, claim->template_hash) : NULL;
+    if (services->all || services->keys_count > 0)
+        return true;
     if (face == NULL)
-        return false;
+        return services->marks_count > 0;
     for (i = services_place(services, workload->namespace_name, "", &found);
          i < services->entries_count &&
          strcmp(services->entries[i]->namespace_name, workload->namespace_name) == 0;

@@ -97,6 +97,7 @@ void sim_pods_stop(struct sim *sim, struct sim_machine *machine, const struct ef
     if (pod != NULL)
         pod->stopping = true;
     check_rollout(sim);
+    check_drained(sim, machine, effect->pod_uid);
     sim->stats->pods_stopped++;
     sim_trace(sim, "m%u stops pod %02x%02x: %s", machine->index, effect->pod_uid[0],
               effect->pod_uid[1], (const char *)effect->text.data);

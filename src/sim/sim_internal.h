@@ -226,6 +226,7 @@ struct sim {
     uint64_t requests;
     struct sim_leases *leases;
     struct sim_rollout rollout;
+    struct sim_drain *drain;  /* NULL: pods that stop are not judged (check_drain.c) */
     uint64_t broken_template; /* its pods are never Ready */
     uint64_t hash;
 };
@@ -482,6 +483,13 @@ void check_rollout_member(struct sim *sim, const struct sim_machine *machine, ui
 
 /* ---- check_canary.c */
 void check_canary(struct sim *sim);
+
+/* ---- check_drain.c */
+/* Rollouts behind a Service while agents restart, when all is quiet. */
+void check_drains(struct sim *sim);
+/* The machine asks that pod to end. */
+void check_drained(struct sim *sim, const struct sim_machine *machine,
+                   const uint8_t uid[static 16]);
 
 /* ---- check_undo.c */
 void check_undo(struct sim *sim);

@@ -257,6 +257,32 @@ case_no_request_fails_while_everything_changes() {
     then_no_shop
 }
 
+# One pod that is slow to be Ready, and the agents restart as systemd does it: that of the pod, and that of a machine without pods.
+case_a_restart_of_agents_fails_no_connection() {
+    local holder other port name pod
+    given_cluster
+    ingress_shop shoal.example/web:1 1 | sed 's/periodSeconds: 1/&, initialDelaySeconds: 2/; s/^spec: {selector/spec: {type: NodePort, selector/' |
+        machine_exec m1 shoal apply -f -
+    await_ready m1 1
+    expect_soon 5 "every machine has the page" _page_everywhere "version 1"
+    read -r pod holder _ < <(pods_table m1)
+    other=$(cluster_names | grep -vx "$holder" | tail -n 1)
+    port=$(service_get m1 shop '.spec.ports[0].nodePort')
+    load_begin m6 300 "http://$(machine_address "$other")/" "http://$(machine_address "$other"):$port/" "http://$(machine_address "$holder"):$port/"
+    for name in "$holder" "$other"; do
+        machine_signal "$name" agent TERM
+        cluster_agent_start "$name"
+    done
+    expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
+    # The pod is deleted, and its agent dies while the pod still serves its last second.
+    machine_exec "$holder" shoal delete pod "$pod" --wait=false
+    expect_soon 5 "the pod stops" eval '[[ $(machine_exec "$other" shoal get pods) == *Terminating* ]]'
+    machine_signal "$holder" agent KILL
+    cluster_agent_start "$holder"
+    expect_soon 20 "the pod is replaced all the same" eval '[[ $(pods_table m1) != *"$pod"* && $(pods_ready m1) == 1 ]]'
+    then_no_shop
+}
+
 # ingress_canary WEIGHT: a second version of the shop.
 ingress_canary() {
     cat <<YAML

@@ -280,6 +280,29 @@ START_TEST(a_pod_with_clients_goes_on_until_they_know)
 }
 END_TEST
 
+/* Its grace period, and how long it serves on. */
+static const struct {
+    const char *pod;
+    uint64_t drain_ms;
+} unconfirmed[] = {
+    {"\"terminationGracePeriodSeconds\":30,", CONTROL_DRAIN_MS_MAX},
+    {"\"terminationGracePeriodSeconds\":4,", 4000},
+    {"\"terminationGracePeriodSeconds\":0,", 1000},
+};
+
+START_TEST(a_member_that_does_not_confirm_delays_a_stop_for_a_limited_time)
+{
+    world.has_clients = world.nobody_confirms = true;
+    world_apply(&world, 0, &(struct world_spec){.replicas = 2, .pod = unconfirmed[_i].pod});
+    world_run(&world, 500);
+    world_apply(&world, 1, &(struct world_spec){.replicas = 1, .pod = unconfirmed[_i].pod});
+    world_run(&world, unconfirmed[_i].drain_ms - 100);
+    ck_assert_uint_eq(world_count(&world, 0, SIZE_MAX).ready, 2);
+    world_run(&world, 600);
+    ck_assert_uint_eq(world_count(&world, 0, SIZE_MAX).pods, 1);
+}
+END_TEST
+
 START_TEST(pods_start_elsewhere_before_their_node_leaves)
 {
     size_t holder = 0;
@@ -609,6 +632,8 @@ int main(void)
     tcase_add_test(tcase, few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had);
     tcase_add_test(tcase, scaling_down_stops_the_last_ordinals);
     tcase_add_test(tcase, a_pod_with_clients_goes_on_until_they_know);
+    tcase_add_loop_test(tcase, a_member_that_does_not_confirm_delays_a_stop_for_a_limited_time, 0,
+                        sizeof(unconfirmed) / sizeof(unconfirmed[0]));
     tcase_add_test(tcase, pods_start_elsewhere_before_their_node_leaves);
     tcase_add_test(tcase, a_pod_that_ended_is_replaced);
     tcase_add_test(tcase, an_evicted_pod_is_replaced_elsewhere_and_stays_to_be_seen);

@@ -153,6 +153,14 @@ static void ask_lease(void *context, const struct control_lease_request *request
     voters_ask(port->world, port->node->control, instant_of(port->world).boot_ms, request);
 }
 
+static void withdraw(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms)
+{
+    const struct port *port = context;
+    (void)until_boot_ms;
+    if (!port->world->nobody_confirms)
+        control_withdrawn(port->node->control, pod_uid, instant_of(port->world).boot_ms);
+}
+
 static struct control_output output_of(struct port *port)
 {
     return (struct control_output){
@@ -163,6 +171,7 @@ static struct control_output output_of(struct port *port)
         .keep_past = keep_past,
         .publish_decline = publish_decline,
         .ask_lease = ask_lease,
+        .withdraw = withdraw,
         .publish_status = publish_status,
         .send_offers = send_offers,
     };
@@ -381,7 +390,7 @@ void world_restart(struct world *world, size_t index, bool adopt,
         struct bytes encoded = {disk.claims[i].data, disk.claims[i].size_bytes};
         ck_assert_int_eq(wire_claim_decode(encoded, &arena, &claim), WIRE_OK);
         if (adopt)
-            control_adopt(node->control, &view, &claim, &claim, &output);
+            control_adopt(node->control, &view, &claim, &claim, &claim, &output);
         else
             control_resume(node->control, &view, &claim, WAIT_MS, &output);
         wire_arena_fini(&arena);

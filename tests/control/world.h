@@ -72,6 +72,7 @@ struct world {
     bool no_majority;                      /* the voters for leases do not answer */
     bool repelled;                         /* world_repel */
     bool has_clients;                      /* all pods have */
+    bool nobody_confirms;                  /* that a pod has left its endpoints */
     const char *pressure[WORLD_NODES_MAX]; /* why it takes no new pods; NULL: it does */
     bool lost_news[WORLD_NODES_MAX];       /* what is sent to it waits until this is false */
     /* What it says true of is lost for good; NULL: nothing is. */

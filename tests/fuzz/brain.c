@@ -278,7 +278,9 @@ static void put_other(const struct game *game, struct dice *dice, struct buf *pa
     struct wire_node_status status = {.node = 1 + roll(dice, 7), .generation = 99 + roll(dice, 3)};
     struct wire_stored_query query;
     struct wire_stored stored;
-    switch (roll(dice, 6)) {
+    struct wire_withdraw withdraw = {.pod_uid = {0}};
+    struct wire_withdrawn withdrawn = {.pod_uid = {0}};
+    switch (roll(dice, 8)) {
     case 0:
         wire_decline_init(&decline);
         decline.node = status.node;
@@ -314,6 +316,14 @@ static void put_other(const struct game *game, struct dice *dice, struct buf *pa
             (struct wire_version){.hlc = roll_hlc(game, dice), .node = 1 + roll(dice, 7)};
         roll_uid(game, dice, WEB_KEY, stored.uid);
         wire_put_stored(payload, &stored);
+        return;
+    case 6:
+        roll_pod(game, dice, withdraw.pod_uid);
+        wire_put_withdraw(payload, &withdraw);
+        return;
+    case 7:
+        roll_pod(game, dice, withdrawn.pod_uid);
+        wire_put_withdrawn(payload, &withdrawn);
         return;
     default:
         status.seq = 1 + roll(dice, 255);

@@ -104,6 +104,9 @@ struct control_output {
                            uint64_t sequence);
     /* Answered by control_leased, perhaps before it returns. */
     void (*ask_lease)(void *context, const struct control_lease_request *request);
+    /* Takes our pod, whose claim says that it stops, out of the endpoints on all machines. Answered
+     * by control_withdrawn, later; no answer is needed after `until_boot_ms`. */
+    void (*withdraw)(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms);
     void (*publish_decline)(void *context, struct wire_decline *decline);
     void (*publish_status)(void *context, const struct wire_resources *allocated);
     /* No more of each than fits (WIRE_USAGE_USES_COUNT_MAX, WIRE_USAGE_RATES_COUNT_MAX). */
@@ -185,10 +188,19 @@ bool control_evict(struct control *control, const struct control_view *view,
                    const uint8_t pod_uid[static 16], uint32_t grace_ms,
                    const struct control_output *output);
 
-/* A pod found running at start; `claim` is what its tag says, `status` what the runtime says. */
+/* A pod that is to stop waits so long at most for members to take it out of their endpoints. An
+ * agent that restarts under a steady stream of writes needs 7 s to come back and catch up. */
+#define CONTROL_DRAIN_MS_MAX 10000
+/* All members have taken our pod out of their endpoints. Nothing happens for another pod. */
+void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16],
+                       boot_ms_t now_boot_ms);
+
+/* A pod found running at start; `claim` is what its tag says, `status` what the runtime says.
+ * `last` is its claim on the disk, or NULL: by that it has been Ready for some time, or goes on
+ * stopping. */
 void control_adopt(struct control *control, const struct control_view *view,
-                   const struct wire_claim *claim, const struct wire_claim *status,
-                   const struct control_output *output);
+                   const struct wire_claim *claim, const struct wire_claim *last,
+                   const struct wire_claim *status, const struct control_output *output);
 /* An own claim from disk that nothing runs for: it is claimed again and started after `wait_ms`
  * unless a peer holds the slot by then. Finished pods are only published. */
 void control_resume(struct control *control, const struct control_view *view,

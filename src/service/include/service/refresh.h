@@ -42,9 +42,9 @@ struct policy_result services_fences(const struct services *services,
                                      const struct services_source *source, uint64_t node,
                                      struct arena *arena);
 
-/* A Service selects the claim's pod: others may be sending requests to it. As of the last refresh.
- */
-bool services_lead_to(const struct services *services, const struct wire_claim *claim);
+/* Returns true if a Service selects the claim's pod, so that others may be sending requests to it.
+ * Also true while changes that would tell have not been worked off. */
+bool services_may_lead_to(const struct services *services, const struct wire_claim *claim);
 
 /* Asserts the invariants. O(n^2). */
 void services_validate(const struct services *services);

@@ -1,0 +1,104 @@
+/*
+ * 25: a pod leaves the endpoints on every machine before it is asked to end, also while agents
+ * restart. A machine whose agent is down, or has not caught up yet, still forwards by the table
+ * that the last agent wrote into the kernel; so that table is what counts.
+ */
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "service/service.h"
+#include "sim_internal.h"
+
+/* One seed in so many is judged: it takes 10 s of virtual time. */
+#define SEEDS_JUDGED 4
+#define CHANGES      4
+#define REPLICAS_MAX 8
+/* An agent that stays away for 2 s counts as dead, and nobody waits for it (gossip.md 7.1). */
+#define DOWN_MS_MAX 1500
+/* In larger clusters not all members are asked (proto/placement.md 5.2). */
+#define NODES_MAX_JUDGED 64
+
+/* The pods that get new connections at one machine. */
+struct table {
+    uint8_t (*pod_uids)[16];
+    size_t count, capacity;
+};
+
+struct sim_drain {
+    char service_name[16];
+    struct table *tables; /* of each machine */
+};
+
+/* Brings the machine's table up to date, unless its agent is unable to. */
+static const struct table *table_of(struct sim *sim, const struct sim_machine *machine)
+{
+    struct table *table = &sim->drain->tables[machine->index];
+    if (machine->brain == NULL || !brain_synced(machine->brain))
+        return table;
+    const struct service *service =
+        services_find(brain_services(machine->brain), "default", sim->drain->service_name);
+    table->count = 0;
+    for (size_t i = 0; service != NULL && i < service->endpoints_count; i++) {
+        /* A terminating pod is ready only while there is no other. */
+        if (!service->endpoints[i].ready || service->endpoints[i].terminating)
+            continue;
+        MEM_GROW(table->pod_uids, table->count, table->capacity);
+        memcpy(table->pod_uids[table->count++], service->endpoints[i].pod_uid, 16);
+    }
+    return table;
+}
+
+void check_drained(struct sim *sim, const struct sim_machine *machine, const uint8_t uid[static 16])
+{
+    for (uint32_t i = 0; sim->drain != NULL && i < sim->options.nodes; i++) {
+        const struct table *table = table_of(sim, &sim->machines[i]);
+        for (size_t j = 0; j < table->count; j++)
+            if (memcmp(table->pod_uids[j], uid, 16) == 0)
+                sim_break(sim, "invariant 25: m%u stops pod %02x%02x, to which m%u still forwards",
+                          machine->index, uid[0], uid[1], i);
+    }
+}
+
+/* An agent restarts in the middle of a rollout. */
+static void change_and_restart(struct sim *sim, struct prng *prng, uint32_t number)
+{
+    struct sim_machine *machine = &sim->machines[prng_below(prng, sim->options.nodes)];
+    uint32_t replicas = (uint32_t)prng_between(prng, 1, REPLICAS_MAX);
+    uint64_t down_ms = prng_between(prng, 1, DOWN_MS_MAX);
+    char *body = users_body(sim, number, replicas, NULL);
+    users_put(sim, number, body, replicas);
+    mem_free(body);
+    (void)sim_run_until(sim, sim->now_ms + prng_between(prng, 1, 400));
+    (void)table_of(sim, machine);
+    fault_crash(sim, machine, down_ms);
+    (void)sim_run_until(sim, sim->now_ms + down_ms + prng_between(prng, 200, 1500));
+}
+
+void check_drains(struct sim *sim)
+{
+    struct prng prng;
+    prng_seed(&prng, hash64_pair(sim->options.seed, 25));
+    uint32_t number = (uint32_t)prng_below(&prng, sim->workloads_count);
+    uint32_t loss_ppm = sim->loss_ppm;
+    if (prng_below(&prng, SEEDS_JUDGED) != 0 || sim->options.nodes > NODES_MAX_JUDGED)
+        return;
+    struct sim_machine *machine = users_pick(sim);
+    if (machine == NULL)
+        return;
+    users_write_service(sim, machine, number);
+    if (!sim_await_quiet(sim, "before agents restart in a rollout"))
+        return;
+    struct sim_drain drain = {.tables = MEM_NEW_ARRAY(struct table, sim->options.nodes)};
+    (void)snprintf(drain.service_name, sizeof(drain.service_name), "s%u", number);
+    sim->drain = &drain;
+    sim->loss_ppm = 0;
+    for (int i = 0; i < CHANGES && !sim->result->broken; i++)
+        change_and_restart(sim, &prng, number);
+    (void)sim_await_quiet(sim, "after agents restarted in rollouts");
+    sim->loss_ppm = loss_ppm;
+    sim->drain = NULL;
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        mem_free(drain.tables[i].pod_uids);
+    mem_free(drain.tables);
+}
