@@ -11,6 +11,7 @@
 struct leaving {
     struct api *api;
     struct api_connection *connection; /* NULL: the client is gone */
+    uint32_t move_ms;
 };
 
 static void abandon(void *state)
@@ -36,6 +37,14 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     mem_free(leaving);
 }
 
+static void on_last_request(void *user)
+{
+    struct leaving *leaving = user;
+    const struct api_host *host = &leaving->api->host;
+    const struct brain_request request = {.verb = BRAIN_LEAVE, .ack_timeout_ms = leaving->move_ms};
+    host->submit(host->context, &request, on_reply, leaving);
+}
+
 void leave_handle(struct api_connection *connection)
 {
     struct api *api = connection->api;
@@ -47,9 +56,9 @@ void leave_handle(struct api_connection *connection)
         return;
     }
     struct leaving *leaving = MEM_NEW(struct leaving);
-    *leaving = (struct leaving){.api = api, .connection = connection};
+    *leaving =
+        (struct leaving){.api = api, .connection = connection, .move_ms = (uint32_t)seconds * 1000};
     connection->ongoing = (struct ongoing){.state = leaving, .abandon = abandon};
-    const struct brain_request request = {.verb = BRAIN_LEAVE,
-                                          .ack_timeout_ms = (uint32_t)seconds * 1000};
-    api->host.submit(api->host.context, &request, on_reply, leaving);
+    if (!api->host.await_last_requests(api->host.context, on_last_request, leaving))
+        on_reply(leaving, ERROR_CONFLICT, "this node is leaving already", (struct bytes){0});
 }

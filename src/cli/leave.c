@@ -6,8 +6,8 @@
 #include "spec/field.h"
 #include "spec/when.h"
 
-/* What has to stop here may take as long after the time to move is over. */
-#define STOP_MS     60000
+/* Besides the time to move: 30 s for the last requests of the Ingress, 40 s for pods to stop. */
+#define STOP_MS     90000
 #define MOVE_MS     120000
 #define MOVE_MS_MAX 3600000
 
@@ -121,6 +121,7 @@ const struct cli_command command_leave = {
     .synopsis = "",
     .summary = "take this node out of the cluster without a gap",
     .description =
+        "Its Ingress closes its ports and finishes the requests under way, for 30 s at most.\n"
         "Its pods start on other nodes first, as in a rolling update; then they stop here,\n"
         "the other members are told, and the agent ends and takes its interfaces, routes\n"
         "and rules with it. A node that is started again joins again. With --server: the\n"

@@ -206,6 +206,12 @@ struct table *table_new(uv_loop_t *loop, int listen_fd, const struct table_handl
 
 void table_stop(struct table *table)
 {
+    int fd;
+    /* The agent reads the end of the stream now, and turns to the next process. The copy stays
+     * open, so the socket hangs up only when this process ends: a node that leaves waits for that.
+     */
+    if (table->agent != NULL && uv_fileno((uv_handle_t *)table->agent, &fd) == 0 && dup(fd) >= 0)
+        (void)shutdown(fd, SHUT_WR);
     leave(table);
     uv_close((uv_handle_t *)&table->listener, NULL);
 }

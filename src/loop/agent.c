@@ -16,6 +16,7 @@
 #include "devices.h"
 #include "edge.h"
 #include "jobs.h"
+#include "lastrequests.h"
 #include "nfsservers.h"
 #include "policies.h"
 #include "pulls.h"
@@ -303,6 +304,7 @@ static void close_all(struct agent *agent)
     if (agent->api != NULL)
         doors_close(agent);
     gate_close(agent);
+    lastrequests_close(agent);
     network_stop(agent);
     edge_close(agent);
     services_close(agent);

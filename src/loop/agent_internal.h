@@ -190,8 +190,9 @@ struct agent {
     struct local *locals;   /* connections to it */
     struct remote *remotes; /* tunnels that carry API requests */
     uv_timer_t api_timer;
-    bool has_left;
-    uv_timer_t left_timer; /* until it ends, after it has left the cluster */
+    bool leaves, has_left;
+    struct lastrequests *lastrequests; /* NULL: it waits for none */
+    uv_timer_t left_timer;             /* until it ends, after it has left the cluster */
     struct pending_submit *submits;
     struct pending_submit *answered; /* to be told after the step under way; oldest first */
     bool delivering;

@@ -1,5 +1,6 @@
 #include "edge.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -284,8 +285,8 @@ static bool choose_ports(struct edge *edge)
     const uint16_t *all = services_ingress_ports(services);
     bool changed = false;
     for (size_t i = 0; i < 2; i++) {
-        bool open =
-            edge->serves_http && services_at_port(services, SPEC_PROTOCOL_TCP, all[i]) == NULL;
+        bool open = edge->serves_http && !edge->agent->leaves &&
+                    services_at_port(services, SPEC_PROTOCOL_TCP, all[i]) == NULL;
         uint16_t port = open ? all[i] : 0;
         changed |= port != edge->ports[i];
         edge->ports[i] = port;
@@ -389,6 +390,19 @@ void edge_keys_changed(struct agent *agent)
         return;
     agent->edge->ingresses_stale = true;
     plan(agent->edge, 0);
+}
+
+int edge_close_ports(struct agent *agent)
+{
+    struct edge *edge = agent->edge;
+    int fd = -1;
+    ASSERT(agent->leaves);
+    if (edge == NULL || !choose_ports(edge))
+        return -1;
+    edge_serve_here(agent);
+    if (edge->pipe == NULL || uv_fileno((uv_handle_t *)edge->pipe, &fd) < 0)
+        return -1;
+    return fcntl(fd, F_DUPFD_CLOEXEC, 0);
 }
 
 bool edge_serves_http(const struct agent *agent)

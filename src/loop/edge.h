@@ -18,6 +18,10 @@ void edge_services_changed(struct agent *agent);
 void edge_object_changed(struct agent *agent, struct bytes key);
 /* The keys with which Secrets are opened have. */
 void edge_keys_changed(struct agent *agent);
+/* Closes the ports of the Ingresses, once agent->leaves is set. The process that had them finishes
+ * its requests. Returns a descriptor, the caller's, that polls POLLHUP when that process has ended;
+ * -1 if there is none to wait for. */
+int edge_close_ports(struct agent *agent);
 /* Returns true if the cluster has an Ingress. */
 bool edge_serves_http(const struct agent *agent);
 /* For struct api_host: what has become of the requests to each route. `context`: the agent. */

@@ -9,6 +9,7 @@
 #include "edge.h"
 #include "edge_ingress.h"
 #include "ephemeral.h"
+#include "lastrequests.h"
 #include "loaded.h"
 #include "netcheck.h"
 #include "podexec.h"
@@ -443,6 +444,7 @@ void host_init(struct agent *agent, struct api_host *ret_host)
         .cluster_id = agent->cluster_id,
         .data_dir = agent->options->data_dir,
         .authority = gate_authority,
+        .await_last_requests = lastrequests_await,
         .left = host_left,
         .net_check = netcheck_begin,
         .volumes_measure = volumelist_begin,

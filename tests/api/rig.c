@@ -319,6 +319,18 @@ static void host_random(void *context, void *ret_data, size_t size_bytes)
     memset(ret_data, ++rig->secrets_made_count, size_bytes);
 }
 
+static bool host_await_last_requests(void *context, void (*done)(void *user), void *user)
+{
+    (void)context;
+    done(user);
+    return true;
+}
+
+static void host_left(void *context)
+{
+    (void)context;
+}
+
 static bool host_authority(void *context, struct buf *text)
 {
     (void)context;
@@ -507,6 +519,8 @@ void rig_init(struct rig *rig)
         .cluster_id = "0123456789abcdef0123456789abcdef",
         .data_dir = "/nowhere",
         .submit = host_submit,
+        .await_last_requests = host_await_last_requests,
+        .left = host_left,
         .mark = host_mark,
         .log_open = log_open,
         .log_open_ended = log_open_ended,

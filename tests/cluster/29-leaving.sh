@@ -4,6 +4,22 @@
 # shellcheck source=tests/lib/traces.sh
 source "$SHOAL_ROOT/tests/lib/traces.sh"
 
+# m6 leaves while its Ingress has a request that takes a pod elsewhere three seconds.
+_leaves_after_its_last_request() {
+    local answer=$MACHINES_DIR/shared/answer
+    local -i client
+    echo_pod | sed "s/^  terminationGrace/  nodeName: m1\n&/; s/exec cat/exit/
+        s/printf 'HTTP.*websocket/echo asked >\&2; sleep 3; printf 'HTTP\/1.0 204 Late/" | machine_exec m1 shoal apply -f -
+    expect_soon 15 "m6 leads to the pod" machine_exec m2 curl -sSf "http://$(machine_address m6)/echo" </dev/null
+    machine_exec m2 curl -sS -m 20 -w '%{http_code}' "http://$(machine_address m6)/echo" </dev/null >"$answer" 2>&1 &
+    client=$!
+    expect_soon 5 "the pod has the request" eval '(($(machine_exec m1 shoal logs echo | grep -c asked) == 2))'
+    machine_exec m6 shoal leave
+    wait "$client" || true
+    expect_equal "the answer" 204 "$(<"$answer")"
+    then_no_echo
+}
+
 case_a_machine_that_leaves_is_as_it_was() {
     local before
     given_cluster
@@ -38,7 +54,7 @@ YAML
     machine_agent_start m6
     expect_soon 10 "the next agent has the pod" eval '[[ $(machine_exec m6 shoal get pods 2>&1) == *guest*Running* ]]'
     machine_exec m1 shoal delete pod guest
-    machine_exec m6 shoal leave
+    _leaves_after_its_last_request
     expect_soon 10 "its agent has ended" eval '! machine_spawned m6 agent'
     expect_equal "the network of m6" "$before" "$(network_of m6)"
     machine_exec m6 sh -c 'nft delete table ip mine; rm -rf /var/lib/shoal/*'

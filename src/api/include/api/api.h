@@ -206,6 +206,10 @@ struct api_host {
     /* Appends the certificate by which clients know members, as in kubeconfig files: PEM in base64.
      * False: there is none yet. */
     bool (*authority)(void *context, struct buf *text);
+    /* This node is about to leave: its Ingress takes no more connections. `done` is called once,
+     * when the requests under way have ended, perhaps before this returns. False: it leaves
+     * already. */
+    bool (*await_last_requests)(void *context, void (*done)(void *user), void *user);
     /* This node has left the cluster: its agent ends once that is answered. */
     void (*left)(void *context);
     /* Tries whom this node reaches; `done` comes later from the loop, exactly once, with an array

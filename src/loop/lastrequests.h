@@ -1,0 +1,16 @@
+/*
+ * A node that leaves first closes the ports of its Ingress and waits for the requests under way.
+ * Afterwards the other machines have no route back to it, so those requests would be cut.
+ */
+#ifndef SHOAL_LOOP_LASTREQUESTS_H
+#define SHOAL_LOOP_LASTREQUESTS_H
+
+#include "agent_internal.h"
+
+/* For struct api_host; `context` is the agent. Calls `done` exactly once: when the last request has
+ * ended, after 30 s, or when the agent ends. Returns false, and calls nothing, the second time. */
+bool lastrequests_await(void *context, void (*done)(void *user), void *user);
+/* Before the loop's last turns. */
+void lastrequests_close(struct agent *agent);
+
+#endif
