@@ -95,6 +95,13 @@ static void check_backend(const struct services *services, const char *namespace
         add_problem(problems, "there is no Service %s", route->service);
         return;
     }
+    if (service->spec->type == SPEC_SERVICE_EXTERNAL_NAME) {
+        add_problem(problems,
+                    "the Service %s is an external name, to which no Ingress leads: "
+                    "use a Service without a selector, and an EndpointSlice",
+                    route->service);
+        return;
+    }
     while (port < service->spec->ports_count && !is_port(&service->spec->ports[port], route->port))
         port++;
     if (port == service->spec->ports_count) {

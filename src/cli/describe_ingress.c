@@ -155,6 +155,23 @@ static size_t add_others(struct table *table, const json_t *list, const struct s
     return count;
 }
 
+static void tell_rivals(const struct describe *describe, const json_t *list,
+                        const struct spec_ingress *own)
+{
+    for (size_t i = 0; i < json_array_size(list) && own->canary.weight_total == 0; i++) {
+        struct spec_ingress other;
+        if (!decode(json_array_get(list, i), &other))
+            continue;
+        if (other.canary.weight_total == 0 && strcmp(other.name, own->name) != 0 &&
+            share_a_route(own, &other))
+            describe_format(
+                describe, "Problem",
+                "the Ingress %s has one of these routes, too: the older one gets its requests",
+                other.name);
+        spec_ingress_fini(&other);
+    }
+}
+
 static int versions(const struct describe *describe, const json_t *object, struct error *error)
 {
     struct spec_ingress own;
@@ -164,6 +181,7 @@ static int versions(const struct describe *describe, const json_t *object, struc
         return 0;
     int result = resource_list(describe->client, spec_kind_info(SPEC_KIND_INGRESS),
                                own.namespace_name, &list, error);
+    tell_rivals(describe, list, &own);
     table_init(&table);
     table.indent = "  ";
     table_column(&table, "INGRESS");

@@ -12,9 +12,10 @@
 #include "edge/feed.h"
 
 struct certificate {
-    TAILQ_ENTRY(certificate) entry; /* in the order in which they came */
-    struct bytes key;               /* owned */
-    uint8_t *names;                 /* owned; `hosts` reads them */
+    TAILQ_ENTRY(certificate) entry; /* by order, then by key: the same on all machines */
+    uint64_t order;
+    struct bytes key; /* owned */
+    uint8_t *names;   /* owned; `hosts` reads them */
     struct edge_reader hosts;
     SSL_CTX *context;
 };
@@ -138,25 +139,51 @@ static struct certificate *find(struct certificates *certificates, struct bytes 
     return NULL;
 }
 
-static void drop(struct certificates *certificates, struct bytes key)
+static void certificate_free(struct certificate *certificate)
 {
-    struct certificate *certificate = find(certificates, key);
-    if (certificate == NULL)
-        return;
-    TAILQ_REMOVE(&certificates->all, certificate, entry);
     SSL_CTX_free(certificate->context);
     mem_free((void *)(uintptr_t)certificate->key.data);
     mem_free(certificate->names);
     mem_free(certificate);
 }
 
+static void drop(struct certificates *certificates, struct bytes key)
+{
+    struct certificate *certificate = find(certificates, key);
+    if (certificate == NULL)
+        return;
+    TAILQ_REMOVE(&certificates->all, certificate, entry);
+    certificate_free(certificate);
+}
+
+static bool comes_before(const struct certificate *a, const struct certificate *b)
+{
+    size_t a_bytes = a->key.size_bytes, b_bytes = b->key.size_bytes;
+    if (a->order != b->order)
+        return a->order < b->order;
+    return a_bytes != b_bytes ? a_bytes < b_bytes : memcmp(a->key.data, b->key.data, a_bytes) < 0;
+}
+
+static void insert(struct certificates *certificates, struct certificate *certificate)
+{
+    struct certificate *next = TAILQ_FIRST(&certificates->all);
+    while (next != NULL && comes_before(next, certificate))
+        next = TAILQ_NEXT(next, entry);
+    if (next != NULL)
+        TAILQ_INSERT_BEFORE(next, certificate, entry);
+    else
+        TAILQ_INSERT_TAIL(&certificates->all, certificate, entry);
+}
+
 bool certificates_set(struct certificates *certificates, struct bytes key, struct bytes value)
 {
-    drop(certificates, key);
-    if (value.size_bytes == 0)
+    if (value.size_bytes == 0) {
+        drop(certificates, key);
         return true;
+    }
     struct certificate *certificate = MEM_NEW(struct certificate);
     struct edge_reader reader = {value.data, value.data + value.size_bytes, false};
+    certificate->order = edge_take_number(&reader, 8);
     const char *chain = edge_take_text(&reader);
     const char *private_key = edge_take_text(&reader);
     size_t names_bytes = (size_t)(reader.end - reader.at);
@@ -168,10 +195,13 @@ bool certificates_set(struct certificates *certificates, struct bytes key, struc
     bool good = !reader.bad && use_chain(certificate->context, chain) &&
                 use_key(certificate->context, private_key);
     ERR_clear_error();
-    TAILQ_INSERT_TAIL(&certificates->all, certificate, entry);
-    if (!good)
-        drop(certificates, key);
-    return good;
+    if (!good) {
+        certificate_free(certificate);
+        return false;
+    }
+    drop(certificates, key);
+    insert(certificates, certificate);
+    return true;
 }
 
 SSL *certificates_session(struct certificates *certificates)

@@ -11,7 +11,7 @@ typedef struct ssl_st SSL;
 
 struct certificates *certificates_new(void);
 /* In place of what was there under this key; `value` as EDGE_CERTIFICATE has it, empty: it goes.
- * False: it cannot be used. Connections that are open keep theirs. */
+ * False: it cannot be used, and the one before it stays. Connections that are open keep theirs. */
 bool certificates_set(struct certificates *certificates, struct bytes key, struct bytes value);
 /* For a client that is about to say which host it wants. */
 SSL *certificates_session(struct certificates *certificates);

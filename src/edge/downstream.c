@@ -11,9 +11,27 @@
 #define HEAD_MS 10000
 /* Between requests. Longer than browsers and load balancers wait, so that it is them who close. */
 #define IDLE_MS 75000
+/* The same in a process that was replaced, whose list of pods ages. */
+#define STOPPING_IDLE_MS 2000
+
+static uint64_t now_ms(const struct downstream *client)
+{
+    return uv_now(client->http->loop);
+}
+
+static void set_idle(struct downstream *client, bool idle)
+{
+    if (client->is_idle)
+        TAILQ_REMOVE(&client->http->idle, client, in_idle);
+    if (idle)
+        TAILQ_INSERT_TAIL(&client->http->idle, client, in_idle);
+    client->is_idle = idle;
+    client->idle_since_ms = now_ms(client);
+}
 
 void downstream_free(struct downstream *client)
 {
+    set_idle(client, false);
     downstream_unready(client);
     exchange_end(client, false);
     stream_close(client->stream);
@@ -30,11 +48,6 @@ static void finish(struct downstream *client)
     stream_finish(client->stream);
     client->stream = NULL;
     downstream_free(client);
-}
-
-static uint64_t now_ms(const struct downstream *client)
-{
-    return uv_now(client->http->loop);
 }
 
 void downstream_answer(struct downstream *client, unsigned status, const char *text)
@@ -78,11 +91,14 @@ uint32_t downstream_number(struct http *http)
     return http->requests_count;
 }
 
+/* `normal`: the target as routes see it. Pods get it as the client wrote it, unless it is
+ * rewritten. */
 static void note_request(struct downstream *client, const struct http_head *head,
-                         const struct route *route)
+                         const struct route *route, struct bytes normal)
 {
     char id[33];
     struct buf target = BUF_INIT;
+    const struct target *options = route != NULL ? route->target : NULL;
     const struct http_client from = {.address = client->address,
                                      .secure = client->secure,
                                      .request_id = next_id(client->http, id)};
@@ -102,9 +118,8 @@ static void note_request(struct downstream *client, const struct http_head *head
     buf_clear(&client->sent);
     buf_clear(&client->response);
     client->sent_is_whole = true;
-    if (route != NULL)
-        routes_rewrite(route, ((struct target *)route->target)->replacement,
-                       ((struct target *)route->target)->replaces_all, head->target, &target);
+    if (options != NULL && options->replacement != NULL)
+        routes_rewrite(route, options->replacement, options->replaces_all, normal, &target);
     http_forward_request(head, &from,
                          target.size_bytes > 0 ? (struct bytes){target.data, target.size_bytes}
                                                : head->target,
@@ -185,9 +200,12 @@ void downstream_take_request(struct downstream *client)
         refuse(client, status);
     if (verdict != HTTP_COMPLETE)
         return;
-    const struct route *route =
-        routes_find(http->routes, http->found_count, head.host, head.target);
-    note_request(client, &head, route);
+    set_idle(client, false);
+    struct buf normal = BUF_INIT;
+    struct bytes target = routes_normalize(head.target, &normal);
+    const struct route *route = routes_find(http->routes, http->found_count, head.host, target);
+    note_request(client, &head, route, target);
+    buf_fini(&normal);
     struct buf input = client->input; /* the head points into it */
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
     buf_append(&client->input, input.data + head.size_bytes, input.size_bytes - head.size_bytes);
@@ -205,6 +223,7 @@ void downstream_next(struct downstream *client)
         return;
     }
     client->state = CLIENT_HEAD;
+    set_idle(client, true);
     client->deadline_ms = now_ms(client) + (client->input.size_bytes > 0 ? HEAD_MS : IDLE_MS);
     stream_resume(client->stream);
     if (client->input.size_bytes > 0)
@@ -291,13 +310,29 @@ void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
     if (stream == NULL)
         return;
     stream_peer(stream, address);
-    if (!downstream_begin(http, stream, secure, address))
+    /* Connections that do nothing must not shut out those with requests. */
+    if (http->clients_count >= http->clients_max && !TAILQ_EMPTY(&http->idle))
+        downstream_free(TAILQ_FIRST(&http->idle));
+    struct downstream *client = downstream_begin(http, stream, secure, address);
+    if (client != NULL)
+        set_idle(client, true);
+    else
         stream_close(stream);
+}
+
+static bool is_late(const struct downstream *client, uint64_t time_ms)
+{
+    if (client->state == CLIENT_EXCHANGE && exchange_trickles(client))
+        return true;
+    if (client->http->stopping && client->is_idle && client->request != 0 &&
+        client->input.size_bytes == 0)
+        return time_ms >= client->idle_since_ms + STOPPING_IDLE_MS;
+    return time_ms >= client->deadline_ms;
 }
 
 void downstream_check_time(struct downstream *client, uint64_t time_ms)
 {
-    if (time_ms < client->deadline_ms) {
+    if (!is_late(client, time_ms)) {
         if (client->state == CLIENT_EXCHANGE)
             exchange_check_pod(client);
         return;

@@ -15,6 +15,10 @@
 /* A machine that has died closes no connection. What a pod that has ended said last has come long
  * before this. */
 #define ENDED_SILENCE_MS 1000
+/* A body of known size gets so long, and a second more for every so many bytes that have come: the
+ * defaults of Apache's mod_reqtimeout. Streams of unknown size may pause as they like. */
+#define BODY_MS                   20000
+#define BODY_BYTES_PER_SECOND_MIN 500
 /* Of a request, to be sent to another pod. */
 #define SENT_BYTES_MAX ((size_t)64 << 10)
 
@@ -361,6 +365,18 @@ static struct stream_events events_of(struct downstream *client)
                                   .received = on_received,
                                   .drained = on_drained,
                                   .ended = on_ended};
+}
+
+bool exchange_trickles(const struct downstream *client)
+{
+    ASSERT(client->state == CLIENT_EXCHANGE);
+    if (client->request_body.done || client->request_body.body != HTTP_BODY_SIZED ||
+        client->responded || stream_is_full(client->upstream))
+        return false;
+    uint64_t silence_ms = client->target->silence_ms_max;
+    uint64_t allowed_ms = (silence_ms < BODY_MS ? silence_ms : BODY_MS) +
+                          client->request_bytes / BODY_BYTES_PER_SECOND_MIN * 1000;
+    return now_ms(client) - client->started_ms > allowed_ms;
 }
 
 void exchange_check_pod(struct downstream *client)

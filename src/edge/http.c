@@ -1,8 +1,6 @@
 /* The proxy's listeners and its clock. */
 #include "http.h"
 
-#include <sys/resource.h>
-
 #include "base/assert.h"
 #include "base/memory.h"
 #include "h2.h"
@@ -12,6 +10,8 @@
 #define SWEEP_MS 1000
 /* Descriptors for everything else; each client may need a second one for its pod. */
 #define FILES_KEPT 256
+/* Limits memory where descriptors do not: a client can make the process hold some 100 KB. */
+#define CLIENTS_MAX 32768
 
 /* ---- clients whose next request has come already */
 
@@ -69,11 +69,10 @@ static void on_secure(uv_stream_t *listener, int status)
         downstream_accept(listener->data, listener, true);
 }
 
-static size_t clients_limit(void)
+static size_t clients_limit(size_t files_max)
 {
-    struct rlimit files = {.rlim_cur = 1024};
-    (void)getrlimit(RLIMIT_NOFILE, &files);
-    return files.rlim_cur > 2 * FILES_KEPT ? (size_t)(files.rlim_cur - FILES_KEPT) / 2 : 1;
+    size_t count = files_max > 2 * FILES_KEPT ? (files_max - FILES_KEPT) / 2 : 1;
+    return count < CLIENTS_MAX ? count : CLIENTS_MAX;
 }
 
 static void open_listener(struct http *http, uv_tcp_t *listener, int fd)
@@ -83,11 +82,11 @@ static void open_listener(struct http *http, uv_tcp_t *listener, int fd)
     ASSERT(uv_tcp_open(listener, fd) == 0);
 }
 
-struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, uint64_t seed)
+struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files_max, uint64_t seed)
 {
     struct http *http = MEM_NEW(struct http);
     http->loop = loop;
-    http->clients_max = clients_limit();
+    http->clients_max = clients_limit(files_max);
     http->seed = seed;
     http->has_plain = plain_fd >= 0;
     http->has_secure = secure_fd >= 0;
@@ -96,6 +95,7 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, uint64_t see
     LIST_INIT(&http->clients);
     LIST_INIT(&http->h2s);
     TAILQ_INIT(&http->ready);
+    TAILQ_INIT(&http->idle);
     targets_init(http);
     ASSERT(uv_timer_init(loop, &http->sweep) == 0 && uv_idle_init(loop, &http->next) == 0);
     http->sweep.data = http->next.data = http;

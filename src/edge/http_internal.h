@@ -50,6 +50,9 @@ struct downstream {
     enum client_state state;
     TAILQ_ENTRY(downstream) in_ready;
     bool is_ready;
+    TAILQ_ENTRY(downstream) in_idle;
+    bool is_idle; /* it has no request under way, or only a part of its head */
+    uint64_t idle_since_ms;
     bool secure;
     char address[46];
     uint64_t deadline_ms;
@@ -89,6 +92,7 @@ struct http {
     uv_timer_t sweep;
     uv_idle_t next;            /* runs while there are `ready` ones */
     struct client_queue ready; /* have sent the next request already */
+    struct client_queue idle;  /* the one that has been idle longest comes first */
     struct backends *backends;
     struct certificates *certificates;
     struct clients clients;
@@ -142,6 +146,8 @@ void exchange_begin(struct downstream *client);
 /* More of the body, or of the tunnel. */
 void exchange_send(struct downstream *client, struct bytes data);
 void exchange_drained(struct downstream *client);
+/* Returns true if the client sends a body of known size so slowly that it only holds the pod. */
+bool exchange_trickles(const struct downstream *client);
 /* Gives up a pod that is not there any more, if nothing comes from it. */
 void exchange_check_pod(struct downstream *client);
 /* The deadline has passed. */

@@ -115,7 +115,7 @@ static void on_sigterm(uv_signal_t *signal, int number)
 
 /* ---- the beginning */
 
-static void open_edge(struct edge *edge)
+static void open_edge(struct edge *edge, size_t files_max)
 {
     uint64_t seed = 0;
     ASSERT(getrandom(&seed, sizeof(seed), 0) == (ssize_t)sizeof(seed));
@@ -127,7 +127,7 @@ static void open_edge(struct edge *edge)
     ASSERT(uv_timer_start(&edge->report, on_report, REPORT_MS, REPORT_MS) == 0);
     ASSERT(uv_signal_start(&edge->sigterm, on_sigterm, SIGTERM) == 0);
     edge->names = names_new(&edge->loop, socket_at(FD_DNS_UDP), socket_at(FD_DNS_TCP), seed);
-    edge->http = http_new(&edge->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS), seed);
+    edge->http = http_new(&edge->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS), files_max, seed);
     const struct table_handlers handlers = {
         .kinds = {[EDGE_DOMAIN] = {set_domain, edge},
                   [EDGE_NAME] = {set_name, edge},
@@ -150,16 +150,17 @@ int edge_main(void)
 {
     static struct edge edge;
     struct error error = ERROR_INIT;
+    size_t files_max = 0;
     sigset_t none;
     sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)prctl(PR_SET_NAME, "shoal-edge", 0, 0, 0);
-    if (sandbox_enter(&error) < 0) {
+    if (sandbox_enter(&files_max, &error) < 0) {
         (void)fprintf(stderr, "edge: %s\n", error.message);
         return 1;
     }
-    open_edge(&edge);
+    open_edge(&edge, files_max);
     (void)uv_run(&edge.loop, UV_RUN_DEFAULT);
     return 0;
 }

@@ -30,15 +30,16 @@ static int give_up_root(struct error *error)
     return 0;
 }
 
-static void limit_resources(void)
+static int limit_resources(size_t *ret_files_max, struct error *error)
 {
     static const struct rlimit none = {0, 0};
     struct rlimit files;
     (void)setrlimit(RLIMIT_CORE, &none); /* it would hold private keys */
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = files.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &files);
-    }
+    if (getrlimit(RLIMIT_NOFILE, &files) < 0)
+        return error_set_errno(error, errno, "read the limit of open files");
+    const struct rlimit all = {files.rlim_max, files.rlim_max};
+    *ret_files_max = setrlimit(RLIMIT_NOFILE, &all) == 0 ? all.rlim_cur : files.rlim_cur;
+    return 0;
 }
 
 /* What the loop, sockets, memory and the resolver use. No execve, no fork, nothing that looks at
@@ -128,11 +129,10 @@ static int filter_calls(struct error *error)
     return result == 0 ? 0 : error_set_errno(error, -result, "filter system calls");
 }
 
-int sandbox_enter(struct error *error)
+int sandbox_enter(size_t *ret_files_max, struct error *error)
 {
-    if (give_up_root(error) < 0)
+    if (give_up_root(error) < 0 || limit_resources(ret_files_max, error) < 0)
         return -1;
-    limit_resources();
     /* After the change of user, which clears it: without a keeper nobody would ever end us. */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);

@@ -105,6 +105,7 @@ static struct route take_route(struct http *http, const char *set, const struct 
 {
     const char *host = edge_take_text(reader), *path = edge_take_text(reader);
     bool exact = edge_take_number(reader, 1) != 0;
+    bool redirects = edge_take_number(reader, 1) != 0;
     const char *backend_key = edge_take_text(reader);
     struct backend *backend = backends_hold(http->backends, backend_key);
     const char *replacement = edge_take_text(reader);
@@ -116,7 +117,7 @@ static struct route take_route(struct http *http, const char *set, const struct 
     target->backend = backend;
     target->replacement = replacement[0] != '\0' ? mem_strdup(replacement) : NULL;
     target->replaces_all = edge_take_number(reader, 1) != 0;
-    target->redirects = options->redirects;
+    target->redirects = redirects;
     target->pods_speak_h2 = options->pods_speak_h2;
     target->body_bytes_max = options->body_bytes_max;
     target->silence_ms_max = options->silence_ms_max;
@@ -130,7 +131,6 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
     struct edge_reader reader = {set->value, set->value + set->value_bytes, false};
     uint64_t order = edge_take_number(&reader, 8);
     struct target options = {.references = 0};
-    options.redirects = edge_take_number(&reader, 1) != 0;
     options.pods_speak_h2 = edge_take_number(&reader, 1) != 0;
     options.body_bytes_max = edge_take_number(&reader, 8);
     options.silence_ms_max = edge_take_number(&reader, 8);

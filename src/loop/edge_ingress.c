@@ -18,7 +18,6 @@ static void put_routes(const struct spec_ingress *ingress, wall_ms_t created_wal
     char key[SPEC_KEY_TEXT_BYTES_MAX], backend[EDGE_BACKEND_BYTES_MAX];
     struct buf value = BUF_INIT;
     edge_put_u64(&value, created_wall_ms);
-    edge_put_u8(&value, ingress->redirects);
     edge_put_u8(&value, ingress->pods_speak_h2);
     edge_put_u64(&value, ingress->body_bytes_max);
     edge_put_u64(&value, ingress->silence_ms_max);
@@ -34,6 +33,7 @@ static void put_routes(const struct spec_ingress *ingress, wall_ms_t created_wal
         edge_put_text(&value, route->host);
         edge_put_text(&value, route->path);
         edge_put_u8(&value, route->exact);
+        edge_put_u8(&value, route->redirects);
         edge_put_text(&value, edge_backend_key(ingress->namespace_name, route->service, route->port,
                                                backend));
         edge_put_text(&value, route->replacement);
@@ -80,12 +80,13 @@ static json_t *open_secret(struct agent *agent, const char *namespace_name, cons
 
 /* For the hosts that it names, or else for those of the rules. */
 static void put_certificate(struct agent *agent, const struct spec_ingress *ingress, size_t index,
-                            struct buf *frames)
+                            wall_ms_t created_wall_ms, struct buf *frames)
 {
     const struct spec_ingress_certificate *certificate = &ingress->certificates[index];
     char key[SPEC_KEY_TEXT_BYTES_MAX];
     struct buf value = BUF_INIT;
     json_t *secret = open_secret(agent, ingress->namespace_name, certificate->secret);
+    edge_put_u64(&value, created_wall_ms);
     bool good =
         put_secret_text(secret, "tls.crt", &value) && put_secret_text(secret, "tls.key", &value);
     for (size_t i = 0; i < certificate->hosts_count; i++)
@@ -118,7 +119,7 @@ void edge_entries_of_ingress(struct agent *agent, const char *namespace_name, co
         put_routes(&ingress, object.created_wall_ms, frames);
         for (size_t i = 0; i < ingress.certificates_count; i++)
             if (ingress.certificates[i].secret[0] != '\0')
-                put_certificate(agent, &ingress, i, frames);
+                put_certificate(agent, &ingress, i, object.created_wall_ms, frames);
     }
     spec_ingress_fini(&ingress);
 }

@@ -6,7 +6,10 @@
 static const char *const dropped[] = {"connection",        "keep-alive",     "proxy-connection",
                                       "upgrade",           "content-length", "transfer-encoding",
                                       "proxy-authenticate"};
+/* "Proxy" would become HTTP_PROXY in the environment of a CGI program (httpoxy, CVE-2016-5385). */
 static const char *const replaced[] = {"expect",
+                                       "proxy",
+                                       "x-forwarded-scheme",
                                        "te",
                                        "proxy-authorization",
                                        "forwarded",
@@ -24,6 +27,17 @@ static bool is_one_of(struct bytes name, const char *const *names, size_t count)
         if (http_text_is(name, names[i]))
             return true;
     return false;
+}
+
+/* Servers that follow CGI, WSGI among them, take "X_Real_IP" for "X-Real-IP". */
+static bool is_replaced(struct bytes name)
+{
+    uint8_t dashed[32];
+    if (name.size_bytes > sizeof(dashed))
+        return false;
+    for (size_t i = 0; i < name.size_bytes; i++)
+        dashed[i] = name.data[i] == '_' ? '-' : name.data[i];
+    return is_one_of((struct bytes){dashed, name.size_bytes}, replaced, COUNT(replaced));
 }
 
 /* "Connection: x-trace" says that X-Trace is for the next server only. Host is never. */
@@ -46,8 +60,7 @@ static void put_fields(const struct http_head *head, bool request, struct buf *o
     for (size_t i = 0; i < head->fields_count; i++) {
         const struct http_field *field = &head->fields[i];
         if (is_one_of(field->name, dropped, COUNT(dropped)) ||
-            (request && is_one_of(field->name, replaced, COUNT(replaced))) ||
-            is_named_by_connection(head, field->name))
+            (request && is_replaced(field->name)) || is_named_by_connection(head, field->name))
             continue;
         put_bytes(out, field->name);
         buf_append_text(out, ": ");

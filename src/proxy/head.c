@@ -181,12 +181,24 @@ static bool read_fields(struct http_head *head, struct bytes lines, struct lengt
 
 /* ---- requests */
 
-/* "/a/../b", also as "%2e%2e": a route for "/a" must not lead to "/b". */
+/* Returns the byte at `*at`, or the dot or slash that is percent-encoded there; then `*at` moves to
+ * its last digit. */
+static uint8_t take_path_byte(struct bytes target, size_t *at)
+{
+    const uint8_t *text = target.data + *at;
+    if (text[0] != '%' || *at + 2 >= target.size_bytes || text[1] != '2' ||
+        (lower(text[2]) != 'e' && lower(text[2]) != 'f'))
+        return text[0];
+    *at += 2;
+    return lower(text[2]) == 'e' ? '.' : '/';
+}
+
+/* "/a/../b", also as "%2e%2e%2f": a route for "/a" must not lead to "/b". */
 static bool climbs(struct bytes target)
 {
     size_t dots = 0, others = 0;
     for (size_t i = 0; i <= target.size_bytes; i++) {
-        uint8_t byte = i < target.size_bytes ? target.data[i] : '/';
+        uint8_t byte = i < target.size_bytes ? take_path_byte(target, &i) : '/';
         if (byte == '/' || byte == '?') {
             if (dots == 2 && others == 0)
                 return true;
@@ -195,10 +207,6 @@ static bool climbs(struct bytes target)
             dots = others = 0;
         } else if (byte == '.') {
             dots++;
-        } else if (byte == '%' && i + 2 < target.size_bytes && target.data[i + 1] == '2' &&
-                   lower(target.data[i + 2]) == 'e') {
-            dots++;
-            i += 2;
         } else {
             others++;
         }
@@ -244,7 +252,8 @@ static unsigned read_request_line(struct http_head *head, struct bytes line)
     head->is_old = version.data[7] == '0';
     if (!is_token(head->method) || !is_value(head->target) ||
         memchr(head->target.data, ' ', head->target.size_bytes) != NULL ||
-        memchr(head->target.data, '\t', head->target.size_bytes) != NULL)
+        memchr(head->target.data, '\t', head->target.size_bytes) != NULL ||
+        memchr(head->target.data, '#', head->target.size_bytes) != NULL)
         return 400;
     return http_text_is(head->method, "CONNECT") ? 405 : 0;
 }

@@ -3,19 +3,36 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* By host; longer paths first; of the same path the exact one first. */
+/* "/a/" is "/a" (Ingress, pathType Prefix). */
+static size_t named_bytes(const char *path)
+{
+    size_t size_bytes = strlen(path);
+    while (size_bytes > 0 && path[size_bytes - 1] == '/')
+        size_bytes--;
+    return size_bytes;
+}
+
+static bool is_default(const struct route *route)
+{
+    return route->path[0] == '\0';
+}
+
+/* By host; longer paths first; of the same path the exact one first; defaults last. */
 static int compare_places(const struct route *a, const struct route *b)
 {
     int order = strcmp(a->host, b->host);
     if (order != 0)
         return order;
-    size_t a_bytes = strlen(a->path), b_bytes = strlen(b->path);
+    size_t a_bytes = a->exact ? strlen(a->path) : named_bytes(a->path);
+    size_t b_bytes = b->exact ? strlen(b->path) : named_bytes(b->path);
     if (a_bytes != b_bytes)
         return a_bytes > b_bytes ? -1 : 1;
-    order = strcmp(a->path, b->path);
+    order = memcmp(a->path, b->path, a_bytes);
     if (order != 0)
         return order;
-    return a->exact == b->exact ? 0 : a->exact ? -1 : 1;
+    if (a->exact != b->exact)
+        return a->exact ? -1 : 1;
+    return (int)is_default(a) - (int)is_default(b);
 }
 
 static int compare(const void *left, const void *right)
@@ -42,15 +59,6 @@ size_t routes_sort(struct route *routes, size_t count)
             routes[route].canary = &routes[i];
     }
     return found_count;
-}
-
-/* "/a/" is "/a" (Ingress, pathType Prefix). */
-static size_t named_bytes(const char *path)
-{
-    size_t size_bytes = strlen(path);
-    while (size_bytes > 0 && path[size_bytes - 1] == '/')
-        size_bytes--;
-    return size_bytes;
 }
 
 static bool path_fits(const struct route *route, struct bytes path)
@@ -94,35 +102,115 @@ static void clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX]
     text[size_bytes] = '\0';
 }
 
+/* Of a route for a more specific host, and one for a less specific host. */
+static const struct route *better(const struct route *first, const struct route *second)
+{
+    return first == NULL || (is_default(first) && second != NULL && !is_default(second)) ? second
+                                                                                         : first;
+}
+
+static struct bytes path_of(struct bytes target)
+{
+    const uint8_t *query =
+        target.size_bytes > 0 ? memchr(target.data, '?', target.size_bytes) : NULL;
+    return (struct bytes){target.data,
+                          query != NULL ? (size_t)(query - target.data) : target.size_bytes};
+}
+
 const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
                                 struct bytes target)
 {
     char name[ROUTE_HOST_BYTES_MAX];
-    const uint8_t *query =
-        target.size_bytes > 0 ? memchr(target.data, '?', target.size_bytes) : NULL;
-    struct bytes path = {target.data, query ? (size_t)(query - target.data) : target.size_bytes};
+    struct bytes path = path_of(target);
     const struct route *route = NULL;
     clean_host(host, name);
     if (name[0] != '\0' && name[0] != '*')
         route = find_of_host(routes, count, name, path);
     char *dot = strchr(name, '.');
-    if (route == NULL && dot != NULL && dot != name) {
+    if (dot != NULL && dot != name) {
         dot[-1] = '*';
-        route = find_of_host(routes, count, dot - 1, path);
+        route = better(route, find_of_host(routes, count, dot - 1, path));
     }
-    return route != NULL ? route : find_of_host(routes, count, "", path);
+    return better(route, find_of_host(routes, count, "", path));
+}
+
+/* ---- other spellings of a path */
+
+static int hex_value(uint8_t byte)
+{
+    static const char digits[] = "0123456789abcdefABCDEF";
+    const char *digit = byte != 0 ? strchr(digits, byte) : NULL;
+    int index = digit != NULL ? (int)(digit - digits) : -1;
+    return index < 16 ? index : index - 6;
+}
+
+/* Returns the byte that is percent-encoded at `at`, or -1. */
+static int escaped_at(struct bytes path, size_t at)
+{
+    if (path.data[at] != '%' || at + 2 >= path.size_bytes)
+        return -1;
+    int high = hex_value(path.data[at + 1]), low = hex_value(path.data[at + 2]);
+    return high < 0 || low < 0 ? -1 : 16 * high + low;
+}
+
+/* Returns the unreserved character (RFC 3986 2.3) that is percent-encoded at `at`, or 0. */
+static uint8_t unreserved_at(struct bytes path, size_t at)
+{
+    int byte = escaped_at(path, at);
+    bool is_letter = (byte | 0x20) >= 'a' && (byte | 0x20) <= 'z';
+    bool is_mark = byte == '-' || byte == '.' || byte == '_' || byte == '~';
+    return is_letter || is_mark || (byte >= '0' && byte <= '9') ? (uint8_t)byte : 0;
+}
+
+/* Appends the segment with its slash. An empty one and "." are left out, but for the last slash. */
+static void put_segment(struct bytes segment, bool is_last, struct buf *out)
+{
+    bool is_dot = (segment.size_bytes == 1 && segment.data[0] == '.') ||
+                  (segment.size_bytes == 3 && unreserved_at(segment, 0) == '.');
+    bool decodes = true;
+    if (is_dot)
+        segment.size_bytes = 0;
+    if (segment.size_bytes > 0 || is_last)
+        buf_append_byte(out, '/');
+    for (size_t i = 0; i < segment.size_bytes; i++) {
+        uint8_t decoded = decodes ? unreserved_at(segment, i) : 0;
+        /* After a stray "%", decoded digits would make an escape that the client has not written.
+         */
+        decodes = decodes && (segment.data[i] != '%' || escaped_at(segment, i) >= 0);
+        buf_append_byte(out, decoded != 0 ? decoded : segment.data[i]);
+        i += decoded != 0 ? 2 : 0;
+    }
+}
+
+static bool is_normal(struct bytes path)
+{
+    for (size_t i = 1; i < path.size_bytes; i++)
+        if (path.data[i] == '%' ||
+            (path.data[i - 1] == '/' && (path.data[i] == '/' || path.data[i] == '.')))
+            return false;
+    return true;
+}
+
+struct bytes routes_normalize(struct bytes target, struct buf *space)
+{
+    struct bytes path = path_of(target);
+    if (is_normal(path))
+        return target;
+    for (size_t begin = 1, end = 1; end <= path.size_bytes; end++) {
+        if (end < path.size_bytes && path.data[end] != '/')
+            continue;
+        put_segment((struct bytes){path.data + begin, end - begin}, end == path.size_bytes, space);
+        begin = end + 1;
+    }
+    buf_append(space, target.data + path.size_bytes, target.size_bytes - path.size_bytes);
+    return (struct bytes){space->data, space->size_bytes};
 }
 
 void routes_rewrite(const struct route *route, const char *replacement, bool replaces_all,
                     struct bytes target, struct buf *out)
 {
-    const uint8_t *query = memchr(target.data, '?', target.size_bytes);
-    size_t path_bytes = query != NULL ? (size_t)(query - target.data) : target.size_bytes;
+    size_t path_bytes = path_of(target).size_bytes;
     size_t at = replaces_all ? path_bytes : named_bytes(route->path);
-    if (replacement == NULL) {
-        buf_append(out, target.data, target.size_bytes);
-        return;
-    }
     size_t replacement_bytes = strlen(replacement);
     bool ends = replacement_bytes > 0 && replacement[replacement_bytes - 1] == '/';
     buf_append(out, replacement, replacement_bytes);

@@ -80,16 +80,47 @@ static bool is_true(const char *text)
     return text != NULL && strcmp(text, "true") == 0;
 }
 
-static uint64_t seconds_of(const char *text)
+static uint64_t seconds_of(const char *text, uint64_t default_s)
 {
-    return text != NULL ? strtoull(text, NULL, 10) : SILENCE_S_DEFAULT;
+    return text != NULL ? strtoull(text, NULL, 10) : default_s;
+}
+
+/* RFC 6125 6.4.3: "*.example.com" is for one label. */
+static bool host_fits(const char *pattern, const char *host)
+{
+    const char *dot = strchr(host, '.');
+    return strcmp(pattern, host) == 0 ||
+           (pattern[0] == '*' && dot != NULL && strcmp(pattern + 1, dot) == 0);
+}
+
+static bool has_certificate(const struct spec_ingress *ingress, const char *host)
+{
+    for (size_t i = 0; i < ingress->certificates_count; i++) {
+        const struct spec_ingress_certificate *certificate = &ingress->certificates[i];
+        bool fits = certificate->hosts_count == 0;
+        for (size_t j = 0; j < certificate->hosts_count && !fits; j++)
+            fits = host_fits(certificate->hosts[j], host);
+        if (fits)
+            return true;
+    }
+    return false;
+}
+
+static void decode_redirects(const struct spec_pairs *annotations, struct spec_ingress *ingress)
+{
+    bool forced = is_true(annotation(annotations, "force-ssl-redirect"));
+    bool wanted = is_true(annotation(annotations, "ssl-redirect"));
+    for (size_t i = 0; i < ingress->routes_count; i++) {
+        struct spec_ingress_route *route = &ingress->routes[i];
+        route->redirects = forced || (wanted && has_certificate(ingress, route->host));
+    }
 }
 
 static void decode_options(const struct spec_pairs *annotations, struct spec_ingress *ingress)
 {
     const char *size = annotation(annotations, "proxy-body-size");
-    uint64_t read_s = seconds_of(annotation(annotations, "proxy-read-timeout"));
-    uint64_t send_s = seconds_of(annotation(annotations, "proxy-send-timeout"));
+    uint64_t read_s = seconds_of(annotation(annotations, "proxy-read-timeout"), SILENCE_S_DEFAULT);
+    uint64_t send_s = seconds_of(annotation(annotations, "proxy-send-timeout"), read_s);
     const char *class = spec_pairs_get(annotations, "kubernetes.io/ingress.class");
     ingress->silence_ms_max = 1000 * (read_s > send_s ? read_s : send_s);
     ingress->body_bytes_max = UINT64_MAX;
@@ -97,9 +128,6 @@ static void decode_options(const struct spec_pairs *annotations, struct spec_ing
         (void)spec_ingress_size(size, &ingress->body_bytes_max);
     const char *protocol = annotation(annotations, "backend-protocol");
     ingress->pods_speak_h2 = protocol != NULL && strcmp(protocol, "GRPC") == 0;
-    ingress->redirects =
-        is_true(annotation(annotations, "force-ssl-redirect")) ||
-        (ingress->certificates_count > 0 && is_true(annotation(annotations, "ssl-redirect")));
     if (ingress->class_name[0] == '\0' && class != NULL)
         ingress->class_name = class;
 }
@@ -177,8 +205,7 @@ static size_t count_paths(const json_t *rules)
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(rules); i++) {
         const json_t *http = json_object_get(json_array_get(rules, i), "http");
-        size_t paths_count = json_array_size(json_object_get(http, "paths"));
-        count += paths_count > 0 ? paths_count : 1;
+        count += json_array_size(json_object_get(http, "paths"));
     }
     return count;
 }
@@ -188,8 +215,9 @@ static void decode_rules(struct spec_decoder *decoder, const json_t *spec, const
 {
     const json_t *rules = spec_decode_list(decoder, spec, "rules");
     const json_t *fallback = spec_decode_object(decoder, spec, "defaultBackend");
-    size_t count = count_paths(rules) + 1;
-    if (count > SPEC_INGRESS_RULES_MAX * SPEC_INGRESS_PATHS_MAX + 1) {
+    /* The default backend is for each host of the rules, and for all other hosts. */
+    size_t count = count_paths(rules) + json_array_size(rules) + 1;
+    if (count > SPEC_INGRESS_RULES_MAX * (SPEC_INGRESS_PATHS_MAX + 1) + 1) {
         spec_decode_fail(decoder, "rules");
         return;
     }
@@ -205,13 +233,15 @@ static void decode_rules(struct spec_decoder *decoder, const json_t *spec, const
             *route = (struct spec_ingress_route){.host = host};
             decode_path(decoder, spec_decode_item(decoder, paths, j), rewrite, route);
         }
-        if (json_array_size(paths) > 0 || fallback == NULL)
+        if (fallback == NULL || host[0] == '\0')
             continue;
-        *route = (struct spec_ingress_route){.host = host, .path = "/", .replacement = ""};
+        /* A rule without paths claims all of its host. */
+        const char *path = json_array_size(paths) > 0 ? "" : "/";
+        *route = (struct spec_ingress_route){.host = host, .path = path, .replacement = ""};
         decode_service(decoder, fallback, route++);
     }
     if (fallback != NULL) {
-        *route = (struct spec_ingress_route){.host = "", .path = "/", .replacement = ""};
+        *route = (struct spec_ingress_route){.host = "", .path = "", .replacement = ""};
         decode_service(decoder, fallback, route++);
     }
     ingress->routes = routes;
@@ -264,6 +294,7 @@ int spec_ingress_decode(struct bytes canonical, struct spec_ingress *ret_ingress
     decode_certificates(&decoder, spec, &ingress);
     decode_rules(&decoder, spec, annotation(&annotations, "rewrite-target"), &ingress);
     decode_options(&annotations, &ingress);
+    decode_redirects(&annotations, &ingress);
     ingress.canary = decode_canary(&annotations);
     json_decref(root);
     if (spec_decode_end(&decoder, error) != 0)

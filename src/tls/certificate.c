@@ -4,6 +4,9 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+/* OpenSSL's security level 2, below which the Ingress cannot use a key. */
+#define SECURITY_BITS_MIN 112
+
 static int check(const X509 *certificate, const EVP_PKEY *key, uint64_t now_wall_s,
                  struct error *error)
 {
@@ -14,6 +17,8 @@ static int check(const X509 *certificate, const EVP_PKEY *key, uint64_t now_wall
         return error_set(error, ERROR_INVALID, "tls.key holds no private key in PEM");
     if (X509_check_private_key(certificate, key) != 1)
         return error_set(error, ERROR_INVALID, "tls.key does not belong to tls.crt");
+    if (EVP_PKEY_get_security_bits(key) < SECURITY_BITS_MIN)
+        return error_set(error, ERROR_INVALID, "tls.key is too weak; RSA needs 2048 bits");
     if (X509_cmp_time(X509_get0_notAfter(certificate), &now_s) < 0)
         return error_set(error, ERROR_INVALID, "the certificate has expired");
     return 0;

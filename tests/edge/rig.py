@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import resource
 import signal
 import socket
 import struct
@@ -40,16 +41,16 @@ def backend(key, *addresses, finishing=()):
 def routes(key, *rules, order=0, redirects=False, h2=False, body_max=1 << 60, silence_ms=60000,
            owner="me", canary=(0, 0, "", "", ""), mirrors=False):
     """Each rule: (host, path, exact, backend[, replacement, replaces all]). Canary: total, weight, header, value, cookie."""
-    body = struct.pack(">QBBQQ", order, redirects, h2, body_max, silence_ms) + text(owner)
+    body = struct.pack(">QBQQ", order, h2, body_max, silence_ms) + text(owner)
     body += struct.pack(">II", *canary[:2]) + bytes([mirrors]) + b"".join(text(rule) for rule in canary[2:])
     for host, path, exact, to, *change in rules:
         replacement, whole = change or ("", False)
-        body += text(host) + text(path) + bytes([exact]) + text(to) + text(replacement) + bytes([whole])
+        body += text(host) + text(path) + bytes([exact, redirects]) + text(to) + text(replacement) + bytes([whole])
     return frame(ROUTES, key.encode(), body)
 
 
-def certificate(key, chain, private_key, *hosts):
-    return frame(CERTIFICATE, key.encode(), text(chain) + text(private_key) + b"".join(text(host) for host in hosts))
+def certificate(key, chain, private_key, *hosts, order=0):
+    return frame(CERTIFICATE, key.encode(), struct.pack(">Q", order) + b"".join(map(text, (chain, private_key, *hosts))))
 
 
 def counts(edge):
@@ -85,8 +86,8 @@ def same_port():
 
 
 class Edge:
-    def __init__(self, exe):
-        self.exe = exe
+    def __init__(self, exe, files_max=None):
+        self.exe, self.files_max = exe, files_max
         self.folder = tempfile.TemporaryDirectory()
         self.path = str(pathlib.Path(self.folder.name) / "edge")
         table = socket.socket(socket.AF_UNIX)
@@ -109,6 +110,8 @@ class Edge:
             high = [os.dup2(number, 100 + index) for index, number in enumerate(numbers)]
             for index, number in enumerate(high):
                 os.dup2(number, 3 + index)
+            if self.files_max is not None:
+                resource.setrlimit(resource.RLIMIT_NOFILE, (self.files_max // 2, self.files_max))
 
         return subprocess.Popen([self.exe, "edge"], preexec_fn=place, pass_fds=range(3, 3 + len(numbers)))
 

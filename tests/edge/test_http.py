@@ -2,9 +2,12 @@
 """The HTTP proxy of the edge process: routes, bodies, upgrades, failures of clients and pods."""
 
 import collections
+import contextlib
 import http.client
 import http.server
 import pathlib
+import resource
+import select
 import socket
 import socketserver
 import ssl
@@ -141,6 +144,15 @@ class GrpcHandler(socketserver.StreamRequestHandler):
                                  frame2(1, 5, stream, b"\0\x0bgrpc-status\x010"))
 
 
+def make_certificate(name):
+    """Its chain and its key."""
+    with tempfile.TemporaryDirectory() as folder:
+        chain, key = (pathlib.Path(folder) / end for end in ("chain", "key"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+                        "-subj", f"/CN={name}", "-out", chain, "-keyout", key], check=True, capture_output=True)
+        return chain.read_text(), key.read_text()
+
+
 class Http(unittest.TestCase):
     def setUp(self):
         self.edge = Edge(EXE)
@@ -185,6 +197,8 @@ class Http(unittest.TestCase):
         self.assertEqual(self.ask("/a?b", Host="shop.example"), (200, "one /a?b 0 127.0.0.1"))
         self.assertEqual(self.ask("/api/x", Host="SHOP.example:80")[1], "two /api/x 0 127.0.0.1")
         self.assertEqual(self.ask("/strip/x?y", Host="shop.example")[1], "one /x?y 0 127.0.0.1")
+        self.assertEqual(self.ask("/./%61pi//x", Host="shop.example")[1], "two /./%61pi//x 0 127.0.0.1")
+        self.assertEqual(self.ask("/%73trip//x?y", Host="shop.example")[1], "one /x?y 0 127.0.0.1")
         self.assertEqual(self.ask("/none", Host="shop.example")[0], 503)
         self.assertEqual(self.ask("/", Host="other.example")[0], 404)
 
@@ -299,6 +313,40 @@ class Http(unittest.TestCase):
             reader.close()
         old.wait(10)
 
+    def connect(self, stack):
+        """A client that has had an answer, and keeps its connection until the stack is closed."""
+        client = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.edge.http, timeout=10)))
+        client.request("GET", "/none")
+        self.assertEqual(client.getresponse().read(), b"")
+        return client
+
+    def test_a_replaced_process_ends_with_its_last_request(self):
+        self.feed_web()
+        with contextlib.ExitStack() as stack:
+            idle, busy = self.connect(stack), self.connect(stack)
+            agent = stack.enter_context(self.edge.agent.dup())
+            hangup = select.poll()
+            hangup.register(agent, 0)
+            busy.request("GET", "/slow")
+            old = self.edge.replace()
+            self.assertEqual(hangup.poll(0), [])
+            self.assertEqual(busy.getresponse().status, 200)
+            self.assertEqual(idle.sock.recv(1), b"")
+        old.wait(10)
+
+    def test_idle_clients_make_room(self):
+        """Also run against the file that ships, which filters its system calls."""
+        resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+        self.edge.close()
+        self.edge = Edge(EXE, files_max=256 + 2 * 500)
+        self.feed_web()
+        with contextlib.ExitStack() as stack:
+            clients = [self.connect(stack) for _ in range(501)]
+            self.assertEqual(clients[0].sock.recv(1), b"")
+            for client in (clients[1], clients[-1]):
+                client.request("GET", "/")
+                self.assertEqual(client.getresponse().status, 200)
+
     def test_failing_pods(self):
         one, two = self.pods
         with socket.create_server(("127.0.0.1", 0)) as closed:
@@ -344,6 +392,14 @@ class Http(unittest.TestCase):
             self.feed(backend("web", mute.getsockname()), routes("a", ("", "/", False, "web"), silence_ms=1000))
             self.assertEqual(self.ask("/")[0], 504)
 
+    def test_a_body_that_trickles_is_ended(self):
+        self.feed_web(silence_ms=1000)
+        with socket.create_connection(("127.0.0.1", self.edge.http), 10) as client:
+            client.sendall(b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\n")
+            while not select.select([client], [], [], 0.1)[0]:
+                client.sendall(b"x")
+            self.assertIn(b" 408 ", client.recv(4096))
+
     def test_no_request_fails_while_all_changes(self):
         self.feed_web()
         self.assertEqual(self.ask()[0], 200)
@@ -377,13 +433,7 @@ class Http(unittest.TestCase):
         self.assertGreater(len(statuses), 100)
 
     def test_tls(self):
-        with tempfile.TemporaryDirectory() as folder:
-            certificates = []
-            for name in ("a.example", "*.b.example"):
-                chain, key = (str(pathlib.Path(folder) / end) for end in ("chain", "key"))
-                subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                                "-subj", f"/CN={name}", "-out", chain, "-keyout", key], check=True, capture_output=True)
-                certificates.append(certificate(name, pathlib.Path(chain).read_text(), pathlib.Path(key).read_text(), name))
+        certificates = [certificate(name, *make_certificate(name), name) for name in ("a.example", "*.b.example")]
         self.feed(*certificates, backend("web", self.pods[0].address), routes("a", ("", "/", False, "web"), redirects=True))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -406,6 +456,19 @@ class Http(unittest.TestCase):
         answer = self.raw(b"GET /x?y HTTP/1.1\r\nHost: a.example:80\r\nConnection: close\r\n\r\n")
         self.assertIn(b" 308 ", answer)
         self.assertIn(b"Location: https://a.example/x?y\r\n", answer)
+
+    def test_the_oldest_certificate_keeps_its_host(self):
+        def served():
+            self.assertEqual(self.ask()[0], 404)  # the proxy has read its table by now
+            return ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate(("127.0.0.1", self.edge.https), timeout=10))
+
+        first, renewed, other = (make_certificate(name) for name in ("first", "renewed", "other"))
+        self.feed(certificate("a", *other, "a.example", order=2), certificate("b", *first, "a.example", order=1))
+        self.assertIn(b"first", served())
+        self.edge.feed(certificate("b", *renewed, "a.example", order=1))
+        self.assertIn(b"renewed", served())
+        self.edge.feed(certificate("b", first[0], other[1], "a.example", order=1))
+        self.assertIn(b"renewed", served())
 
     def curl(self, *arguments, scheme="http", stdin=None):
         """What curl prints of requests by HTTP/2."""

@@ -1,6 +1,7 @@
 /*
  * HTTP from clients and pods. Laws: what the proxy sends on is read again with the same meaning,
- * and as one message; a body ends at the same byte however it is cut into pieces.
+ * and as one message; a body ends at the same byte however it is cut into pieces; a normalized
+ * target is normal.
  *
  * Input: a byte (even: a request, odd: a response), then what came down the connection.
  */
@@ -9,6 +10,7 @@
 #include "base/assert.h"
 #include "proxy/forward.h"
 #include "proxy/framing.h"
+#include "proxy/routes.h"
 
 static bool same(struct bytes a, struct bytes b)
 {
@@ -35,6 +37,16 @@ static size_t measure(const struct http_head *head, struct bytes data, size_t pi
     return *ret_good ? at : 0;
 }
 
+static void normalize(struct bytes target)
+{
+    struct buf space = BUF_INIT, space_again = BUF_INIT;
+    struct bytes normal = routes_normalize(target, &space);
+    ASSERT(normal.size_bytes > 0 && normal.size_bytes <= target.size_bytes);
+    ASSERT(same(routes_normalize(normal, &space_again), normal));
+    buf_fini(&space);
+    buf_fini(&space_again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -55,6 +67,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes rest = {input.data + head.size_bytes, input.size_bytes - head.size_bytes};
     ASSERT(measure(&head, rest, 1, &good) == measure(&head, rest, SIZE_MAX, &good_again));
     ASSERT(good == good_again);
+    if (request)
+        normalize(head.target);
     if (request)
         http_forward_request(&head, &client, head.target, &out);
     else

@@ -37,6 +37,9 @@ static const struct {
     {"CONNECT a:443 HTTP/1.1\r\nHost: a\r\n\r\n", 405},
     {"GET /a/../b HTTP/1.1\r\nHost: a\r\n\r\n", 400},
     {"GET /a/%2E%2e/b HTTP/1.1\r\nHost: a\r\n\r\n", 400},
+    {"GET /a/..%2Fb HTTP/1.1\r\nHost: a\r\n\r\n", 400},
+    {"GET /a%2Fb/%2 HTTP/1.1\r\nHost: a\r\n\r\n", 0},
+    {"GET /a#b HTTP/1.1\r\nHost: a\r\n\r\n", 400},
     {"GET /a/..b/c?x=/../ HTTP/1.1\r\nHost: a\r\n\r\n", 0},
     {"GET /a b HTTP/1.1\r\nHost: a\r\n\r\n", 400},
     /* Smuggling. */
@@ -148,7 +151,7 @@ START_TEST(forwards_requests)
     static const char text[] =
         "POST /a?b HTTP/1.1\r\nhost: Shop.example\r\nConnection: close, X-Hop\r\n"
         "X-Hop: 1\r\nX-Forwarded-For: 6.6.6.6\r\nContent-Length: 3\r\n"
-        "Expect: 100-continue\r\nCookie: a=b\r\n\r\nabc";
+        "X_Real_IP: 6.6.6.6\r\nProxy: evil\r\nExpect: 100-continue\r\nCookie: a=b\r\n\r\nabc";
     const struct http_client client = {.address = "192.0.2.7", .secure = true, .request_id = "1a"};
     struct http_head head;
     struct buf out = BUF_INIT;
@@ -224,10 +227,10 @@ static const struct {
     bool replaces_all;
     const char *target, *result;
 } rewrites[] = {
-    {"/a", NULL, false, "/a/b?c", "/a/b?c"}, {"/a", "/", false, "/a/b?c", "/b?c"},
-    {"/a", "/", false, "/a", "/"},           {"/a/", "/", false, "/a", "/"},
-    {"/a", "/x", false, "/a/b", "/x/b"},     {"/a", "/x/", false, "/a?c", "/x/?c"},
-    {"/a", "/x", true, "/a/b?c", "/x?c"},    {"/", "/x/", false, "/a/b", "/x/a/b"},
+    {"/a", "/", false, "/a/b?c", "/b?c"},  {"/a", "/", false, "/a", "/"},
+    {"/a/", "/", false, "/a", "/"},        {"/a", "/x", false, "/a/b", "/x/b"},
+    {"/a", "/x/", false, "/a?c", "/x/?c"}, {"/a", "/x", true, "/a/b?c", "/x?c"},
+    {"/", "/x/", false, "/a/b", "/x/a/b"},
 };
 
 START_TEST(rewrites_paths)
@@ -289,6 +292,10 @@ static const struct {
     {"other.example", "/any/where", 7},
     {"other.example", "/", -1},
     {"", "/any", 7},
+    {"shop.example", "/both", 9}, /* exact before "/both/" */
+    {"shop.example", "/both/", 8},
+    {"d.example", "/other", 10}, /* its own default */
+    {"d.example", "/any", 7},    /* but any route before that */
 };
 
 START_TEST(finds_routes)
@@ -302,12 +309,41 @@ START_TEST(finds_routes)
         {"*.wild.example", "/", false, 6, NULL, "me", NULL, NULL},
         {"shop.example", "/exact", true, 3, NULL, "me", NULL, NULL},
         {"shop.example", "/twice", false, 4, NULL, "me", NULL, NULL},
+        {"shop.example", "/both/", false, 8, NULL, "me", NULL, NULL},
+        {"shop.example", "/both", true, 9, NULL, "me", NULL, NULL},
+        {"shop.example", "", false, 0, NULL, "me", NULL, NULL},
+        {"d.example", "", false, 10, NULL, "me", NULL, NULL},
         {"shop.example", "/cart/3", false, 0, NULL, "me", &rules, NULL}, /* a canary of nothing */
     };
     size_t count = routes_sort(routes, sizeof(routes) / sizeof(routes[0]));
     const struct route *route =
         routes_find(routes, count, bytes_of(wanted[_i].host), bytes_of(wanted[_i].target));
     ck_assert_int_eq(route != NULL ? (int)route->order : -1, wanted[_i].order);
+}
+END_TEST
+
+static const struct {
+    const char *target, *normal;
+} spellings[] = {
+    {"/a/b?c//%61", "/a/b?c//%61"},
+    {"//a///b/", "/a/b/"},
+    {"/./a/././b/.", "/a/b/"},
+    {"/%61%7e%2E/%2e/b?c", "/a~./b?c"},
+    {"/a%2Fb%20%2561", "/a%2Fb%20%2561"},
+    {"/.well-known/a.", "/.well-known/a."},
+    {"/%6", "/%6"},
+    {"/%zz%00%C1", "/%zz%00%C1"},
+    {"*", "*"},
+    {"/%%32e/%32", "/%%32e/2"},
+};
+
+START_TEST(normalizes_paths)
+{
+    struct buf space = BUF_INIT;
+    struct bytes normal = routes_normalize(bytes_of(spellings[_i].target), &space);
+    ck_assert_uint_eq(normal.size_bytes, strlen(spellings[_i].normal));
+    ck_assert_mem_eq(normal.data, spellings[_i].normal, normal.size_bytes);
+    buf_fini(&space);
 }
 END_TEST
 
@@ -427,6 +463,7 @@ int main(void)
     tcase_add_test(tcase, takes_chunks_apart);
     tcase_add_loop_test(tcase, reads_responses, 0, COUNT(responses));
     tcase_add_loop_test(tcase, finds_routes, 0, COUNT(wanted));
+    tcase_add_loop_test(tcase, normalizes_paths, 0, COUNT(spellings));
     tcase_add_test(tcase, refuses_endless_heads);
     tcase_add_test(tcase, forwards_requests);
     tcase_add_test(tcase, forwards_upgrades);

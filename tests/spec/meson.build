@@ -10,6 +10,7 @@ foreach name, suite : {
     'canary': 'unit',
     'config': 'unit',
     'document': 'unit',
+    'ingress': 'unit',
     'managed': 'unit',
     'mlflow': 'unit',
     'manifests': 'golden',

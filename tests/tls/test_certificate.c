@@ -4,6 +4,7 @@
 #include <check.h>
 #include <openssl/ec.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/x509.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,12 +25,11 @@ static void take(BIO *memory, struct buf *text)
     BIO_free(memory);
 }
 
-/* Signed by itself, until `end_s`. */
-static struct pair make_pair(uint64_t end_s)
+/* Signed by itself, until `end_s`. Takes the key. */
+static struct pair make_pair(EVP_PKEY *key, uint64_t end_s)
 {
     struct pair pair = {BUF_INIT, BUF_INIT};
     BIO *chain = BIO_new(BIO_s_mem()), *text = BIO_new(BIO_s_mem());
-    EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *certificate = X509_new();
     ck_assert(ASN1_TIME_set(X509_getm_notBefore(certificate), (time_t)NOW_S - 1000) != NULL);
     ck_assert(ASN1_TIME_set(X509_getm_notAfter(certificate), (time_t)end_s) != NULL);
@@ -55,10 +55,13 @@ static void expect(const struct buf *chain, const struct buf *key, const char *c
 
 START_TEST(says_why_a_certificate_cannot_be_used)
 {
-    struct pair good = make_pair(NOW_S + 1000), old = make_pair(NOW_S - 10);
+    struct pair good = make_pair(EVP_EC_gen("P-256"), NOW_S + 1000);
+    struct pair old = make_pair(EVP_EC_gen("P-256"), NOW_S - 10);
+    struct pair weak = make_pair(EVP_RSA_gen(1024), NOW_S + 1000);
     struct buf none = BUF_INIT;
     expect(&good.chain, &good.key, NULL);
     expect(&old.chain, &old.key, "expired");
+    expect(&weak.chain, &weak.key, "too weak");
     expect(&good.chain, &old.key, "does not belong");
     expect(&good.key, &good.key, "no certificate");
     expect(&good.chain, &none, "no private key");
@@ -66,6 +69,8 @@ START_TEST(says_why_a_certificate_cannot_be_used)
     buf_fini(&good.key);
     buf_fini(&old.chain);
     buf_fini(&old.key);
+    buf_fini(&weak.chain);
+    buf_fini(&weak.key);
 }
 END_TEST
 

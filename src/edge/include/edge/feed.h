@@ -27,13 +27,15 @@ enum edge_kind {
      * new requests, 0 if it may only finish those that it has. One that is not named any more has
      * ended, or its machine has: nobody waits for it for long. */
     EDGE_BACKEND,
-    /* Key: any text; it names these routes in the counts. Value: u64 order, u8 redirects to https,
+    /* Key: any text; it names these routes in the counts. Value: u64 order,
      * u8 the pods speak HTTP/2, u64 the largest body, u64 milliseconds of silence, text owner, u32
      * the total of the weight (0: this is no canary), u32 weight, u8 mirrors, the texts header, its
-     * value and cookie (proxy/canary.h); then for each route the texts host and path, u8 exact, the
-     * texts backend and replacement ("": none), u8 replaces all of the path (proxy/routes.h). */
+     * value and cookie (proxy/canary.h); then for each route the texts host and path, u8 exact, u8
+     * redirects to https, the texts backend and replacement ("": none), u8 replaces all of the path
+     * (proxy/routes.h). */
     EDGE_ROUTES,
-    /* Key: any text. Value: texts chain and key (PEM), then the host names that it is for. */
+    /* Key: any text. Value: u64 order, texts chain and key (PEM), then the host names that it is
+     * for. Of two for one host, the lower order counts. */
     EDGE_CERTIFICATE,
     /* From the process to the agent: requests since it began. Key: "ROUTES HOST PATH BACKEND".
      * Value: u64 each: by the first digit of the answer's code (0: no answer), by duration, all

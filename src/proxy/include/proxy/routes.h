@@ -13,7 +13,7 @@
 struct route {
     /* Lower case: "www.example.com"; "*.example.com" for any one label; "" for every host. */
     const char *host;
-    const char *path; /* begins with "/" */
+    const char *path; /* begins with "/"; "": a default, for requests that no other route takes */
     bool exact;       /* else the path and what is below it: "/a" is for "/a/b", not for "/ab" */
     uint64_t order;   /* of two equal routes the lower one counts */
     void *target;
@@ -27,11 +27,15 @@ struct route {
 /* Sorts, as routes_find needs it, and gives each route its canary; of several the one with the
  * lowest order. Returns how many routes there are without the canaries, which stand behind them. */
 size_t routes_sort(struct route *routes, size_t count);
+/* Returns the target as routes are compared with it, so that no other spelling of a path leads past
+ * its route: "//a/./%62?c" is "/a/b?c" (RFC 3986 6.2.2). The result is `target` itself, or stands
+ * in `space`. */
+struct bytes routes_normalize(struct bytes target, struct buf *space);
 /* `count`: from routes_sort. `host` may have a port, `target` a query. NULL: none. */
 const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
                                 struct bytes target);
 
-/* What stands in the place of the path that a route has found (NULL: nothing, it stays): of all of
+/* What stands in the place of the path that a route has found: of all of
  * it, or of the part that the route names; the query is kept. "/a" with "/b/": "/a/c?d" is
  * "/b/c?d".
  */

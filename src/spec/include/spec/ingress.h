@@ -20,8 +20,9 @@
 
 struct spec_ingress_route {
     const char *host; /* "*.example.com" for any one label; "" for every host */
-    const char *path; /* begins with "/" */
+    const char *path; /* begins with "/"; "": the default backend, for what no other route takes */
     bool exact;       /* else also what is below it */
+    bool redirects;   /* http to https */
     const char *service, *port;
     /* Stands in the place of the path, or of all of it; "" : the path stays. */
     const char *replacement;
@@ -52,7 +53,6 @@ struct spec_ingress {
     size_t routes_count;
     struct spec_ingress_certificate *certificates;
     size_t certificates_count;
-    bool redirects;          /* http to https */
     bool pods_speak_h2;      /* as gRPC servers do */
     uint64_t body_bytes_max; /* UINT64_MAX: any size */
     uint64_t silence_ms_max;
