@@ -216,17 +216,22 @@ static void complete_port(const struct writing *writing, json_t *port, size_t in
         choose_node_port(writing, port, index);
 }
 
+/* Returns the address that the spec asks for in either of its two fields; "": none. */
+static const char *wanted_address(const json_t *spec)
+{
+    const char *single = field_text(spec, "clusterIP");
+    const char *first = json_string_value(json_array_get(json_object_get(spec, "clusterIPs"), 0));
+    return single[0] == '\0' && first != NULL ? first : single;
+}
+
 static void complete_address(const struct writing *writing, bool external)
 {
-    const char *given = field_text(writing->spec, "clusterIP");
+    const char *given = wanted_address(writing->spec);
     json_t *stored = field_at(writing->stored, "clusterIP");
     json_t *shown = NULL;
-    if (given[0] == '\0')
-        given = json_string_value(json_array_get(json_object_get(writing->spec, "clusterIPs"), 0));
     if (writing->current != NULL && writing->current->cluster_ip != 0)
         shown = address_text(writing->current->cluster_ip);
-    bool same = given == NULL || given[0] == '\0' ||
-                (shown != NULL && strcmp(given, json_string_value(shown)) == 0);
+    bool same = given[0] == '\0' || (shown != NULL && strcmp(given, json_string_value(shown)) == 0);
     json_decref(shown);
     if (!same)
         return;
@@ -261,28 +266,48 @@ static bool is_another(const struct writing *writing, const struct service *othe
 }
 
 static bool refuse(struct api_connection *connection, const char *field, const char *value,
-                   const struct service *other)
+                   const char *owner_namespace, const char *owner_name)
 {
     json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
                                "another Service has it", "field", field);
     respond_failure(connection, 422, "Invalid", causes,
                     "%s: %s belongs to Service %s/%s; leave it out and a free one is chosen", field,
-                    value, other->namespace_name, other->name);
+                    value, owner_namespace, owner_name);
     return false;
 }
 
 static bool check_address(struct api_connection *connection, const struct writing *writing)
 {
-    const char *text = field_text(writing->spec, "clusterIP");
+    const char *text = wanted_address(writing->spec);
     struct address address;
     struct error ignored = ERROR_INIT;
     if (address_parse(text, 0, &address, &ignored) < 0 || !address_is_ipv4(&address))
         return true; /* None, or wrong, which is told by others */
-    const uint8_t *ip = address.ip + 12;
-    const struct service *other =
-        services_at(writing->services, (uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 |
-                                           (uint32_t)ip[2] << 8 | (uint32_t)ip[3]);
-    return !is_another(writing, other) || refuse(connection, "spec.clusterIP", text, other);
+    /* A Service that has lost its stored address to another one can still be changed. */
+    if (strcmp(text, field_text(writing->stored, "clusterIP")) == 0)
+        return true;
+    const uint8_t *bytes = address.ip + 12;
+    uint32_t ip =
+        (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
+    if (ip == SPEC_API_SERVICE_IP)
+        return refuse(connection, "spec.clusterIP", text, SPEC_API_SERVICE_NAMESPACE,
+                      SPEC_API_SERVICE_NAME);
+    const struct service *other = services_at(writing->services, ip);
+    return !is_another(writing, other) ||
+           refuse(connection, "spec.clusterIP", text, other->namespace_name, other->name);
+}
+
+static bool check_name(struct api_connection *connection, const struct writing *writing)
+{
+    if (!spec_service_is_api(writing->namespace_name, writing->name))
+        return true;
+    json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
+                               "a built-in Service has it", "field", "metadata.name");
+    respond_failure(connection, 422, "Invalid", causes,
+                    "metadata.name: Service %s/%s is built in and leads to the API; leave it out "
+                    "or choose another name",
+                    writing->namespace_name, writing->name);
+    return false;
 }
 
 static bool check_ports(struct api_connection *connection, const struct writing *writing)
@@ -302,7 +327,7 @@ static bool check_ports(struct api_connection *connection, const struct writing 
             (void)snprintf(field, sizeof(field), "spec.ports[%zu].nodePort", i);
             (void)snprintf(value, sizeof(value), "%lld", (long long)numbers[j]);
             if (is_another(writing, other) && j == 0)
-                return refuse(connection, field, value, other);
+                return refuse(connection, field, value, other->namespace_name, other->name);
             if (!is_another(writing, other))
                 continue;
             struct buf warning = BUF_INIT;
@@ -344,6 +369,8 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
                               .spec = json_object_get(json, "spec")};
     if (!json_is_object(writing.spec) || name[0] == '\0')
         return true; /* which is told by others */
+    if (!check_name(connection, &writing))
+        return false;
     json_t *stored = stored_spec(connection->api, path, name);
     writing.stored = stored;
     writing.current =

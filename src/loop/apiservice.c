@@ -52,9 +52,9 @@ const struct service *apiservice_make(const struct agent *agent, struct arena *a
                                                   .port = APISERVICE_PORT,
                                                   .target_name = "",
                                                   .app_protocol = ""};
-    static const struct spec_service spec = {.namespace_name = APISERVICE_NAMESPACE,
-                                             .name = APISERVICE_NAME,
-                                             .cluster_ip = APISERVICE_IP,
+    static const struct spec_service spec = {.namespace_name = SPEC_API_SERVICE_NAMESPACE,
+                                             .name = SPEC_API_SERVICE_NAME,
+                                             .cluster_ip = SPEC_API_SERVICE_IP,
                                              .external_name = "",
                                              .ports = &port,
                                              .ports_count = 1};
@@ -67,7 +67,7 @@ const struct service *apiservice_make(const struct agent *agent, struct arena *a
     *service = (struct service){.spec = &spec,
                                 .namespace_name = spec.namespace_name,
                                 .name = spec.name,
-                                .cluster_ip = APISERVICE_IP,
+                                .cluster_ip = SPEC_API_SERVICE_IP,
                                 .node_ports = &none,
                                 .balancer_ports = &none,
                                 .endpoints = gathering.endpoints,

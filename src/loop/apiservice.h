@@ -1,7 +1,7 @@
 /*
  * The Service "kubernetes" in the namespace default, which nobody makes: its address and name lead
  * pods to the API of any living member, so they reach it while the agent of their own machine
- * restarts.
+ * restarts. spec/service.h has its name and address.
  */
 #ifndef SHOAL_LOOP_APISERVICE_H
 #define SHOAL_LOOP_APISERVICE_H
@@ -10,11 +10,7 @@
 #include "base/arena.h"
 #include "service/service.h"
 
-#define APISERVICE_NAMESPACE "default"
-#define APISERVICE_NAME      "kubernetes"
-#define APISERVICE_IP        (SPEC_SERVICE_NETWORK + 1) /* as in most Kubernetes clusters */
-#define APISERVICE_IP_TEXT   "10.96.0.1"
-#define APISERVICE_PORT      443
+#define APISERVICE_PORT 443
 
 /* Its `revision` is a hash of the endpoints. Lives in `arena`. */
 const struct service *apiservice_make(const struct agent *agent, struct arena *arena);

@@ -213,7 +213,8 @@ static bool mark_changes(struct edge *edge)
     if (edge->services_stale ||
         !services_each_changed(services, edge->seen_revision, mark_service, edge)) {
         services_each(services, NULL, mark_service, edge);
-        edge_mirror_mark(edge->mirror, SERVICE_PREFIX APISERVICE_NAMESPACE "/" APISERVICE_NAME);
+        edge_mirror_mark(edge->mirror,
+                         SERVICE_PREFIX SPEC_API_SERVICE_NAMESPACE "/" SPEC_API_SERVICE_NAME);
     }
     edge->services_stale = false;
     edge->seen_revision = services_revision(services);
@@ -243,7 +244,7 @@ static void put_entries(struct edge *edge, const char *object, struct buf *frame
         services_find(brain_services(edge->agent->brain), namespace_name, slash + 1);
     if (service != NULL)
         edge_entries_of_service(service, edge->serves_http, frames);
-    else if (strcmp(name, APISERVICE_NAMESPACE "/" APISERVICE_NAME) == 0)
+    else if (strcmp(name, SPEC_API_SERVICE_NAMESPACE "/" SPEC_API_SERVICE_NAME) == 0)
         put_api(edge, frames);
 }
 

@@ -125,7 +125,7 @@ static void add_variables(struct podspec *podspec, struct spec_container *contai
 {
     static const struct {
         const char *name, *value;
-    } variables[] = {{"KUBERNETES_SERVICE_HOST", APISERVICE_IP_TEXT},
+    } variables[] = {{"KUBERNETES_SERVICE_HOST", SPEC_API_SERVICE_IP_TEXT},
                      {"KUBERNETES_SERVICE_PORT", "443"},
                      {"KUBERNETES_SERVICE_PORT_HTTPS", "443"}};
     const size_t count = sizeof(variables) / sizeof(variables[0]);

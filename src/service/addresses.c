@@ -2,7 +2,8 @@
  * Virtual addresses and ports of the machines are chosen by whoever takes the write, so on two
  * sides of a partition two Services can get the same. The older one keeps it (decided alike on all
  * peers, by creation time and uid); the other gets one that is free (docs/adr/0035). Ports 80 and
- * 443 are given in the same way to the Ingresses, which are as old as the oldest of them.
+ * 443 are given in the same way to the Ingresses, which are as old as the oldest of them. The
+ * API's address is always taken.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -117,22 +118,30 @@ static void grant(const struct wish *wish, uint32_t what)
         *wish->port = (uint16_t)what;
 }
 
-/* `wishes` are sorted: of those for the same, the first is the oldest. */
+/* Returns true if the API or an older Service has what this wish asks for. `wishes` are sorted: of
+ * those for the same, the first is the oldest. */
+static bool is_taken(const struct wish *wishes, size_t index)
+{
+    const struct wish *wish = &wishes[index];
+    return (wish->kind == WISH_ADDRESS && wish->what == SPEC_API_SERVICE_IP) ||
+           (index > 0 && is_same(&wishes[index - 1], wish));
+}
+
 static void grant_all(const struct services *services, const struct wish *wishes, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        bool taken = (i > 0 && is_same(&wishes[i - 1], &wishes[i])) ||
-                     (wishes[i].kind == WISH_PORT &&
-                      services_ingresses_keep(services, wishes[i].entry, wishes[i].protocol,
-                                              wishes[i].what));
+        bool taken =
+            is_taken(wishes, i) || (wishes[i].kind == WISH_PORT &&
+                                    services_ingresses_keep(services, wishes[i].entry,
+                                                            wishes[i].protocol, wishes[i].what));
         *wishes[i].taken |= taken;
         if (!taken)
             grant(&wishes[i], wishes[i].what);
     }
-    for (size_t i = 1; i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const struct wish *wish = &wishes[i];
         const char *namespace_name = wish->entry->namespace_name, *name = wish->entry->name;
-        if (!is_same(&wishes[i - 1], wish) || !wish->replaced)
+        if (!is_taken(wishes, i) || !wish->replaced)
             continue;
         grant(wish, wish->kind == WISH_ADDRESS
                         ? services_choose_address(services, namespace_name, name)

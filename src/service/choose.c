@@ -10,6 +10,9 @@
 #define ADDRESSES_COUNT ((UINT32_C(1) << (32 - SPEC_SERVICE_PREFIX_BITS)) - ADDRESSES_KEPT - 1)
 #define PORTS_COUNT     (SPEC_NODE_PORT_MAX - SPEC_NODE_PORT_MIN + 1u)
 
+_Static_assert(SPEC_API_SERVICE_IP < SPEC_SERVICE_NETWORK + ADDRESSES_KEPT,
+               "the API's address is never chosen");
+
 static uint64_t hash_of(const char *namespace_name, const char *name)
 {
     return hash64(name, strlen(name), hash64(namespace_name, strlen(namespace_name), 0));

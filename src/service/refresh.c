@@ -198,6 +198,9 @@ static void read_object(struct services *services, const struct store *store, co
                               object != NULL ? object->body : (struct bytes){.data = NULL});
         return;
     }
+    /* The API refuses this name, but an older version or a Job's controller may have stored it. */
+    if (spec_service_is_api(parsed.namespace_name, parsed.name))
+        return;
     if (object != NULL && spec_service_decode(object->body, &spec, &ignored) == 0) {
         services_put(services, &spec, object->uid, object->created_wall_ms);
         return;

@@ -7,6 +7,12 @@
 #include "decode.h"
 #include "json.h"
 
+bool spec_service_is_api(const char *namespace_name, const char *name)
+{
+    return strcmp(namespace_name, SPEC_API_SERVICE_NAMESPACE) == 0 &&
+           strcmp(name, SPEC_API_SERVICE_NAME) == 0;
+}
+
 static uint32_t decode_address(struct spec_decoder *decoder, const char *text)
 {
     struct address address;

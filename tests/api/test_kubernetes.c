@@ -321,6 +321,25 @@ START_TEST(an_older_version_is_translated)
 }
 END_TEST
 
+#define SERVICES "/api/v1/namespaces/default/services"
+#define SERVICE(name, address)                                                                     \
+    "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"" name "\"},"            \
+    "\"spec\":{" address "\"ports\":[{\"port\":443}]}}"
+
+START_TEST(the_name_and_address_of_the_api_are_refused)
+{
+    again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"10.96.0.1\","), 422);
+    ck_assert_ptr_nonnull(strstr(answer.text, "10.96.0.1 belongs to Service default/kubernetes"));
+    again("POST", SERVICES, SERVICE("a", "\"clusterIPs\":[\"10.96.0.1\"],"), 422);
+    again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"::ffff:10.96.0.1\","), 422);
+    again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"10.96.0.2\","), 201);
+    again("POST", SERVICES, SERVICE("b", "\"clusterIPs\":[\"10.96.0.2\"],"), 422);
+    again("POST", SERVICES, SERVICE("kubernetes", ""), 422);
+    ck_assert_ptr_nonnull(strstr(answer.text, "is built in"));
+    again("POST", "/api/v1/namespaces/kube-system/services", SERVICE("kubernetes", ""), 201);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api: kubernetes");
@@ -337,6 +356,7 @@ int main(void)
     tcase_add_test(tcase, what_the_url_says_need_not_be_in_the_body);
     tcase_add_test(tcase, a_deletion_has_preconditions);
     tcase_add_test(tcase, an_older_version_is_translated);
+    tcase_add_test(tcase, the_name_and_address_of_the_api_are_refused);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -225,6 +225,32 @@ START_TEST(older_service_keeps_address_and_port)
 }
 END_TEST
 
+/* The API refuses such Services, but an older version may have stored them. */
+START_TEST(no_service_gets_the_address_of_the_api)
+{
+    static const char spec[] = "'clusterIP':'10.96.0.1','ports':[{'port':443}]";
+    struct world world = begin();
+    put_service(&world, "old", 1, 10, spec);
+    put_service(&world, "young", 2, 20, spec);
+    ck_assert_ptr_null(services_at(look(&world), SPEC_API_SERVICE_IP));
+    const struct service *old = services_find(world.services, "default", "old");
+    const struct service *young = services_find(world.services, "default", "young");
+    ck_assert(old->address_taken && young->address_taken);
+    ck_assert(old->cluster_ip >> 20 == 0x0a6 && young->cluster_ip >> 20 == 0x0a6);
+    ck_assert_uint_ne(old->cluster_ip, young->cluster_ip);
+    end(&world);
+}
+END_TEST
+
+START_TEST(no_service_gets_the_name_of_the_api)
+{
+    struct world world = begin();
+    put_service(&world, "kubernetes", 1, 10, "'clusterIP':'None','selector':{'app':'web'}");
+    ck_assert_ptr_null(services_find(look(&world), "default", "kubernetes"));
+    end(&world);
+}
+END_TEST
+
 #define INGRESS_KEY "ingresses.networking.k8s.io/default/a"
 
 static void put_ingress(struct world *world, uint64_t ms, const char *class_name)
@@ -431,6 +457,8 @@ int main(void)
     tcase_add_test(tcase, addresses_beside_pods);
     tcase_add_test(tcase, changes_are_told_once);
     tcase_add_test(tcase, older_service_keeps_address_and_port);
+    tcase_add_test(tcase, no_service_gets_the_address_of_the_api);
+    tcase_add_test(tcase, no_service_gets_the_name_of_the_api);
     tcase_add_test(tcase, ingresses_and_older_services_keep_their_ports);
     tcase_add_test(tcase, an_ingress_of_another_controller_has_no_port);
     tcase_add_test(tcase, it_says_why_nobody_answers);

@@ -46,7 +46,7 @@ struct service {
     const char *name;
     uint8_t uid[16];
     /* The virtual address, host order; 0: headless, or an external name. `address_taken`: it is not
-     * the one of the spec, which an older Service has. */
+     * the one of the spec, which an older Service or the API has. */
     uint32_t cluster_ip;
     bool address_taken;
     /* For each port: where the machines listen for it, host order; 0: nowhere. `balancer_ports` are
@@ -64,7 +64,8 @@ struct service {
 
 struct services;
 
-/* NULL: there is none of this name. O(log n). */
+/* NULL: there is none of this name. A stored Service with the name of the API's is never in the
+ * table. O(log n). */
 const struct service *services_find(const struct services *services, const char *namespace_name,
                                     const char *name);
 typedef bool (*service_visit)(void *context, const struct service *service); /* false to stop */

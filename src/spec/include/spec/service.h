@@ -20,6 +20,16 @@
 #define SPEC_NODE_PORT_MAX       32767
 #define SPEC_SERVICE_PORTS_MAX   100
 
+/* The built-in Service that leads to the API. Pods send their tokens there, so no stored Service
+ * may have its name or address. The address is the one that most Kubernetes clusters use. */
+#define SPEC_API_SERVICE_NAMESPACE "default"
+#define SPEC_API_SERVICE_NAME      "kubernetes"
+#define SPEC_API_SERVICE_IP        (SPEC_SERVICE_NETWORK + 1)
+#define SPEC_API_SERVICE_IP_TEXT   "10.96.0.1"
+
+/* Returns true if these are the namespace and name of the API's Service. */
+bool spec_service_is_api(const char *namespace_name, const char *name);
+
 enum spec_service_type {
     SPEC_SERVICE_CLUSTER_IP = 0,
     SPEC_SERVICE_NODE_PORT,
