@@ -112,3 +112,25 @@ bool dns_name_join(const struct dns_name *name, size_t count, const struct dns_n
     *ret_name = joined;
     return true;
 }
+
+bool dns_name_dashed_address(const struct dns_name *name, uint8_t ret_address[static 4])
+{
+    const uint8_t *at = name->data + 1, *end = at + name->data[0];
+    uint8_t address[4];
+    for (size_t i = 0; i < sizeof(address); i++) {
+        if (i > 0 && (at == end || *at++ != '-'))
+            return false;
+        const uint8_t *first = at;
+        unsigned number = 0;
+        while (at < end && *at >= '0' && *at <= '9' && number <= UINT8_MAX)
+            number = 10 * number + (unsigned)(*at++ - '0');
+        /* Some read a leading zero as octal, so CoreDNS refuses it, too. */
+        if (at == first || number > UINT8_MAX || (*first == '0' && at > first + 1))
+            return false;
+        address[i] = (uint8_t)number;
+    }
+    if (at != end)
+        return false;
+    memcpy(ret_address, address, sizeof(address));
+    return true;
+}

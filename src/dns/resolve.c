@@ -142,7 +142,41 @@ static bool leads_outside(const struct dns_zone *zone, const struct dns_domains 
     return false;
 }
 
-/* Answers for `name`, which is in the zone; `query` may have asked for an alias of it. */
+/* The one A record of a pod's name, in the zone's form. */
+struct pod_record {
+    uint8_t head[4], address[4];
+};
+
+/* Returns true for "10-1-0-3.NAMESPACE.pod.cluster.local". The name exists whether or not a pod has
+ * that address (Kubernetes DNS specification 2.6). */
+static bool find_pod(const struct dns_domains *domains, const struct dns_name *name,
+                     struct pod_record *ret_record)
+{
+    static const struct dns_name pod = {.size_bytes = 5, .data = "\3pod"};
+    struct dns_name pods, rest;
+    struct pod_record record = {.head = {0, DNS_TYPE_A, 0, sizeof(record.address)}};
+    if (!dns_name_dashed_address(name, record.address) ||
+        !dns_name_join(&pod, 1, &domains->cluster, &pods))
+        return false;
+    dns_name_parent(name, 2, &rest);
+    if (!dns_name_equal(&rest, &pods))
+        return false;
+    *ret_record = record;
+    return true;
+}
+
+/* Finds the records of a name in the zone, or of a pod's name. The second kind lies in `storage`.
+ */
+static bool find(const struct dns_zone *zone, const struct dns_domains *domains,
+                 const struct dns_name *name, struct pod_record *storage, struct bytes *ret_records)
+{
+    if (!find_pod(domains, name, storage))
+        return dns_zone_find(zone, name, ret_records);
+    *ret_records = (struct bytes){(const uint8_t *)storage, sizeof(*storage)};
+    return true;
+}
+
+/* Answers for `name`, which `find` knows; `query` may have asked for an alias of it. */
 static bool answer_here(const struct dns_zone *zone, const struct dns_domains *domains,
                         const struct dns_query *query, const struct dns_name *name,
                         size_t bytes_max, struct buf *out, struct dns_plan *ret_plan)
@@ -150,6 +184,7 @@ static bool answer_here(const struct dns_zone *zone, const struct dns_domains *d
     struct dns_reply reply;
     struct dns_name at = *name, target;
     struct bytes records = {0};
+    struct pod_record pod;
     if (leads_outside(zone, domains, name, query->type, &target)) {
         *ret_plan = (struct dns_plan){.kind = DNS_PLAN_ALIAS, .names[0] = target, .names_count = 1};
         return false;
@@ -161,7 +196,7 @@ static bool answer_here(const struct dns_zone *zone, const struct dns_domains *d
         dns_reply_add(&reply, DNS_ANSWER, &at, DNS_TYPE_CNAME, DNS_TTL_S, data_of(&target));
         at = target;
     }
-    if (!dns_zone_find(zone, &at, &records) ||
+    if (!find(zone, domains, &at, &pod, &records) ||
         add_records(&reply, DNS_ANSWER, &at, query->type, records) == 0)
         add_soa(&reply, domains);
     else if (query->type == DNS_TYPE_SRV)
@@ -241,9 +276,11 @@ static bool search(const struct dns_zone *zone, const struct dns_domains *domain
     const struct dns_name *const here[] = {&domains->services, &domains->cluster, &root};
     struct dns_name name;
     struct bytes ignored;
+    struct pod_record pod;
     for (size_t i = 0; i < sizeof(here) / sizeof(here[0]); i++)
         if (dns_name_join(&query->name, labels, here[i], &name) &&
-            dns_name_is_below(&name, &domains->cluster) && dns_zone_find(zone, &name, &ignored))
+            dns_name_is_below(&name, &domains->cluster) &&
+            find(zone, domains, &name, &pod, &ignored))
             return answer_here(zone, domains, query, &name, bytes_max, out, ret_plan);
     return search_outside(domains, query, labels, true, bytes_max, out, ret_plan);
 }
@@ -253,10 +290,11 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
                  struct dns_plan *ret_plan)
 {
     struct bytes records;
+    struct pod_record pod;
     size_t labels;
     bool is_ours = dns_name_is_below(&query->name, &domains->cluster);
     /* Ancestors of ours ("arpa") are in the zone, too, but without records. */
-    if (dns_zone_find(zone, &query->name, &records) && (is_ours || records.size_bytes > 0))
+    if (find(zone, domains, &query->name, &pod, &records) && (is_ours || records.size_bytes > 0))
         return answer_here(zone, domains, query, &query->name, bytes_max, out, ret_plan);
     if (!is_ours) {
         *ret_plan =

@@ -75,10 +75,25 @@ static bool name_of_pod(const struct service_endpoint *endpoint, const struct dn
     return name_below(endpoint->hostname[0] != '\0' ? endpoint->hostname : text, service, ret_name);
 }
 
+/* Appends an SRV record for each of the ports, named or not, but once for TCP and UDP of one
+ * number. CoreDNS answers these at the Service's own name, and programs find their peers by them.
+ */
+static void put_servers(struct buf *records, const uint16_t *ports, size_t ports_count,
+                        const struct dns_name *host)
+{
+    for (size_t i = 0; i < ports_count && records->size_bytes < DNS_RECORDS_BYTES_MAX; i++) {
+        size_t first = 0;
+        while (ports[first] != ports[i])
+            first++;
+        if (ports[i] != 0 && first == i)
+            put_server(records, ports[i], host);
+    }
+}
+
 static void send_pods(const struct service *service, const struct dns_name *name,
                       struct buf *frames)
 {
-    struct buf own = BUF_INIT, all = BUF_INIT;
+    struct buf own = BUF_INIT, all = BUF_INIT, servers = BUF_INIT;
     struct dns_name pod;
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
@@ -90,12 +105,15 @@ static void send_pods(const struct service *service, const struct dns_name *name
         buf_clear(&own);
         put_address(&own, endpoint->ip);
         send_name(&pod, &own, frames);
-        if (endpoint->hostname[0] != '\0')
-            send_pointer(endpoint->ip, &pod, frames);
+        send_pointer(endpoint->ip, &pod, frames);
+        put_servers(&servers, endpoint->ports, service->spec->ports_count, &pod);
     }
+    /* Addresses come first, because send_name drops the records that do not fit. */
+    buf_append(&all, servers.data, servers.size_bytes);
     send_name(name, &all, frames);
     buf_fini(&own);
     buf_fini(&all);
+    buf_fini(&servers);
 }
 
 /* "_http._tcp.web.default.svc.cluster.local": where the port of that name is. */
@@ -125,7 +143,12 @@ static void send_address(const struct service *service, const struct dns_name *n
                          struct buf *frames)
 {
     struct buf records = BUF_INIT;
+    uint16_t ports[SPEC_SERVICE_PORTS_MAX];
+    ASSERT(service->spec->ports_count <= SPEC_SERVICE_PORTS_MAX);
+    for (size_t i = 0; i < service->spec->ports_count; i++)
+        ports[i] = service->spec->ports[i].port;
     put_address(&records, service->cluster_ip);
+    put_servers(&records, ports, service->spec->ports_count, name);
     send_name(name, &records, frames);
     send_pointer(service->cluster_ip, name, frames);
     buf_fini(&records);

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/tree.h"
 #include "edge/feed.h"
+#include "edge_pointers.h"
 
 struct object {
     RB_ENTRY(object) node;
@@ -31,7 +32,8 @@ TAILQ_HEAD(object_queue, object);
 struct edge_mirror {
     struct objects objects;
     struct object_queue marked;
-    struct object *next; /* of edge_mirror_repeat */
+    struct object *next;            /* of edge_mirror_repeat */
+    struct edge_pointers *pointers; /* of the frames of all objects */
 };
 
 struct edge_mirror *edge_mirror_new(void)
@@ -39,6 +41,7 @@ struct edge_mirror *edge_mirror_new(void)
     struct edge_mirror *mirror = MEM_NEW(struct edge_mirror);
     RB_INIT(&mirror->objects);
     TAILQ_INIT(&mirror->marked);
+    mirror->pointers = edge_pointers_new();
     return mirror;
 }
 
@@ -57,6 +60,7 @@ void edge_mirror_free(struct edge_mirror *mirror)
 {
     if (mirror == NULL)
         return;
+    edge_pointers_free(mirror->pointers);
     while (!RB_EMPTY(&mirror->objects))
         drop(mirror, RB_ROOT(&mirror->objects));
     mem_free(mirror);
@@ -119,7 +123,24 @@ static int compare_told(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
-static void put_changes(const struct buf *old, const struct buf *frames, struct buf *changes)
+/* Appends the entry. A reverse name gets the best value that any object has for it. */
+static void put_entry(struct edge_mirror *mirror, const struct edge_frame *frame, struct buf *out)
+{
+    edge_put(out, frame->kind, frame->key, edge_pointers_choose(mirror->pointers, frame));
+}
+
+static void replace_pointers(struct edge_mirror *mirror, const struct buf *old,
+                             const struct buf *frames)
+{
+    struct edge_frame frame;
+    for (size_t at = 0; next_frame(old, &at, &frame);)
+        edge_pointers_remove(mirror->pointers, &frame);
+    for (size_t at = 0; next_frame(frames, &at, &frame);)
+        edge_pointers_add(mirror->pointers, &frame);
+}
+
+static void put_changes(struct edge_mirror *mirror, const struct buf *old, const struct buf *frames,
+                        struct buf *changes)
 {
     struct told *told = NULL;
     size_t count = 0, capacity = 0;
@@ -138,11 +159,13 @@ static void put_changes(const struct buf *old, const struct buf *frames, struct 
         if (found != NULL)
             found->repeated = true;
         if (found == NULL || found->value != value_of(&frame))
-            edge_put(changes, frame.kind, frame.key, frame.value);
+            put_entry(mirror, &frame, changes);
     }
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        const struct edge_frame gone = {.kind = told[i].frame.kind, .key = told[i].frame.key};
         if (!told[i].repeated)
-            edge_put(changes, told[i].frame.kind, told[i].frame.key, (struct bytes){0});
+            put_entry(mirror, &gone, changes);
+    }
     mem_free(told);
 }
 
@@ -151,7 +174,8 @@ void edge_mirror_set(struct edge_mirror *mirror, const char *name, struct buf *f
 {
     struct object *object = TAILQ_FIRST(&mirror->marked);
     ASSERT(object != NULL && strcmp(object->name, name) == 0);
-    put_changes(&object->frames, frames, changes);
+    replace_pointers(mirror, &object->frames, frames);
+    put_changes(mirror, &object->frames, frames, changes);
     buf_fini(&object->frames);
     object->frames = *frames;
     *frames = BUF_INIT;
@@ -180,9 +204,11 @@ void edge_mirror_rewind(struct edge_mirror *mirror)
 bool edge_mirror_repeat(struct edge_mirror *mirror, struct buf *frames)
 {
     const struct object *object = mirror->next;
+    struct edge_frame frame;
     if (object == NULL)
         return false;
-    buf_append(frames, object->frames.data, object->frames.size_bytes);
+    for (size_t at = 0; next_frame(&object->frames, &at, &frame);)
+        put_entry(mirror, &frame, frames);
     mirror->next = RB_NEXT(objects, &mirror->objects, mirror->next);
     return true;
 }

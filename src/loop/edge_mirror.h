@@ -1,6 +1,7 @@
 /*
  * What the edge process has been told, object by object, so that a change sends only what differs
- * and a new process can be told all of it. Pure.
+ * and a new process can be told all of it. Only reverse names may belong to several objects
+ * (edge_pointers.h). Pure.
  */
 #ifndef SHOAL_LOOP_EDGE_MIRROR_H
 #define SHOAL_LOOP_EDGE_MIRROR_H

@@ -19,7 +19,7 @@ spec:
         - |
           mkdir -p /www/cgi-bin
           printf '#!/bin/sh\necho; wget -qO- "http://$QUERY_STRING" 2>&1\n' >/www/cgi-bin/get
-          printf '#!/bin/sh\necho; nslookup $QUERY_STRING 2>&1\n' >/www/cgi-bin/find
+          printf '#!/bin/sh\necho; nslookup $(echo $QUERY_STRING | tr + " ") 2>&1\n' >/www/cgi-bin/find
           chmod +x /www/cgi-bin/*
           exec httpd -f -p 8080 -h /www
 YAML
@@ -55,6 +55,8 @@ YAML
     expect_soon 5 "the Service's name leads to its pod" eval '[[ $(asked get web:8080/) == *"version 1"* ]]'
     expect_match "the pod's own name" "$ip" "$(asked find first.web.default.svc.cluster.local)"
     expect_match "the name of its address" 'first.web.default.svc.cluster.local' "$(asked find "$ip")"
+    expect_match "its ports" 'service = 0 100 8080 first.web' "$(asked find -type=SRV+web.default.svc.cluster.local)"
+    expect_match "its address as a name" 'version 1' "$(asked get "${ip//./-}.default.pod.cluster.local:8080/")"
     expect_match "a name that nobody has" NXDOMAIN "$(asked find nobody.default.svc.cluster.local)"
 
     # Without the agent of its machine it finds them all the same.

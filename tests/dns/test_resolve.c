@@ -202,6 +202,21 @@ static const struct {
     {"www.example.com.shop.svc.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
     {"nobody.back.svc.cluster.local.shop.svc.cluster.local", DNS_TYPE_A,
      "search nobody.back.svc.cluster.local.corp.example"},
+    /* The name of a pod is its address; a pod's search list finds it, too. */
+    {"10-1-0-255.shop.pod.cluster.local", DNS_TYPE_A,
+     "0; 10-1-0-255.shop.pod.cluster.local A 10.1.0.255"},
+    {"10-1-0-3.shop.pod.cluster.local", DNS_TYPE_AAAA, "0; cluster.local SOA"},
+    {"10-1-0-3.back.pod.cluster.local.shop.svc.cluster.local", DNS_TYPE_A,
+     "0; 10-1-0-3.back.pod.cluster.local.shop.svc.cluster.local CNAME "
+     "10-1-0-3.back.pod.cluster.local; 10-1-0-3.back.pod.cluster.local A 10.1.0.3"},
+    {"10-1-0-256.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
+    {"10-1-0-03.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
+    {"10-1-0.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
+    {"10-1--3.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
+    {"10-1-0-3-4.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
+    {"10-1-0-3.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
+    {"10-1-0-3.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
+    {"10-1-0-3.shop.pod.example.com", DNS_TYPE_A, "relay 10-1-0-3.shop.pod.example.com"},
     /* The last try for "nas". */
     {"nas.cluster.local", DNS_TYPE_A, "search nas.corp.example"},
     /* Not a first try: a pod that is not there yet. */

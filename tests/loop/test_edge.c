@@ -108,7 +108,8 @@ START_TEST(names_pods_of_a_headless_service)
                    "db-0.db.shop.svc.cluster.local 1/4\n"
                    "2.0.1.10.in-addr.arpa 12/32\n"
                    "10-1-0-3.db.shop.svc.cluster.local 1/4\n"
-                   "db.shop.svc.cluster.local 1/4 1/4\n"
+                   "3.0.1.10.in-addr.arpa 12/36\n"
+                   "db.shop.svc.cluster.local 1/4 1/4 33/38 33/42\n"
                    "_http._tcp.db.shop.svc.cluster.local 33/38 33/42\n"
                    "shop/db:80 3\n"
                    "shop/db:http 3\n");
@@ -126,7 +127,7 @@ START_TEST(names_the_address_of_a_service)
                               .endpoints_count = 1};
     /* One that is about to stop is better than none. */
     expect_entries(&service, true,
-                   "web.shop.svc.cluster.local 1/4\n"
+                   "web.shop.svc.cluster.local 1/4 33/34\n"
                    "1.0.96.10.in-addr.arpa 12/28\n"
                    "_http._tcp.web.shop.svc.cluster.local 33/34\n"
                    "shop/web:80 1\n"
@@ -134,6 +135,30 @@ START_TEST(names_the_address_of_a_service)
     service.cluster_ip = 0; /* another Service has it */
     service.endpoints_count = 0;
     expect_entries(&service, false, "");
+}
+END_TEST
+
+/* TCP and UDP of one number are one server. A port that the pod lacks is none. */
+START_TEST(names_each_server_once)
+{
+    static const struct spec_service_port unnamed[] = {
+        {.name = "", .protocol = SPEC_PROTOCOL_TCP, .port = 53},
+        {.name = "", .protocol = SPEC_PROTOCOL_UDP, .port = 53},
+        {.name = "", .port = 80},
+        {.name = "", .port = 81}};
+    static const uint16_t numbers[] = {5353, 5353, 0, 8081};
+    const struct service_endpoint pod = {
+        .ip = IP(10, 1, 0, 2), .hostname = "db-0", .ready = true, .ports = numbers};
+    const struct spec_service spec = {.headless = true, .ports = unnamed, .ports_count = 4};
+    const struct service service = {.spec = &spec,
+                                    .namespace_name = "shop",
+                                    .name = "db",
+                                    .endpoints = &pod,
+                                    .endpoints_count = 1};
+    expect_entries(&service, false,
+                   "db-0.db.shop.svc.cluster.local 1/4\n"
+                   "2.0.1.10.in-addr.arpa 12/32\n"
+                   "db.shop.svc.cluster.local 1/4 33/38 33/38\n");
 }
 END_TEST
 
@@ -182,6 +207,64 @@ START_TEST(mirror_tells_changes_and_repeats_all)
     expect_same(&changes, &expected);
     buf_fini(&changes);
     buf_fini(&expected);
+    edge_mirror_free(mirror);
+}
+END_TEST
+
+/* Expects the last reverse name in `frames` to have these records, as `describe` writes them. */
+static void expect_pointer(struct buf *frames, const char *expected)
+{
+    static const char suffix[] = ".in-addr.arpa";
+    struct buf text = BUF_INIT;
+    describe(frames, &text);
+    const char *last = strstr(buf_text(&text), suffix);
+    ck_assert_ptr_nonnull(last);
+    for (const char *at = last; at != NULL; at = strstr(at + 1, suffix))
+        last = at;
+    last += strlen(suffix);
+    ck_assert_msg(strncmp(last, expected, strlen(expected)) == 0, "%s", buf_text(&text));
+    buf_fini(&text);
+    buf_clear(frames);
+}
+
+/* Gives the headless Service `name` one pod at 10.1.0.2; none if `hostname` is NULL. */
+static void set_headless(struct edge_mirror *mirror, const char *name, const char *hostname,
+                         struct buf *changes)
+{
+    const struct spec_service spec = {.headless = true};
+    const struct service_endpoint pod = {
+        .ip = IP(10, 1, 0, 2), .hostname = hostname, .ready = true};
+    const struct service service = {.spec = &spec,
+                                    .namespace_name = "shop",
+                                    .name = name,
+                                    .endpoints = &pod,
+                                    .endpoints_count = hostname != NULL};
+    struct buf frames = BUF_INIT;
+    edge_entries_of_service(&service, false, &frames);
+    edge_mirror_mark(mirror, name);
+    edge_mirror_set(mirror, name, &frames, changes);
+}
+
+START_TEST(services_share_the_reverse_name_of_a_pod)
+{
+    static const char hostname[] = " 12/32\n"; /* db-0.db.shop... */
+    static const char dashed[] = " 12/39\n";   /* 10-1-0-2.peers.shop... */
+    struct edge_mirror *mirror = edge_mirror_new();
+    struct buf changes = BUF_INIT;
+    set_headless(mirror, "db", "db-0", &changes);
+    set_headless(mirror, "peers", "", &changes);
+    expect_pointer(&changes, hostname);
+    edge_mirror_rewind(mirror);
+    while (edge_mirror_repeat(mirror, &changes))
+        continue;
+    expect_pointer(&changes, hostname);
+    set_headless(mirror, "db", NULL, &changes);
+    expect_pointer(&changes, dashed);
+    set_headless(mirror, "peers", NULL, &changes);
+    expect_pointer(&changes, "\n");
+    set_headless(mirror, "peers", "", &changes);
+    expect_pointer(&changes, dashed);
+    buf_fini(&changes);
     edge_mirror_free(mirror);
 }
 END_TEST
@@ -248,7 +331,9 @@ int main(void)
                         (int)(sizeof(resolvers) / sizeof(resolvers[0])));
     tcase_add_test(cases, names_pods_of_a_headless_service);
     tcase_add_test(cases, names_the_address_of_a_service);
+    tcase_add_test(cases, names_each_server_once);
     tcase_add_test(cases, mirror_tells_changes_and_repeats_all);
+    tcase_add_test(cases, services_share_the_reverse_name_of_a_pod);
     tcase_add_test(cases, judges_the_last_requests);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);

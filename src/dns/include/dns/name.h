@@ -35,5 +35,7 @@ bool dns_name_is_below(const struct dns_name *name, const struct dns_name *ances
 /* The first `count` labels of `name` in front of `suffix`. False: that is too long. */
 bool dns_name_join(const struct dns_name *name, size_t count, const struct dns_name *suffix,
                    struct dns_name *ret_name);
+/* Returns true if the first label is an IPv4 address with dashes, "10-1-0-3". */
+bool dns_name_dashed_address(const struct dns_name *name, uint8_t ret_address[static 4]);
 
 #endif
