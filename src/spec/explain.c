@@ -6,6 +6,7 @@
 static const char *const format_texts[SPEC_FORMATS_COUNT] = {
     [SPEC_FORMAT_LABEL_NAME] = "a DNS label",
     [SPEC_FORMAT_SUBDOMAIN] = "a DNS name",
+    [SPEC_FORMAT_DNS_NAME] = "a DNS name, with or without a final dot",
     [SPEC_FORMAT_QUALIFIED] = "[domain/]name",
     [SPEC_FORMAT_ANNOTATION] = "[domain/]name",
     [SPEC_FORMAT_LABEL_VALUE] = "a label's value",

@@ -270,6 +270,12 @@ static bool is_path_segment(const char *text)
            strcmp(text, "..") != 0 && strpbrk(text, "/%") == NULL;
 }
 
+static bool is_dns_name(const char *text)
+{
+    size_t length = strlen(text);
+    return is_subdomain(text, length > 0 && text[length - 1] == '.' ? length - 1 : length);
+}
+
 bool spec_format_fits(enum spec_format format, const char *text)
 {
     switch (format) {
@@ -280,6 +286,8 @@ bool spec_format_fits(enum spec_format format, const char *text)
         return podrules_is_label(text);
     case SPEC_FORMAT_SUBDOMAIN:
         return is_subdomain(text, strlen(text));
+    case SPEC_FORMAT_DNS_NAME:
+        return is_dns_name(text);
     case SPEC_FORMAT_QUALIFIED:
         return is_qualified(text, false);
     case SPEC_FORMAT_ANNOTATION:
@@ -331,6 +339,8 @@ const char *spec_format_expected(enum spec_format format)
                                    "for example web-1",
         [SPEC_FORMAT_SUBDOMAIN] = "lower-case letters, digits, and '-' or '.' between them, at "
                                   "most 253, for example web-1",
+        [SPEC_FORMAT_DNS_NAME] = "lower-case letters, digits, and '-' or '.' between them, at "
+                                 "most 253, perhaps with a final '.', for example db.example.org",
         [SPEC_FORMAT_QUALIFIED] = "letters, digits and '-', '_' or '.' between them, at most 63, "
                                   "perhaps after a domain, for example app or example.com/app",
         [SPEC_FORMAT_ANNOTATION] = "letters, digits and '-', '_' or '.' between them, at most 63, "

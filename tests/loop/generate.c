@@ -72,6 +72,7 @@ static json_t *formatted_text(struct prng *prng, enum spec_format format)
         return repeated("", (char)('a' + prng_below(prng, 26)),
                         extreme ? 63 : 1 + prng_below(prng, 3));
     case SPEC_FORMAT_SUBDOMAIN:
+    case SPEC_FORMAT_DNS_NAME:
         return extreme ? repeated("", 'a', 253) : PICK(prng, subdomains);
     case SPEC_FORMAT_QUALIFIED:
     case SPEC_FORMAT_ANNOTATION:

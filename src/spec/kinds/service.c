@@ -231,7 +231,7 @@ static const struct spec_schema_field service_spec[] = {
     {.name = "externalName",
      .number = 10,
      .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_SUBDOMAIN},
+     .format = SPEC_FORMAT_DNS_NAME},
     {.name = "externalTrafficPolicy", .number = 11, .type = SPEC_TYPE_STRING, .values = policies},
     {.name = "healthCheckNodePort",
      .number = 12,

@@ -43,6 +43,7 @@ enum spec_format {
     SPEC_FORMAT_ANY = 0,
     SPEC_FORMAT_LABEL_NAME, /* RFC 1123 label */
     SPEC_FORMAT_SUBDOMAIN,  /* RFC 1123 subdomain */
+    SPEC_FORMAT_DNS_NAME,   /* the same, perhaps with a dot at its end */
     SPEC_FORMAT_QUALIFIED,  /* label key: [domain/]name */
     SPEC_FORMAT_ANNOTATION, /* the same in any letter case */
     SPEC_FORMAT_LABEL_VALUE,

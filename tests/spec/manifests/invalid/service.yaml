@@ -33,3 +33,13 @@ spec:
   ipFamilies: [IPv6]
   selector: {app: a}
   ports: [{port: 80, nodePort: 80}, {port: 81, name: x, nodePort: 30001}, {port: 82, name: yy, nodePort: 30001}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: f}
+spec: {type: ExternalName, externalName: example.com..}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: g}
+spec: {type: ExternalName, externalName: "."}

@@ -34,3 +34,8 @@ apiVersion: v1
 kind: Service
 metadata: {name: elsewhere}
 spec: {type: ExternalName, externalName: db.example.org}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: absolute}
+spec: {type: ExternalName, externalName: example.com.}
