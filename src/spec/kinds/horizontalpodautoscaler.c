@@ -71,20 +71,33 @@ static void check_described(struct spec_checker *checker, json_t *object,
                           "requests are counted");
 }
 
+/* Checks that a target has the field `wanted`, with more than 0, and lacks the field `other`. */
+static void check_amount(struct spec_checker *checker, const json_t *object,
+                         const struct spec_path *path, const char *wanted, const char *other)
+{
+    const char *type = spec_json_text(object, "type");
+    if (json_object_get(object, wanted) == NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, wanted), SPEC_REASON_REQUIRED,
+                          "must be there with type %s", type);
+    /* Quantities have one spelling by now, and are not negative. */
+    if (strcmp(field_text(object, wanted), "0") == 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, wanted), SPEC_REASON_INVALID,
+                          "must be greater than 0");
+    if (json_object_get(object, other) != NULL)
+        spec_check_report(checker, SPEC_PATH_KEY(path, other), SPEC_REASON_FORBIDDEN,
+                          "not with type %s", type);
+}
+
 static void check_requests_target(struct spec_checker *checker, json_t *object,
                                   const struct spec_path *path)
 {
     const char *type = spec_json_text(object, "type");
     if (!spec_check_clean(checker) || type == NULL)
         return;
-    const char *wanted = strcmp(type, "Value") == 0 ? "value" : "averageValue";
-    const char *other = strcmp(type, "Value") == 0 ? "averageValue" : "value";
-    if (json_object_get(object, wanted) == NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, wanted), SPEC_REASON_REQUIRED,
-                          "must be there with type %s", type);
-    if (json_object_get(object, other) != NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, other), SPEC_REASON_FORBIDDEN,
-                          "not with type %s", type);
+    if (strcmp(type, "Value") == 0)
+        check_amount(checker, object, path, "value", "averageValue");
+    else
+        check_amount(checker, object, path, "averageValue", "value");
 }
 
 static void check_target(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -92,14 +105,21 @@ static void check_target(struct spec_checker *checker, json_t *object, const str
     const char *type = spec_json_text(object, "type");
     if (!spec_check_clean(checker) || type == NULL)
         return;
-    const char *wanted = strcmp(type, "Utilization") == 0 ? "averageUtilization" : "averageValue";
-    const char *other = strcmp(type, "Utilization") == 0 ? "averageValue" : "averageUtilization";
-    if (json_object_get(object, wanted) == NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, wanted), SPEC_REASON_REQUIRED,
-                          "must be there with type %s", type);
-    if (json_object_get(object, other) != NULL)
-        spec_check_report(checker, SPEC_PATH_KEY(path, other), SPEC_REASON_FORBIDDEN,
-                          "not with type %s", type);
+    if (strcmp(type, "Utilization") == 0)
+        check_amount(checker, object, path, "averageUtilization", "averageValue");
+    else
+        check_amount(checker, object, path, "averageValue", "averageUtilization");
+}
+
+/* Refuses an empty list of policies, as Kubernetes does. A missing list means the defaults. */
+static void check_rules(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    const json_t *given = spec_check_given(checker, "policies");
+    (void)object;
+    if (json_is_array(given) && json_array_size(given) == 0)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "policies"), SPEC_REASON_REQUIRED,
+                          "must have at least one policy; leave it out for the defaults, or write "
+                          "selectPolicy: Disabled for no scaling");
 }
 
 /* ---- autoscaling/v1, which knows one metric, how much of the requested processor time is used */
@@ -351,7 +371,7 @@ static const struct spec_schema_field rules[] = {
     {.name = "tolerance", .number = 4, .type = SPEC_TYPE_QUANTITY, .milli = true},
 };
 static const struct spec_schema_object schema_rules = {"HPAScalingRules", rules, SPEC_COUNT(rules),
-                                                       NULL};
+                                                       check_rules};
 
 static const struct spec_schema_field behavior[] = {
     {.name = "scaleUp", .number = 1, .type = SPEC_TYPE_OBJECT, .object = &schema_rules},
