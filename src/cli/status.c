@@ -7,7 +7,6 @@
 #include "resource.h"
 #include "spec/amount.h"
 #include "spec/field.h"
-#include "spec/ingress.h"
 #include "spec/pod_state.h"
 #include "spec/when.h"
 #include "table.h"
@@ -317,18 +316,23 @@ static void show_workloads(struct status *status)
     table_fini(&table);
 }
 
-static void canary_troubles(struct status *status)
+/* ---- Ingresses */
+
+/* Adds the problems that `describe` shows, too. */
+static void ingress_troubles(struct status *status, const json_t *ingress)
 {
-    for (size_t i = 0; i < json_array_size(status->ingresses); i++) {
-        const json_t *ingress = json_array_get(status->ingresses, i);
-        const char *reason = json_string_value(json_object_get(
-            field_at(ingress, "metadata.annotations"), SPEC_ANNOTATION_CANARY_STOPPED));
-        struct buf subject = BUF_INIT;
-        buf_printf(&subject, "canary ingress/%s", field_text(ingress, "metadata.name"));
-        if (reason != NULL)
-            troubles_add(&status->troubles, buf_text(&subject), reason);
-        buf_fini(&subject);
+    const json_t *problems = field_at(ingress, "status.shoal.problems");
+    struct buf subject = BUF_INIT;
+    /* An Ingress of another controller has no addresses here, and is that controller's concern. */
+    if (json_array_size(field_at(ingress, "status.loadBalancer.ingress")) == 0)
+        return;
+    buf_printf(&subject, "ingress/%s", field_text(ingress, "metadata.name"));
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const char *problem = json_string_value(json_array_get(problems, i));
+        if (problem != NULL)
+            troubles_add(&status->troubles, buf_text(&subject), problem);
     }
+    buf_fini(&subject);
 }
 
 /* ---- the whole */
@@ -358,7 +362,8 @@ static void show(struct status *status)
     show_headline(status);
     show_members(status);
     show_workloads(status);
-    canary_troubles(status);
+    for (size_t i = 0; i < json_array_size(status->ingresses); i++)
+        ingress_troubles(status, json_array_get(status->ingresses, i));
     if (field_true(status->gossip, "holding"))
         troubles_add(&status->troubles, "healing is held",
                      "many members vanished at once, this may be a cut network");

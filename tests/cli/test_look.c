@@ -150,6 +150,15 @@ START_TEST(test_describe_deployment_and_node)
 }
 END_TEST
 
+#define INGRESS(name, addresses, problems)                                                         \
+    "{\"metadata\":{\"name\":\"" name "\"},\"status\":{\"loadBalancer\":{\"ingress\":[" addresses  \
+    "]},\"shoal\":{\"problems\":[" problems "]}}}"
+#define AT_M1   "{\"ip\":\"10.0.0.1\"}"
+#define WELL    INGRESS("well", AT_M1, "")
+#define LOST    INGRESS("shop", AT_M1, "\"there is no Service wbe\",\"there is no Secret tls\"")
+#define STOPPED INGRESS("next", AT_M1, "\"this canary is stopped: too many errors\"")
+#define FOREIGN INGRESS("other", "", "\"its IngressClass x belongs to another controller\"")
+
 START_TEST(test_status)
 {
     static const struct fake_exchange script[] = {
@@ -167,8 +176,7 @@ START_TEST(test_status)
          .body = LIST(RUNNING("web-0", "m1") "," RUNNING("web-1", "m2") "," KILLED)},
         {.request = "GET /apis/networking.k8s.io/v1/ingresses",
          .status = 200,
-         .body = LIST("{\"metadata\":{\"name\":\"shop\"}},{\"metadata\":{\"name\":\"next\","
-                      "\"annotations\":{\"shoal.dev/canary-stopped\":\"too many errors\"}}}")},
+         .body = LIST(WELL "," LOST "," STOPPED "," FOREIGN)},
     };
     struct fake_run run = FAKE_RUN(script, "status");
     ck_assert_int_eq(run.code, 0);
@@ -189,7 +197,9 @@ START_TEST(test_status)
                      "  deployment.apps/web slot 2: no node has enough cpu\n"
                      "  daemonset.apps/watch: m2: not enough memory\n"
                      "  pod/eater on m3: CrashLoopBackOff: back-off 20s?[2J\n"
-                     "  canary ingress/next: too many errors\n");
+                     "  ingress/next: this canary is stopped: too many errors\n"
+                     "  ingress/shop: there is no Service wbe\n"
+                     "  ingress/shop: there is no Secret tls\n");
     fake_run_fini(&run);
 }
 END_TEST

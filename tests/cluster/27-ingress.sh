@@ -78,6 +78,7 @@ spec:
 YAML
     output=$(machine_exec m3 shoal describe ingress secure)
     expect_match "what is wrong" "no Service shpo.*no Secret shop-tls" "${output//$'\n'/ }"
+    expect_match "status says so" "ingress/secure: there is no Service shpo" "$(machine_exec m3 shoal status)"
     machine_exec m3 shoal apply -f - <<YAML
 apiVersion: v1
 kind: Secret
@@ -387,7 +388,7 @@ case_a_failing_canary_is_stopped() {
     expect_soon 15 "the canary is stopped" _canary_is_stopped m4
     expect_soon 5 "every machine has the other version alone" eval \
         '[[ $(machine_exec m6 curl -sS "http://$(machine_address m5)/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
-    expect_match "status" "canary ingress/canary: .* requests at one machine have failed" "$(machine_exec m3 shoal status)"
+    expect_match "status" "ingress/canary: this canary is stopped: .* requests at one machine have failed" "$(machine_exec m3 shoal status)"
     expect_match "events" "CanaryStopped" "$(machine_exec m3 shoal get events)"
     # It goes on with copies: these fail, too, but no client sees it.
     load_begin m6 --keep 100 "http://$(machine_address m2)/"
