@@ -1,9 +1,11 @@
 #include "edge_entries.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/memory.h"
 #include "dns/zone.h"
 #include "edge/feed.h"
 
@@ -90,28 +92,61 @@ static void put_servers(struct buf *records, const uint16_t *ports, size_t ports
     }
 }
 
+static int compare_hosts(const void *left, const void *right)
+{
+    const struct service_endpoint *a = left, *b = right;
+    int order = strcmp(a->hostname, b->hostname);
+    return order != 0 ? order : a->ip < b->ip ? -1 : a->ip > b->ip;
+}
+
+/* One entry for each name, with all its addresses: in a rolling update, two pods have one hostname.
+ */
+static void send_hosts(const struct service *service, const struct dns_name *name,
+                       struct buf *frames)
+{
+    struct service_endpoint *hosts =
+        MEM_NEW_ARRAY(struct service_endpoint, service->endpoints_count + 1);
+    struct buf records = BUF_INIT;
+    struct dns_name host;
+    size_t count = 0;
+    for (size_t i = 0; i < service->endpoints_count; i++)
+        if (service->endpoints[i].ready)
+            hosts[count++] = service->endpoints[i];
+    qsort(hosts, count, sizeof(hosts[0]), compare_hosts);
+    for (size_t i = 0; i < count; i++) {
+        const struct service_endpoint *next = i + 1 < count ? &hosts[i + 1] : NULL;
+        if ((next != NULL && compare_hosts(&hosts[i], next) == 0) ||
+            !name_of_pod(&hosts[i], name, &host))
+            continue;
+        put_address(&records, hosts[i].ip);
+        send_pointer(hosts[i].ip, &host, frames);
+        if (next != NULL && next->hostname[0] != '\0' &&
+            strcmp(next->hostname, hosts[i].hostname) == 0)
+            continue;
+        send_name(&host, &records, frames);
+        buf_clear(&records);
+    }
+    buf_fini(&records);
+    mem_free(hosts);
+}
+
 static void send_pods(const struct service *service, const struct dns_name *name,
                       struct buf *frames)
 {
-    struct buf own = BUF_INIT, all = BUF_INIT, servers = BUF_INIT;
+    struct buf all = BUF_INIT, servers = BUF_INIT;
     struct dns_name pod;
+    send_hosts(service, name, frames);
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
         if (!endpoint->ready)
             continue;
         put_address(&all, endpoint->ip);
-        if (!name_of_pod(endpoint, name, &pod))
-            continue;
-        buf_clear(&own);
-        put_address(&own, endpoint->ip);
-        send_name(&pod, &own, frames);
-        send_pointer(endpoint->ip, &pod, frames);
-        put_servers(&servers, endpoint->ports, service->spec->ports_count, &pod);
+        if (name_of_pod(endpoint, name, &pod))
+            put_servers(&servers, endpoint->ports, service->spec->ports_count, &pod);
     }
     /* Addresses come first, because send_name drops the records that do not fit. */
     buf_append(&all, servers.data, servers.size_bytes);
     send_name(name, &all, frames);
-    buf_fini(&own);
     buf_fini(&all);
     buf_fini(&servers);
 }

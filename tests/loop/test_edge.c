@@ -105,10 +105,10 @@ START_TEST(names_pods_of_a_headless_service)
                                     .endpoints = endpoints,
                                     .endpoints_count = 3};
     expect_entries(&service, true,
-                   "db-0.db.shop.svc.cluster.local 1/4\n"
-                   "2.0.1.10.in-addr.arpa 12/32\n"
-                   "10-1-0-3.db.shop.svc.cluster.local 1/4\n"
                    "3.0.1.10.in-addr.arpa 12/36\n"
+                   "10-1-0-3.db.shop.svc.cluster.local 1/4\n"
+                   "2.0.1.10.in-addr.arpa 12/32\n"
+                   "db-0.db.shop.svc.cluster.local 1/4\n"
                    "db.shop.svc.cluster.local 1/4 1/4 33/38 33/42\n"
                    "_http._tcp.db.shop.svc.cluster.local 33/38 33/42\n"
                    "shop/db:80 3\n"
@@ -156,9 +156,28 @@ START_TEST(names_each_server_once)
                                     .endpoints = &pod,
                                     .endpoints_count = 1};
     expect_entries(&service, false,
-                   "db-0.db.shop.svc.cluster.local 1/4\n"
                    "2.0.1.10.in-addr.arpa 12/32\n"
+                   "db-0.db.shop.svc.cluster.local 1/4\n"
                    "db.shop.svc.cluster.local 1/4 33/38 33/38\n");
+}
+END_TEST
+
+START_TEST(pods_with_one_hostname_share_its_entry)
+{
+    const struct service_endpoint pods[] = {
+        {.ip = IP(10, 1, 0, 3), .hostname = "db-0", .ready = true},
+        {.ip = IP(10, 1, 0, 2), .hostname = "db-0", .ready = true}};
+    const struct spec_service spec = {.headless = true};
+    const struct service service = {.spec = &spec,
+                                    .namespace_name = "shop",
+                                    .name = "db",
+                                    .endpoints = pods,
+                                    .endpoints_count = 2};
+    expect_entries(&service, false,
+                   "2.0.1.10.in-addr.arpa 12/32\n"
+                   "3.0.1.10.in-addr.arpa 12/32\n"
+                   "db-0.db.shop.svc.cluster.local 1/4 1/4\n"
+                   "db.shop.svc.cluster.local 1/4 1/4\n");
 }
 END_TEST
 
@@ -332,6 +351,7 @@ int main(void)
     tcase_add_test(cases, names_pods_of_a_headless_service);
     tcase_add_test(cases, names_the_address_of_a_service);
     tcase_add_test(cases, names_each_server_once);
+    tcase_add_test(cases, pods_with_one_hostname_share_its_entry);
     tcase_add_test(cases, mirror_tells_changes_and_repeats_all);
     tcase_add_test(cases, services_share_the_reverse_name_of_a_pod);
     tcase_add_test(cases, judges_the_last_requests);
