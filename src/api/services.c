@@ -310,13 +310,22 @@ static bool check_name(struct api_connection *connection, const struct writing *
     return false;
 }
 
+/* A Service that has lost its stored node port to another one can still be changed. */
+static bool keeps_node_port(const struct writing *writing, const json_t *port)
+{
+    int place = find_port(writing, port);
+    const json_t *ports = field_at(writing->stored, "ports");
+    return place >= 0 && field_number(json_array_get(ports, (size_t)place), "nodePort", 0) ==
+                             field_number(port, "nodePort", 0);
+}
+
 static bool check_ports(struct api_connection *connection, const struct writing *writing)
 {
     const json_t *ports = json_object_get(writing->spec, "ports");
     bool balancer = strcmp(field_text(writing->spec, "type"), "LoadBalancer") == 0;
     for (size_t i = 0; i < json_array_size(ports); i++) {
         const json_t *port = json_array_get(ports, i);
-        int64_t numbers[] = {field_number(port, "nodePort", 0),
+        int64_t numbers[] = {keeps_node_port(writing, port) ? 0 : field_number(port, "nodePort", 0),
                              balancer ? field_number(port, "port", 0) : 0};
         char field[64], value[24];
         for (size_t j = 0; j < 2; j++) {

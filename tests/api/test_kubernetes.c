@@ -340,6 +340,20 @@ START_TEST(the_name_and_address_of_the_api_are_refused)
 }
 END_TEST
 
+START_TEST(a_service_that_lost_its_node_port_can_be_changed)
+{
+    again("POST", SERVICES, SERVICE("older", "\"type\":\"LoadBalancer\","), 201);
+    rig_turn(&rig, 10);
+    again("POST", SERVICES, SERVICE("b", "\"type\":\"NodePort\","), 201);
+    patch(SERVICES "/b", MERGE, "{\"spec\":{\"ports\":[{\"port\":443,\"nodePort\":30080}]}}", 200);
+    patch(SERVICES "/older", MERGE, "{\"spec\":{\"ports\":[{\"port\":30080}]}}", 200);
+    patch(SERVICES "/b", MERGE, "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200);
+    ck_assert_int_ne(
+        field_number(json_array_get(field_at(answer.json, "spec.ports"), 0), "nodePort", 30080),
+        30080);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api: kubernetes");
@@ -357,6 +371,7 @@ int main(void)
     tcase_add_test(tcase, a_deletion_has_preconditions);
     tcase_add_test(tcase, an_older_version_is_translated);
     tcase_add_test(tcase, the_name_and_address_of_the_api_are_refused);
+    tcase_add_test(tcase, a_service_that_lost_its_node_port_can_be_changed);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
