@@ -259,6 +259,8 @@ static int open_images_and_network(struct agent *agent, struct error *error)
 
 static int open_all(struct agent *agent, struct error *error)
 {
+    if (subnet_check_given(agent, error) < 0) /* before this node joins a cluster */
+        return -1;
     if (make_dir(agent->options->data_dir, 0700, error) < 0 ||
         make_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
         marks_load(agent, error) < 0)

@@ -34,11 +34,11 @@ struct network {
     bool unsettled; /* podnet_settle has not succeeded yet */
     bool nodes_changed, look_due;
     uint32_t pause_ms, look_pause_ms;
-    const char *trouble; /* of podnet_trouble */
+    char trouble[PODNET_TROUBLE_BYTES_MAX]; /* of podnet_trouble, as members were told; "": none */
     boot_ms_t repaired_boot_ms;
     /* Of the work: */
     bool tell_nodes, look;
-    const char *found_trouble;
+    char found_trouble[PODNET_TROUBLE_BYTES_MAX];
     struct podnet_node *nodes;
     size_t nodes_count, nodes_capacity;
     bool move; /* another member has the subnet of our pods */
@@ -78,8 +78,12 @@ static void work(uv_work_t *request)
     if (network->tell_nodes &&
         podnet_set_nodes(podnet, network->nodes, network->nodes_count, error) < 0)
         return;
-    if (podnet_attend(podnet, &network->news, error) == 0 && network->look)
-        network->found_trouble = podnet_trouble(podnet);
+    if (podnet_attend(podnet, &network->news, error) < 0 ||
+        !(network->look || network->news.overlap_changed))
+        return;
+    const char *trouble = podnet_trouble(podnet);
+    (void)snprintf(network->found_trouble, sizeof(network->found_trouble), "%s",
+                   trouble != NULL ? trouble : "");
 }
 
 /* ---- another address of the machine */
@@ -122,25 +126,25 @@ static void on_look(uv_timer_t *timer)
 static void tell_trouble(struct agent *agent, const char *trouble)
 {
     struct event event = {.kind = EVENT_CUT_OFF};
-    if (trouble != NULL)
+    if (trouble[0] != '\0') {
         event.payload = (struct bytes){(const uint8_t *)trouble, strlen(trouble)};
-    agent_log(agent, "pods %s%s", trouble != NULL ? "do not reach other machines: " : "",
-              trouble != NULL ? trouble : "reach other machines again");
+        agent_log(agent, "pods do not reach other machines: %s", trouble);
+    } else {
+        agent_log(agent, "pods reach other machines again");
+    }
     agent_step(agent, &event);
 }
 
 static void take_look(struct network *network)
 {
     struct agent *agent = network->agent;
-    if (!network->look) { /* something has changed */
+    if (strcmp(network->found_trouble, network->trouble) != 0)
+        tell_trouble(agent, network->found_trouble);
+    memcpy(network->trouble, network->found_trouble, sizeof(network->trouble));
+    if (!network->look) /* something has changed */
         network->look_pause_ms = LOOK_MS;
-    } else {
-        if (network->found_trouble != network->trouble)
-            tell_trouble(agent, network->found_trouble);
-        network->trouble = network->found_trouble;
-        if (network->look_pause_ms < LOOK_MS_MAX)
-            network->look_pause_ms *= 2;
-    }
+    else if (network->look_pause_ms < LOOK_MS_MAX)
+        network->look_pause_ms *= 2;
     if (runtime_pods_count(agent->runtime) > 0)
         (void)uv_timer_start(&network->look_timer, on_look, network->look_pause_ms, 0);
 }

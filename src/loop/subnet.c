@@ -10,6 +10,7 @@
 
 #include "agent_internal.h"
 #include "base/hash.h"
+#include "spec/service.h"
 
 /* 10.128.0.0/9 has 32,768 subnets of 24 bits. */
 #define POD_NETWORKS_FIRST 128u
@@ -90,6 +91,37 @@ void subnet_choose(const struct agent *agent, struct subnet *ret_subnet)
     }
 }
 
+/* ---- as the user gave it */
+
+#define ADVICE "name a subnet that is unused in your network, or leave the option out"
+
+static int parse_given(const struct agent *agent, struct subnet *ret_subnet, struct error *error)
+{
+    if (podnet_parse_cidr(agent->options->pod_cidr, &ret_subnet->network, &ret_subnet->prefix_bits,
+                          error) < 0)
+        return error_prefix(error, "--pod-cidr");
+    return 0;
+}
+
+int subnet_check_given(const struct agent *agent, struct error *error)
+{
+    _Static_assert(SPEC_SERVICE_PREFIX_BITS <= PODNET_PREFIX_BITS_MIN, "no pod subnet is wider");
+    const unsigned host_bits = 32 - SPEC_SERVICE_PREFIX_BITS;
+    struct subnet subnet;
+    struct error conflict = ERROR_INIT;
+    if (agent->options->pod_cidr == NULL)
+        return 0;
+    if (parse_given(agent, &subnet, error) < 0)
+        return -1;
+    if (number_of(&subnet) >> host_bits == SPEC_SERVICE_NETWORK >> host_bits)
+        return error_set(error, ERROR_INVALID,
+                         "--pod-cidr: %s is in the Service range 10.96.0.0/12; " ADVICE,
+                         agent->options->pod_cidr);
+    if (podnet_check_subnet(&subnet.network, subnet.prefix_bits, &conflict) < 0)
+        return error_set(error, ERROR_INVALID, "--pod-cidr: %s; " ADVICE, conflict.message);
+    return 0;
+}
+
 /* ---- on disk */
 
 static void path_of(const struct agent *agent, char path[static 4096])
@@ -130,10 +162,7 @@ void subnet_keep(const struct agent *agent, const struct subnet *subnet)
 int subnet_open(const struct agent *agent, struct subnet *ret_subnet, struct error *error)
 {
     if (agent->options->pod_cidr != NULL)
-        return podnet_parse_cidr(agent->options->pod_cidr, &ret_subnet->network,
-                                 &ret_subnet->prefix_bits, error) < 0
-                   ? error_prefix(error, "--pod-cidr")
-                   : 0;
+        return parse_given(agent, ret_subnet, error);
     if (read_kept(agent, ret_subnet))
         return 0;
     subnet_choose(agent, ret_subnet);

@@ -15,6 +15,8 @@ struct subnet {
     uint8_t prefix_bits;    /* 0: none */
 };
 
+/* Fails if --pod-cidr is malformed, or overlaps the Service range or a network of the machine. */
+int subnet_check_given(const struct agent *agent, struct error *error);
 /* As the user gave it, as it was kept on disk, or a new one. */
 int subnet_open(const struct agent *agent, struct subnet *ret_subnet, struct error *error);
 /* One that no member has. */

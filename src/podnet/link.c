@@ -141,8 +141,10 @@ int podnet_add_route(struct nl_sock *socket, const struct podnet_route *wanted, 
     rtnl_route_set_family(route, AF_INET);
     rtnl_route_set_table(route, PODNET_ROUTE_TABLE);
     rtnl_route_set_dst(route, destination);
-    if (wanted->origin != 0)
+    if (wanted->origin != 0) {
         rtnl_route_set_protocol(route, wanted->origin);
+        rtnl_route_set_priority(route, PODNET_ROUTE_METRIC);
+    }
     if (wanted->index == 0 && wanted->via == 0)
         rtnl_route_set_type(route, RTN_UNREACHABLE);
     else

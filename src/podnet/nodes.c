@@ -235,6 +235,7 @@ int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, siz
     podnet->peers = peers;
     podnet->peers_count = count;
     podnet->fences_lost |= podnet->fenced && !same;
+    podnet->overlap_doubted |= !same;
     int result = same ? 0 : podnet_write_peers(podnet, error);
     if (podnet_repair_peers(podnet, error) < 0)
         result = -1;

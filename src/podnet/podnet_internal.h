@@ -15,6 +15,9 @@
 #define PODNET_ROUTE_TABLE 254 /* main */
 /* Our mark on routes (rtm_protocol; no other program's in rt_protos). */
 #define PODNET_ROUTE_ORIGIN 83
+/* The metric of our routes. The kernel replaces only a route of the same metric, and prefers the
+ * lower one. This is above what others use, so the machine's own route to a subnet stays in use. */
+#define PODNET_ROUTE_METRIC 830000
 /* The host's end of a pod's interface is named by this and 13 hex digits of a hash of the pod's id.
  * Rules match the beginning. */
 #define PODNET_LINK_PREFIX "sh"
@@ -94,6 +97,8 @@ struct podnet {
     uint64_t tried_count, left_count; /* at the last look */
     bool blocked;                     /* packets tried to leave since, and none did */
     bool gateway_doubted, rules_doubted;
+    char overlap[PODNET_TROUBLE_BYTES_MAX]; /* with a route of the machine; "": there is none */
+    bool overlap_doubted;
     bool unsupported;                            /* the kernel has no nf_tables */
     bool forwarding_was_off, redirects_were_off; /* before there was an agent */
 };
@@ -131,7 +136,7 @@ struct podnet_route {
     uint32_t via;    /* 0: it is on the link */
     bool on_link;    /* `via` is reached by the interface, whatever its addresses say */
     uint32_t source; /* 0: the kernel chooses */
-    uint8_t origin;  /* 0: the kernel's default */
+    uint8_t origin;  /* 0: the kernel's default, and no PODNET_ROUTE_METRIC */
 };
 int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, struct error *error);
 
@@ -194,6 +199,10 @@ int podnet_repair(struct podnet *podnet, struct error *error);
 /* Removes the routes that this agent or an earlier one has made: all, or those that nobody wants.
  */
 int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error);
+
+/* ---- overlaps.c */
+/* Brings `overlap` up to date. Returns true if it has changed. Reads all routes of the machine. */
+bool podnet_find_overlaps(struct podnet *podnet);
 
 /* ---- nodes.c */
 int podnet_repair_peers(struct podnet *podnet, struct error *error);

@@ -1,10 +1,9 @@
-/* Routes that are there already: of the machine, and of an earlier agent. */
+/* Removes routes that this agent or an earlier one has made. */
 #include <arpa/inet.h>
 #include <string.h>
 
 #include <netlink/route/route.h>
 
-#include "base/assert.h"
 #include "podnet_internal.h"
 
 /* To a machine that there still is; or without a next hop, to this one's own pods and Services. */
@@ -13,6 +12,8 @@ static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
     struct nl_addr *to = rtnl_route_get_dst(route);
     struct rtnl_nexthop *hop = rtnl_route_nexthop_n(route, 0);
     uint32_t network = 0;
+    if (rtnl_route_get_priority(route) != PODNET_ROUTE_METRIC)
+        return false; /* of an older version: it would hide the route that took its place */
     if (hop == NULL || (rtnl_route_nh_get_gateway(hop) == NULL &&
                         rtnl_route_nh_get_ifindex(hop) != podnet->wireguard_index))
         return true;
@@ -50,34 +51,4 @@ int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error)
     nl_cache_free(cache);
     nl_addr_put(own);
     return code < 0 ? podnet_nl_error(error, code, "remove an old route") : 0;
-}
-
-static bool overlaps(const struct nl_addr *to, uint32_t network, uint8_t prefix_bits)
-{
-    unsigned bits = nl_addr_get_prefixlen(to);
-    uint32_t other = 0;
-    if (bits == 0 || nl_addr_get_len(to) != sizeof(other))
-        return false;
-    memcpy(&other, nl_addr_get_binary_addr(to), sizeof(other));
-    unsigned common = bits < prefix_bits ? bits : prefix_bits;
-    return ntohl(other) >> (32 - common) == network >> (32 - common);
-}
-
-bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits)
-{
-    struct nl_sock *socket = nl_socket_alloc();
-    struct nl_cache *cache = NULL;
-    bool found = false;
-    ASSERT(socket != NULL && prefix_bits > 0);
-    if (nl_connect(socket, NETLINK_ROUTE) == 0 &&
-        rtnl_route_alloc_cache(socket, AF_INET, 0, &cache) == 0) {
-        for (struct nl_object *object = nl_cache_get_first(cache); object != NULL && !found;
-             object = nl_cache_get_next(object)) {
-            const struct nl_addr *to = rtnl_route_get_dst((struct rtnl_route *)object);
-            found = to != NULL && overlaps(to, podnet_ip_of(subnet), prefix_bits);
-        }
-        nl_cache_free(cache);
-    }
-    nl_socket_free(socket);
-    return found;
 }

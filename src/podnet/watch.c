@@ -106,7 +106,7 @@ int podnet_watch_fd(const struct podnet *podnet)
 
 static void doubt_all(struct podnet *podnet)
 {
-    podnet->gateway_doubted = true;
+    podnet->gateway_doubted = podnet->overlap_doubted = true;
     for (size_t i = 0; i < podnet->attached_count; i++)
         podnet->attached[i].doubted = true;
 }
@@ -152,6 +152,7 @@ static void read_route(struct podnet *podnet, struct nlmsghdr *header, struct po
         return;
     }
     uint32_t ip = ntohl(nla_get_u32(to));
+    podnet->overlap_doubted |= route->rtm_protocol != PODNET_ROUTE_ORIGIN;
     if (header->nlmsg_type != RTM_DELROUTE || route->rtm_table != PODNET_ROUTE_TABLE)
         return;
     podnet->gateway_doubted |=
@@ -284,6 +285,9 @@ int podnet_attend(struct podnet *podnet, struct podnet_news *ret_news, struct er
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].doubted = true;
     int result = podnet_repair(podnet, error);
+    /* A known overlap is always checked again: routes vanish with their link without a message. */
+    if (result == 0 && (podnet->overlap_doubted || podnet->overlap[0] != '\0'))
+        ret_news->overlap_changed = podnet_find_overlaps(podnet);
     ret_news->fences_lost = podnet->fences_lost;
     podnet->fences_lost = false;
     pthread_mutex_unlock(&podnet->lock);

@@ -20,6 +20,12 @@ _leaves_after_its_last_request() {
     then_no_echo
 }
 
+# _pod_cidr_is_refused CIDR REASON
+_pod_cidr_is_refused() {
+    expect_match "--pod-cidr $1" "--pod-cidr: $1 $2.*leave the option out" \
+        "$(machine_exec m6 timeout 5 shoal agent --pod-cidr "$1" 2>&1 </dev/null)"
+}
+
 case_a_machine_that_leaves_is_as_it_was() {
     local before
     given_cluster
@@ -27,8 +33,14 @@ case_a_machine_that_leaves_is_as_it_was() {
     machine_exec m6 sh -c 'nft add table ip mine; nft add chain ip mine own; nft add rule ip mine own counter accept
         echo 0 >/proc/sys/net/ipv4/ip_forward; echo 0 >/proc/sys/net/ipv4/conf/all/accept_redirects'
     before=$(network_of m6)
+    _pod_cidr_is_refused 10.77.0.0/24 "overlaps the machine's route 10.77.0.0/24 dev eth0"
+    _pod_cidr_is_refused 10.100.0.0/24 "is in the Service range"
     machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/token
     cluster_await_members m1 6
+    machine_exec m6 ip route add 10.100.0.0/16 via 10.77.0.1
+    expect_soon 5 "status names a route in the way" eval '[[ $(machine_exec m1 shoal status) == *m6*"route 10.100.0.0/16 via"* ]]'
+    machine_exec m6 ip route delete 10.100.0.0/16
+    expect_soon 5 "until it is gone" eval '[[ $(machine_exec m1 shoal status) != *overlaps* ]]'
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod

@@ -12,3 +12,5 @@ test('podnet_frontends', executable('podnet_frontends', 'test_frontends.c', 'pla
   suite: 'integration', timeout: 120)
 test('podnet_tunnel', executable('podnet_tunnel', 'test_tunnel.c', 'place.c', c_args: gnu_source, dependencies: [podnet_dep, check_dep]),
   suite: 'integration', timeout: 120)
+test('podnet_routes', executable('podnet_routes', 'test_routes.c', 'place.c', c_args: gnu_source, dependencies: [podnet_dep, check_dep]),
+  suite: 'integration', timeout: 120)

@@ -20,11 +20,12 @@
 #include "base/address.h"
 #include "base/error.h"
 
-#define PODNET_PREFIX_BITS_MIN 16
-#define PODNET_PREFIX_BITS_MAX 30
-#define PODNET_NAME_DEFAULT    "shoal0"
-#define PODNET_NAME_BYTES_MAX  16
-#define PODNET_KEY_BYTES       32 /* of WireGuard: Curve25519 */
+#define PODNET_PREFIX_BITS_MIN   16
+#define PODNET_PREFIX_BITS_MAX   30
+#define PODNET_NAME_DEFAULT      "shoal0"
+#define PODNET_NAME_BYTES_MAX    16
+#define PODNET_TROUBLE_BYTES_MAX 161 /* what `cut_off` of proto/gossip.toml holds, and a NUL */
+#define PODNET_KEY_BYTES         32  /* of WireGuard: Curve25519 */
 
 struct podnet;
 
@@ -57,6 +58,10 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
 /* The machine has a route into the subnet, or to a part of it, beside its default route.
  * Milliseconds where there are thousands. */
 bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits);
+/* Checks a subnet that a user chose for pods. ERROR_CONFLICT, naming the route: it overlaps a
+ * network that the machine is on, or a route leads to it or to a part of it. A wider route by a
+ * router, such as 10.0.0.0/8, passes. Costs as much as podnet_is_routed. */
+int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struct error *error);
 /* From now on pods get addresses of another subnet. ERROR_CONFLICT: there are pods. */
 int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t prefix_bits,
                 struct error *error);
@@ -98,9 +103,10 @@ int podnet_settle(struct podnet *podnet, struct error *error);
  * podnet_attend. Belongs to the podnet. */
 int podnet_watch_fd(const struct podnet *podnet);
 struct podnet_news {
-    bool repaired;      /* something of the pod network had to be made again */
-    bool machine_moved; /* the machine's addresses or its default route have changed */
-    bool fences_lost;   /* podnet_set_fences has to be called again */
+    bool repaired;        /* something of the pod network had to be made again */
+    bool machine_moved;   /* the machine's addresses or its default route have changed */
+    bool fences_lost;     /* podnet_set_fences has to be called again */
+    bool overlap_changed; /* podnet_trouble may have another answer */
 };
 /* Reads what has happened and makes again what was removed. Milliseconds, if all pods are
  * concerned: not for a loop's thread. After an error it tries again at the next call. */
@@ -204,8 +210,9 @@ struct podnet_fence {
 int podnet_set_fences(struct podnet *podnet, const struct podnet_fence *fences, size_t fences_count,
                       const uint32_t *known, size_t known_count, struct error *error);
 
-/* Why pods do not reach other machines, in a few words; NULL: they do, or have not tried since the
- * last call. */
+/* Returns why pods do not reach other machines, in a few words; NULL: they do, or have not tried
+ * since the last call. A route of the machine that overlaps a subnet of the cluster is such a
+ * reason. The text fits PODNET_TROUBLE_BYTES_MAX and is valid until the next podnet_attend. */
 const char *podnet_trouble(struct podnet *podnet);
 
 /* The gateway's address: the node as its pods see it. */

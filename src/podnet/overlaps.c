@@ -1,0 +1,174 @@
+/* Finds routes of the machine that overlap subnets of the cluster. */
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <netlink/route/route.h>
+
+#include "base/assert.h"
+#include "base/buf.h"
+#include "podnet_internal.h"
+
+/* A wider route counts as a default route: VPNs split that into 0.0.0.0/1 and 128.0.0.0/1. */
+#define ROUTE_PREFIX_BITS_MIN 8
+
+struct machine_route {
+    struct podnet_subnet to;
+    uint32_t via; /* 0: no router */
+    int index;    /* of the interface; 0: none */
+};
+
+/* ---- the machine's routes */
+
+static uint32_t number_of(const struct nl_addr *address)
+{
+    uint32_t wire = 0;
+    if (address != NULL && nl_addr_get_len(address) == sizeof(wire))
+        memcpy(&wire, nl_addr_get_binary_addr(address), sizeof(wire));
+    return ntohl(wire);
+}
+
+/* Returns the routes of all tables, or NULL. The caller frees them with nl_cache_free. */
+static struct nl_cache *read_routes(void)
+{
+    struct nl_sock *socket = nl_socket_alloc();
+    struct nl_cache *cache = NULL;
+    ASSERT(socket != NULL);
+    if (nl_connect(socket, NETLINK_ROUTE) == 0)
+        (void)rtnl_route_alloc_cache(socket, AF_INET, 0, &cache);
+    nl_socket_free(socket);
+    return cache;
+}
+
+static struct nl_object *first_of(struct nl_cache *cache)
+{
+    return cache != NULL ? nl_cache_get_first(cache) : NULL;
+}
+
+/* Returns false for a default route. */
+static bool decode(struct nl_object *object, struct machine_route *ret_route)
+{
+    struct rtnl_route *route = (struct rtnl_route *)object;
+    const struct nl_addr *to = rtnl_route_get_dst(route);
+    struct rtnl_nexthop *hop = rtnl_route_nexthop_n(route, 0);
+    if (to == NULL || nl_addr_get_prefixlen(to) < ROUTE_PREFIX_BITS_MIN)
+        return false;
+    *ret_route = (struct machine_route){
+        .to = {.network = number_of(to), .prefix_bits = (uint8_t)nl_addr_get_prefixlen(to)},
+        .via = hop != NULL ? number_of(rtnl_route_nh_get_gateway(hop)) : 0,
+        .index = hop != NULL ? rtnl_route_nh_get_ifindex(hop) : 0};
+    return true;
+}
+
+/* Returns true unless an agent made the route. The table `local` has the gateways of agents. */
+static bool is_foreign(struct nl_object *object)
+{
+    struct rtnl_route *route = (struct rtnl_route *)object;
+    return rtnl_route_get_protocol(route) != PODNET_ROUTE_ORIGIN &&
+           rtnl_route_get_table(route) != RT_TABLE_LOCAL;
+}
+
+static bool overlaps(const struct machine_route *route, uint32_t network, uint8_t prefix_bits)
+{
+    unsigned common = route->to.prefix_bits < prefix_bits ? route->to.prefix_bits : prefix_bits;
+    return common > 0 && route->to.network >> (32 - common) == network >> (32 - common);
+}
+
+/* Appends "10.1.2.0/24 overlaps the machine's route ...". `machine`: the subnet's node, or 0. */
+static void describe(struct buf *text, uint32_t network, uint8_t prefix_bits, uint32_t machine,
+                     const struct machine_route *route)
+{
+    char ip[16], link[IFNAMSIZ];
+    podnet_format(network, ip);
+    buf_printf(text, "%s/%u", ip, (unsigned)prefix_bits);
+    podnet_format(machine, ip);
+    if (machine != 0)
+        buf_printf(text, " of %s", ip);
+    podnet_format(route->to.network, ip);
+    buf_printf(text, " overlaps the machine's route %s/%u", ip, (unsigned)route->to.prefix_bits);
+    podnet_format(route->via, ip);
+    if (route->via != 0)
+        buf_printf(text, " via %s", ip);
+    if (route->index != 0 && if_indextoname((unsigned)route->index, link) != NULL)
+        buf_printf(text, " dev %s", link);
+}
+
+/* ---- before pods get a subnet */
+
+bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits)
+{
+    ASSERT(prefix_bits > 0);
+    struct nl_cache *cache = read_routes();
+    struct machine_route route;
+    bool found = false;
+    for (struct nl_object *at = first_of(cache); at != NULL && !found; at = nl_cache_get_next(at))
+        found = decode(at, &route) && overlaps(&route, podnet_ip_of(subnet), prefix_bits);
+    nl_cache_free(cache);
+    return found;
+}
+
+int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struct error *error)
+{
+    ASSERT(prefix_bits > 0);
+    struct nl_cache *cache = read_routes();
+    struct machine_route route;
+    struct buf text = BUF_INIT;
+    bool found = false;
+    for (struct nl_object *at = first_of(cache); at != NULL && !found; at = nl_cache_get_next(at))
+        found = is_foreign(at) && decode(at, &route) &&
+                overlaps(&route, podnet_ip_of(subnet), prefix_bits) &&
+                (route.to.prefix_bits >= prefix_bits || (route.via == 0 && route.index != 0));
+    nl_cache_free(cache);
+    if (!found)
+        return 0;
+    describe(&text, podnet_ip_of(subnet), prefix_bits, 0, &route);
+    (void)error_set(error, ERROR_CONFLICT, "%s", buf_text(&text));
+    buf_fini(&text);
+    return -1;
+}
+
+/* ---- while the agent runs */
+
+/* The first overlap in words, and how many there are. */
+struct report {
+    struct buf first;
+    size_t count;
+};
+
+static void note(struct report *report, const char *what, uint32_t network, uint8_t prefix_bits,
+                 uint32_t machine, const struct machine_route *route)
+{
+    if (!overlaps(route, network, prefix_bits) || report->count++ > 0)
+        return;
+    buf_printf(&report->first, "the %s ", what);
+    describe(&report->first, network, prefix_bits, machine, route);
+}
+
+bool podnet_find_overlaps(struct podnet *podnet)
+{
+    struct nl_cache *cache = read_routes();
+    struct report report = {.first = BUF_INIT};
+    struct machine_route route;
+    char text[sizeof(podnet->overlap)];
+    podnet->overlap_doubted = cache == NULL;
+    if (cache == NULL)
+        return false;
+    for (struct nl_object *at = first_of(cache); at != NULL; at = nl_cache_get_next(at)) {
+        if (!is_foreign(at) || !decode(at, &route))
+            continue;
+        note(&report, "Service range", podnet->virtual_network, podnet->virtual_bits, 0, &route);
+        note(&report, "pod subnet", podnet->network, podnet->prefix_bits, 0, &route);
+        for (size_t i = 0; i < podnet->peers_count; i++) {
+            const struct podnet_peer *peer = &podnet->peers[i];
+            note(&report, "pod subnet", peer->network, peer->prefix_bits, peer->machine, &route);
+        }
+    }
+    nl_cache_free(cache);
+    if (report.count > 1)
+        buf_printf(&report.first, " (and %zu more)", report.count - 1);
+    (void)snprintf(text, sizeof(text), "%s", buf_text(&report.first));
+    buf_fini(&report.first);
+    bool changed = strcmp(text, podnet->overlap) != 0;
+    memcpy(podnet->overlap, text, strlen(text) + 1);
+    return changed;
+}

@@ -1,0 +1,164 @@
+/* Subnets of the cluster that overlap routes of the machine. Its LAN is 10.77.0.0/24. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "place.h"
+
+#define OWN_SUBNET  "10.200.1.0/24"
+#define PEER_SUBNET "10.200.2.0/24"
+
+static void run(const char *command)
+{
+    ck_assert_msg(system(command) == 0, "failed: %s", command);
+}
+
+static void change_route(const char *verb, const char *route)
+{
+    char command[200];
+    (void)snprintf(command, sizeof(command), "ip route %s %s", verb, route);
+    run(command);
+}
+
+static void enter_machine(void)
+{
+    place_enter(place_new());
+    run("ip link add lan type veth peer name cable && ip link set cable up && "
+        "ip link set lan up && ip address add 10.77.0.11/24 dev lan && "
+        "ip route add default via 10.77.0.1");
+}
+
+/* Starts a pod network with one peer, 10.77.0.12. */
+static struct podnet *start(void)
+{
+    struct error error = ERROR_INIT;
+    struct podnet_node peer = {.machine.ip = {[10] = 0xff, 0xff, 10, 77, 0, 12}};
+    struct podnet *podnet = place_network(OWN_SUBNET);
+    ck_assert_int_eq(podnet_parse_cidr(PEER_SUBNET, &peer.subnet, &peer.prefix_bits, &error), 0);
+    ck_assert_msg(podnet_set_nodes(podnet, &peer, 1, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_settle(podnet, &error) == 0, "%s", error.message);
+    return podnet;
+}
+
+static const char *trouble_of(struct podnet *podnet)
+{
+    struct podnet_news news;
+    struct error error = ERROR_INIT;
+    ck_assert_msg(podnet_attend(podnet, &news, &error) == 0, "%s", error.message);
+    const char *trouble = podnet_trouble(podnet);
+    return trouble != NULL ? trouble : "";
+}
+
+static const char *const same_subnets[] = {OWN_SUBNET, PEER_SUBNET, PLACE_VIRTUALS};
+
+/* The second half of the runs has the metric that NetworkManager gives. */
+START_TEST(a_route_of_the_machine_is_never_replaced)
+{
+    char route[100], is_used[200];
+    const char *subnet = same_subnets[_i % 3];
+    struct error error = ERROR_INIT;
+    (void)snprintf(route, sizeof(route), "%s via 10.77.0.9 metric %d", subnet, _i / 3 * 100);
+    (void)snprintf(is_used, sizeof(is_used), "ip route get %.*s | grep -q 'via 10.77.0.9 '",
+                   (int)strcspn(subnet, "/"), subnet);
+    enter_machine();
+    change_route("add", route);
+    struct podnet *podnet = start();
+    run(is_used);
+    ck_assert_msg(podnet_destroy(podnet, &error) == 0, "%s", error.message);
+    run(is_used);
+    run("test -z \"$(ip route show protocol 83)\"");
+    podnet_close(podnet);
+}
+END_TEST
+
+START_TEST(a_route_of_an_older_version_does_not_hide_the_new_one)
+{
+    enter_machine();
+    podnet_close(start());
+    change_route("add", PEER_SUBNET " via 10.77.0.99 protocol 83 src 10.200.1.1");
+    struct podnet *podnet = start();
+    run("ip route get 10.200.2.5 | grep -q 'via 10.77.0.12 '");
+    podnet_close(podnet);
+}
+END_TEST
+
+static const struct {
+    const char *route, *trouble;
+} overlaps[] = {
+    {"10.96.7.0/24 via 10.77.0.1",
+     "the Service range 10.96.0.0/16 overlaps the machine's route 10.96.7.0/24 via 10.77.0.1 "
+     "dev lan"},
+    {PEER_SUBNET " dev lan table 52",
+     "the pod subnet 10.200.2.0/24 of 10.77.0.12 overlaps the machine's route 10.200.2.0/24 "
+     "dev lan"},
+    {"blackhole 10.200.1.128/25",
+     "the pod subnet 10.200.1.0/24 overlaps the machine's route 10.200.1.128/25"},
+    {"10.0.0.0/8 via 10.77.0.1",
+     "the Service range 10.96.0.0/16 overlaps the machine's route 10.0.0.0/8 via 10.77.0.1 "
+     "dev lan (and 2 more)"},
+    {"10.200.3.0/24 via 10.77.0.1", ""},
+    {"0.0.0.0/1 via 10.77.0.1", ""},
+};
+
+START_TEST(an_overlap_is_reported_while_the_route_is_there)
+{
+    enter_machine();
+    struct podnet *podnet = start();
+    ck_assert_str_eq(trouble_of(podnet), "");
+    change_route("add", overlaps[_i].route);
+    ck_assert_str_eq(trouble_of(podnet), overlaps[_i].trouble);
+    podnet_close(podnet);
+    podnet = start();
+    ck_assert_str_eq(trouble_of(podnet), overlaps[_i].trouble);
+    change_route("delete", overlaps[_i].route);
+    ck_assert_str_eq(trouble_of(podnet), "");
+    podnet_close(podnet);
+}
+END_TEST
+
+static const struct {
+    const char *subnet, *message;
+} choices[] = {
+    {"10.77.0.0/24", "10.77.0.0/24 overlaps the machine's route 10.77.0.0/24 dev lan"},
+    {"10.77.0.128/25", "10.77.0.128/25 overlaps the machine's route 10.77.0.0/24 dev lan"},
+    {"10.77.0.0/16", "10.77.0.0/16 overlaps the machine's route 10.77.0.0/24 dev lan"},
+    {"10.5.0.0/16", "10.5.0.0/16 overlaps the machine's route 10.5.0.0/16 via 10.77.0.1 dev lan"},
+    {"10.5.1.0/24", ""}, /* a part of what is behind the router */
+    {"10.77.1.0/24", ""},
+    {OWN_SUBNET, ""}, /* the agent starts again */
+};
+
+START_TEST(pods_get_no_subnet_that_the_machine_uses)
+{
+    struct address subnet;
+    uint8_t prefix_bits;
+    struct error error = ERROR_INIT;
+    enter_machine();
+    change_route("add", "10.5.0.0/16 via 10.77.0.1");
+    podnet_close(start());
+    ck_assert_int_eq(podnet_parse_cidr(choices[_i].subnet, &subnet, &prefix_bits, &error), 0);
+    int result = podnet_check_subnet(&subnet, prefix_bits, &error);
+    ck_assert_str_eq(error.message, choices[_i].message);
+    ck_assert_int_eq(result, choices[_i].message[0] != '\0' ? -1 : 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("podnet_routes");
+    TCase *tcase = tcase_create("routes");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_loop_test(tcase, a_route_of_the_machine_is_never_replaced, 0, 6);
+    tcase_add_test(tcase, a_route_of_an_older_version_does_not_hide_the_new_one);
+    tcase_add_loop_test(tcase, an_overlap_is_reported_while_the_route_is_there, 0,
+                        (int)(sizeof(overlaps) / sizeof(overlaps[0])));
+    tcase_add_loop_test(tcase, pods_get_no_subnet_that_the_machine_uses, 0,
+                        (int)(sizeof(choices) / sizeof(choices[0])));
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
