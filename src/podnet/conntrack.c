@@ -62,6 +62,16 @@ static uint32_t address_in(struct nlattr *tuple, int which)
     return address != NULL ? ntohl(nla_get_u32(address)) : 0;
 }
 
+static uint16_t source_port_in(struct nlattr *tuple)
+{
+    struct nlattr *protocol =
+        tuple != NULL ? nla_find(nla_data(tuple), nla_len(tuple), CTA_TUPLE_PROTO) : NULL;
+    struct nlattr *port = protocol != NULL
+                              ? nla_find(nla_data(protocol), nla_len(protocol), CTA_PROTO_SRC_PORT)
+                              : NULL;
+    return port != NULL ? ntohs(nla_get_u16(port)) : 0;
+}
+
 static bool is_of_machine(uint32_t ip)
 {
     const struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(ip)};
@@ -83,15 +93,17 @@ static bool is_published(const struct podnet *podnet, struct nlattr *original, s
     return answers >> (32 - podnet->prefix_bits) == podnet->network >> (32 - podnet->prefix_bits);
 }
 
-/* The backend that the connection was given has left, or there was none when it began. */
+/* Returns true if the flow's backend has left or has another port now, or if the flow never had
+ * one. */
 static bool is_stale(const struct frontend *frontend, struct nlattr *original, struct nlattr *reply)
 {
     uint32_t to = address_in(original, CTA_IP_V4_DST);
     uint32_t answers = address_in(reply, CTA_IP_V4_SRC);
+    uint16_t port = source_port_in(reply);
     if (frontend->ip != 0 ? to != frontend->ip : !is_of_machine(to))
         return false;
     for (uint32_t i = 0; i < frontend->buckets_count; i++)
-        if (frontend->buckets[i].ip == answers)
+        if (frontend->buckets[i].ip == answers && frontend->buckets[i].port == port)
             return false;
     return true;
 }

@@ -294,6 +294,11 @@ START_TEST(udp_clients_follow)
     frontend.backends = &scene.backends[1];
     set(&scene, 1, &frontend);
     expect_datagram(client, scene.listeners[1]);
+    /* The same pod at another port. */
+    const struct address pod = address_of(scene.backends[1].ip);
+    scene.backends[1].port = 81;
+    set(&scene, 1, &frontend);
+    expect_datagram(client, place_listen(scene.pods[1], &pod, SOCK_DGRAM, 81));
     set(&scene, 1, NULL);
     (void)send(client, "x", 1, 0);
     ck_assert_int_eq(send(client, "x", 1, 0), -1);
