@@ -95,12 +95,15 @@ static bool is_published(const struct podnet *podnet, struct nlattr *original, s
 
 /* Returns true if the flow's backend has left or has another port now, or if the flow never had
  * one. */
-static bool is_stale(const struct frontend *frontend, struct nlattr *original, struct nlattr *reply)
+static bool is_stale(const struct podnet *podnet, const struct frontend *frontend,
+                     struct nlattr *original, struct nlattr *reply)
 {
     uint32_t to = address_in(original, CTA_IP_V4_DST);
     uint32_t answers = address_in(reply, CTA_IP_V4_SRC);
     uint16_t port = source_port_in(reply);
-    if (frontend->ip != 0 ? to != frontend->ip : !is_of_machine(to))
+    if (frontend->ip != 0
+            ? to != frontend->ip
+            : !podnet_is_frontend_address(podnet, to, frontend->port) || !is_of_machine(to))
         return false;
     for (uint32_t i = 0; i < frontend->buckets_count; i++)
         if (frontend->buckets[i].ip == answers && frontend->buckets[i].port == port)
@@ -114,7 +117,7 @@ static void forget_flow(struct podnet *podnet, const struct frontend *frontend,
 {
     struct nlattr *original = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TUPLE_ORIG);
     struct nlattr *reply = nlmsg_find_attr(header, sizeof(struct nfgenmsg), CTA_TUPLE_REPLY);
-    if (original == NULL || !(frontend != NULL ? is_stale(frontend, original, reply)
+    if (original == NULL || !(frontend != NULL ? is_stale(podnet, frontend, original, reply)
                                                : is_published(podnet, original, reply)))
         return;
     struct nl_msg *message = new_message(IPCTNL_MSG_CT_DELETE, 0);

@@ -140,12 +140,12 @@ static void resize(struct podnet *podnet, size_t place, size_t old_count, size_t
     podnet->frontends_count = all;
 }
 
-static bool takes_place_of_machine(const struct podnet_frontend *wanted,
+static bool takes_place_of_machine(const struct podnet *podnet,
+                                   const struct podnet_frontend *wanted,
                                    const struct frontend *before)
 {
-    struct error ignored = ERROR_INIT;
-    const struct podnet_port port = {.host.port = wanted->port, .protocol = wanted->protocol};
-    return wanted->ip == 0 && before == NULL && podnet_check_port(&port, &ignored) < 0;
+    return wanted->ip == 0 && before == NULL &&
+           podnet_is_port_held(podnet, wanted->protocol, wanted->port);
 }
 
 /* What one owner had and what it gets; of both arrays, and of the buckets in `old`, it is owner. */
@@ -168,7 +168,7 @@ static struct change begin(const struct podnet *podnet, struct nft *nft,
         struct podnet_frontend *wanted = &owner->frontends[i];
         const struct frontend *before =
             find(change.old, change.old_count, wanted->ip, wanted->protocol, wanted->port);
-        wanted->refused = takes_place_of_machine(wanted, before);
+        wanted->refused = takes_place_of_machine(podnet, wanted, before);
         if (!wanted->refused)
             change.new[change.new_count++] = make(owner->id, wanted, before);
     }

@@ -7,6 +7,7 @@
  *         dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16
  *             map @buckets }
  *     chain machine {            # ports of all addresses of the machine stand under 0.0.0.0
+ *         ip daddr 10.1.2.1 th dport 53 return      # the name server at the gateway; TCP and UDP
  *         dnat ip to 0.0.0.0 . meta l4proto . th dport . numgen random ... map @buckets }
  *     chain prerouting { type nat hook prerouting priority dstnat + 1;
  *         ip daddr 10.96.0.0/12 jump virtual
@@ -108,6 +109,24 @@ static void put_spread(struct nft *nft, const char *chain, uint32_t buckets, boo
     nft_rule_end(nft);
 }
 
+bool podnet_is_frontend_address(const struct podnet *podnet, uint32_t ip, uint16_t port)
+{
+    return ip >> 24 != LOOPBACK_NETWORK >> 24 &&
+           !(ip == podnet_gateway_ip(podnet) && port == PODNET_DNS_PORT);
+}
+
+static void put_name_server(const struct podnet *podnet, struct nft *nft, const char *chain)
+{
+    static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP};
+    for (size_t i = 0; i < 2; i++) {
+        nft_rule_begin(nft, chain);
+        nft_match_address(nft, NFT_DESTINATION, podnet_gateway_ip(podnet), 32, true);
+        nft_match_port(nft, protocols[i], PODNET_DNS_PORT);
+        nft_verdict(nft, NFT_RETURN, NULL);
+        nft_rule_end(nft);
+    }
+}
+
 static void put_jumps(const struct podnet *podnet, struct nft *nft, const char *chain)
 {
     nft_rule_begin(nft, chain);
@@ -149,6 +168,7 @@ static void put_refusal(const struct podnet *podnet, struct nft *nft, const char
 static void put_rules(const struct podnet *podnet, struct nft *nft)
 {
     static const char *const names[] = {"virtual", "machine"};
+    put_name_server(podnet, nft, "machine");
     for (size_t i = 0; i < 2; i++)
         for (size_t j = 0; j < SPREADS_COUNT; j++) {
             put_spread(nft, names[i], spreads[j].buckets, false);

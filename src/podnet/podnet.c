@@ -127,6 +127,7 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
         pool_init(&podnet->pool, UINT32_C(1) << (32 - prefix_bits));
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].doubted = true;
+        podnet->frontends_doubted = true; /* their table names the gateway */
         result = podnet_make_gateway(podnet, error);
         if (podnet->wireguard_index != 0 && result == 0) /* its address is that of the gateway */
             result = podnet_remove_wireguard(podnet, error) < 0 ||

@@ -21,6 +21,9 @@
 /* The host's end of a pod's interface is named by this and 13 hex digits of a hash of the pod's id.
  * Rules match the beginning. */
 #define PODNET_LINK_PREFIX "sh"
+/* At the gateway's address this port belongs to the name server of the pods, never to a frontend.
+ */
+#define PODNET_DNS_PORT 53
 
 struct podnet_attached {
     uint32_t ip; /* host order */
@@ -171,6 +174,8 @@ void podnet_free_frontends(struct podnet *podnet);
 struct nft;
 void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTENDS_NAME_BYTES]);
 bool podnet_is_frontends_table(const struct podnet *podnet, const char *table);
+/* Returns true if a frontend of the machine with this port counts at the machine's address `ip`. */
+bool podnet_is_frontend_address(const struct podnet *podnet, uint32_t ip, uint16_t port);
 /* Makes the whole table anew, at once. */
 int podnet_write_frontends(struct podnet *podnet, struct error *error);
 int podnet_remove_frontends(struct podnet *podnet, struct error *error);
@@ -247,6 +252,9 @@ int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error 
 /* Both: ERROR_UNAVAILABLE: a program of the machine listens there. */
 int podnet_check_port(const struct podnet_port *port, struct error *error);
 int podnet_check_ports(const struct podnet_pod *pod, struct error *error);
+/* Returns true if a program listens at an address where a frontend of the machine would take the
+ * port. */
+bool podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port);
 /* Adds the ports of a pod. A port that another pod still has goes to the new one. */
 int podnet_publish(struct podnet *podnet, const struct podnet_pod *pod, uint32_t ip,
                    struct error *error);

@@ -1,6 +1,7 @@
 /* Published ports: elements of the table's maps. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <ifaddrs.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -132,6 +133,32 @@ int podnet_check_ports(const struct podnet_pod *pod, struct error *error)
         if (podnet_check_port(&pod->ports[i], error) < 0)
             return -1;
     return 0;
+}
+
+static bool is_held_at(uint32_t ip, uint8_t protocol, uint16_t number)
+{
+    struct error ignored = ERROR_INIT;
+    struct podnet_port port = {.protocol = protocol};
+    podnet_address_of(ip, &port.host);
+    port.host.port = number;
+    return podnet_check_port(&port, &ignored) < 0;
+}
+
+bool podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port)
+{
+    struct ifaddrs *addresses;
+    bool held = is_held_at(INADDR_ANY, protocol, port);
+    if (!held || getifaddrs(&addresses) < 0)
+        return held;
+    held = false;
+    for (const struct ifaddrs *at = addresses; at != NULL && !held; at = at->ifa_next) {
+        if (at->ifa_addr == NULL || at->ifa_addr->sa_family != AF_INET)
+            continue;
+        uint32_t ip = ntohl(((const struct sockaddr_in *)(void *)at->ifa_addr)->sin_addr.s_addr);
+        held = podnet_is_frontend_address(podnet, ip, port) && is_held_at(ip, protocol, port);
+    }
+    freeifaddrs(addresses);
+    return held;
 }
 
 int podnet_publish(struct podnet *podnet, const struct podnet_pod *pod, uint32_t ip,

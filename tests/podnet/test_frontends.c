@@ -307,6 +307,63 @@ START_TEST(udp_clients_follow)
 }
 END_TEST
 
+/* The name server of the pods is at the gateway, and systemd-resolved is at a loopback address. */
+START_TEST(port_53_is_shared_with_the_name_server_of_the_pods)
+{
+    const int type = _i == 0 ? SOCK_STREAM : SOCK_DGRAM;
+    const struct address loopback = address_of(0x7f000035);
+    struct scene scene;
+    struct address gateway, peer;
+    set_up(&scene, type);
+    podnet_gateway(scene.network, &gateway);
+    int names = place_listen(scene.node, &gateway, type, 53);
+    (void)place_listen(scene.node, &loopback, type, 53);
+    struct podnet_frontend frontend = virtual_port(&scene, 1);
+    frontend.ip = 0;
+    frontend.protocol = type == SOCK_STREAM ? IPPROTO_TCP : IPPROTO_UDP;
+    frontend.port = 53;
+    set(&scene, 1, &frontend);
+    ck_assert(!frontend.refused);
+    if (type == SOCK_STREAM) {
+        (void)share_of_first(&scene, scene.world, &scene.node_address, 53, 1);
+        ck_assert_int_eq(place_connect(scene.client, &gateway, 53), 0);
+        place_accept(names, &peer);
+    } else {
+        expect_datagram(place_client(scene.world, &scene.node_address, 53), scene.listeners[0]);
+        expect_datagram(place_client(scene.client, &gateway, 53), names);
+    }
+    /* A name server at the machine's own address keeps the port. */
+    set(&scene, 1, NULL);
+    (void)place_listen(scene.node, &scene.node_address, type, 53);
+    set(&scene, 1, &frontend);
+    ck_assert(frontend.refused);
+    tear_down(&scene);
+}
+END_TEST
+
+START_TEST(the_name_server_keeps_its_port_when_the_gateway_moves)
+{
+    const struct podnet_backend backend = {.ip = 0x0a4d0909, .port = 53};
+    const struct address subnet = address_of(0x0a4d0300);
+    struct podnet_frontend frontend = {
+        .protocol = IPPROTO_TCP, .port = 53, .backends = &backend, .backends_count = 1};
+    struct scene scene = {.node = place_new(), .client = place_new()};
+    struct error error = ERROR_INIT;
+    struct address gateway;
+    place_enter(scene.node);
+    scene.network = place_network("10.77.2.0/24");
+    ck_assert_msg(podnet_settle(scene.network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_settle_frontends(scene.network, &error) == 0, "%s", error.message);
+    set(&scene, 1, &frontend);
+    ck_assert_msg(podnet_move(scene.network, &subnet, 24, &error) == 0, "%s", error.message);
+    place_attach(scene.network, scene.client, 2, NULL, 0, &scene.client_address);
+    podnet_gateway(scene.network, &gateway);
+    (void)place_listen(scene.node, &gateway, SOCK_STREAM, 53);
+    ck_assert_int_eq(place_connect(scene.client, &gateway, 53), 0);
+    tear_down(&scene);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("podnet_frontends");
@@ -321,6 +378,8 @@ int main(void)
     tcase_add_test(tcase, the_table_of_an_earlier_agent_stands_until_the_new_one_knows);
     tcase_add_test(tcase, what_is_removed_is_made_again);
     tcase_add_test(tcase, udp_clients_follow);
+    tcase_add_loop_test(tcase, port_53_is_shared_with_the_name_server_of_the_pods, 0, 2);
+    tcase_add_test(tcase, the_name_server_keeps_its_port_when_the_gateway_moves);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -146,7 +146,9 @@ struct podnet_backend {
 };
 /* An address and port that stands for several pods. */
 struct podnet_frontend {
-    uint32_t ip; /* host order; 0: every address of this machine, 127.0.0.1 excepted */
+    /* Host order; 0: every address of this machine, except loopback, and the gateway for port 53.
+     */
+    uint32_t ip;
     uint8_t protocol;
     uint16_t port;
     bool sticky; /* a client always gets the same backend, for as long as it is there */
