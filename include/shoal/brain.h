@@ -58,6 +58,7 @@ struct brain_config {
     bool joining; /* there are peers to be found, even if no seed's address is known yet */
     /* Of the machines, for HTTP and HTTPS to Ingresses, while there are some; 0: none. */
     uint16_t ingress_ports[2];
+    struct service_agent_ports agent_ports;
     size_t objects_max; /* 0: 20,000 */
     size_t claims_max;  /* 0: 200,000 */
     /* Where the immutable records are kept that other brains of this process hold, too; outlives

@@ -180,6 +180,7 @@ static struct services_source source_of(struct brain *brain)
         .store = brain->store,
         .claim_body = claim_body,
         .context = brain,
+        .agent_ports = brain->config.agent_ports,
         .ingress_ports = {brain->config.ingress_ports[0], brain->config.ingress_ports[1]}};
 }
 

@@ -207,6 +207,10 @@ static int open_brain(struct agent *agent, struct error *error)
     config->joining = agent->options->join_count > 0;
     config->ingress_ports[0] = agent->options->http_port;
     config->ingress_ports[1] = agent->options->https_port;
+    config->agent_ports =
+        (struct service_agent_ports){.members = net_address(agent->net).port,
+                                     .api = agent->options->api_port,
+                                     .tunnels = {PODNET_TUNNEL_PORT, PODNET_WIREGUARD_PORT}};
     config->seeds_count = agent->seeds_count;
     memcpy(config->seeds, agent->seeds, sizeof(agent->seeds[0]) * agent->seeds_count);
     seal_random_bytes(&config->seed, sizeof(config->seed));

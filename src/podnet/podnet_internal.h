@@ -213,7 +213,6 @@ bool podnet_find_overlaps(struct podnet *podnet);
 int podnet_repair_peers(struct podnet *podnet, struct error *error);
 
 /* ---- tunnel.c */
-#define PODNET_TUNNEL_PORT 7601 /* UDP, beside that of the agents */
 /* `index`: of the interface that leads to the peer's machine. */
 int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, int index,
                        struct error *error);
@@ -223,7 +222,6 @@ int podnet_remove_tunnel(struct podnet *podnet, struct error *error);
 unsigned podnet_mtu_of(struct podnet *podnet, int index);
 
 /* ---- wireguard.c */
-#define PODNET_WIREGUARD_PORT 7602 /* UDP */
 /* Makes or adopts the device. */
 int podnet_open_wireguard(struct podnet *podnet, struct error *error);
 int podnet_remove_wireguard(struct podnet *podnet, struct error *error);

@@ -127,13 +127,29 @@ static bool is_taken(const struct wish *wishes, size_t index)
            (index > 0 && is_same(&wishes[index - 1], wish));
 }
 
+bool services_agents_keep(const struct services *services, enum spec_protocol protocol,
+                          uint32_t port)
+{
+    const struct service_agent_ports *own = &services->agent_ports;
+    if (port == 0)
+        return false;
+    if (protocol == SPEC_PROTOCOL_TCP)
+        return port == own->members || port == own->api;
+    return protocol == SPEC_PROTOCOL_UDP &&
+           (port == own->members || port == own->tunnels[0] || port == own->tunnels[1]);
+}
+
+static bool is_reserved(const struct services *services, const struct wish *wish)
+{
+    return wish->kind == WISH_PORT &&
+           (services_agents_keep(services, wish->protocol, wish->what) ||
+            services_ingresses_keep(services, wish->entry, wish->protocol, wish->what));
+}
+
 static void grant_all(const struct services *services, const struct wish *wishes, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        bool taken =
-            is_taken(wishes, i) || (wishes[i].kind == WISH_PORT &&
-                                    services_ingresses_keep(services, wishes[i].entry,
-                                                            wishes[i].protocol, wishes[i].what));
+        bool taken = is_taken(wishes, i) || is_reserved(services, &wishes[i]);
         *wishes[i].taken |= taken;
         if (!taken)
             grant(&wishes[i], wishes[i].what);

@@ -59,12 +59,16 @@ const uint16_t *services_ingress_ports(const struct services *services)
 
 /* ---- for people */
 
-static void put_taken(struct buf *text, uint16_t port, const struct service *other)
+static void put_taken(const struct services *services, enum spec_protocol protocol, uint16_t port,
+                      struct buf *text)
 {
+    const struct service *other = services_at_port(services, protocol, port);
     buf_printf(text, "%sport %u of the machines leads to ", text->size_bytes > 0 ? ", " : "",
                (unsigned)port);
     if (other != NULL)
         buf_printf(text, "Service %s/%s", other->namespace_name, other->name);
+    else if (services_agents_keep(services, protocol, port))
+        buf_append_text(text, "Shoal's agents");
     else
         buf_append_text(text, "the Ingresses");
 }
@@ -73,19 +77,20 @@ void service_ports_taken(const struct services *services, const struct service *
                          struct buf *text)
 {
     const struct spec_service *spec = service->spec;
-    for (size_t i = 0; i < spec->ports_count; i++)
+    for (size_t i = 0; i < spec->ports_count; i++) {
+        const struct spec_service_port *port = &spec->ports[i];
         if (spec->type == SPEC_SERVICE_LOAD_BALANCER && service->balancer_ports[i] == 0)
-            put_taken(text, spec->ports[i].port,
-                      services_at_port(services, spec->ports[i].protocol, spec->ports[i].port));
+            put_taken(services, port->protocol, port->port, text);
+        if (port->node_port != 0 && service->node_ports[i] == 0)
+            put_taken(services, port->protocol, port->node_port, text);
+    }
 }
 
 void services_ingress_ports_taken(const struct services *services, struct buf *text)
 {
     for (size_t i = 0; i < 2; i++) {
         uint16_t port = services->ingress_ports[i];
-        const struct service *other =
-            port != 0 ? services_at_port(services, SPEC_PROTOCOL_TCP, port) : NULL;
-        if (other != NULL)
-            put_taken(text, port, other);
+        if (port != 0 && services_at_port(services, SPEC_PROTOCOL_TCP, port) != NULL)
+            put_taken(services, SPEC_PROTOCOL_TCP, port, text);
     }
 }

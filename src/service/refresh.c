@@ -251,6 +251,7 @@ bool services_refresh(struct services *services, const struct services_source *s
                       size_t steps_max)
 {
     memcpy(services->ingress_ports, source->ingress_ports, sizeof(services->ingress_ports));
+    services->agent_ports = source->agent_ports;
     while (steps_max > 0 && step(services, source))
         steps_max--;
     if (steps_max > 0)

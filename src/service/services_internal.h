@@ -90,6 +90,7 @@ struct services {
     bool addresses_stale; /* which Service has which address and port */
     bool ingresses_stale;
     uint16_t ingress_ports[2];
+    struct service_agent_ports agent_ports;
     wall_ms_t ingress_wall_ms; /* when the oldest Ingress that is served was made; 0: none is */
 };
 
@@ -108,6 +109,9 @@ void services_put(struct services *services, struct spec_service *spec,
 /* ---- addresses.c */
 /* Where two Services want one address or port, the older one has it. */
 void services_settle_addresses(struct services *services);
+/* Returns true if the agents use this port of the machines. */
+bool services_agents_keep(const struct services *services, enum spec_protocol protocol,
+                          uint32_t port);
 
 /* ---- ingresses.c */
 void services_read_ingresses(struct services *services, const struct store *store);

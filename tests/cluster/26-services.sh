@@ -71,8 +71,9 @@ apiVersion: v1
 kind: Service
 metadata: {name: empty}
 spec:
+  type: LoadBalancer
   selector: {app: wbe}
-  ports: [{port: 80}]
+  ports: [{name: http, port: 80}, {name: api, port: 6443}]
 YAML
     await_ready m1 3
     address=$(service_get m2 web .spec.clusterIP)
@@ -88,6 +89,7 @@ YAML
     expect_match "slices" "web-[0-9a-f]+ +IPv4 +8080 +([0-9.]+,?){3} " "$(machine_exec m4 shoal get endpointslices)"
     expect_match "describe" "web-[a-z0-9-]+ +[0-9.]+ +m[1-5] +Ready" "$(machine_exec m3 shoal describe service web)"
     expect_match "a hint" "no pod matches app=wbe; did you mean app=web\?" "$(machine_exec m3 shoal describe service empty)"
+    expect_match "a port of the agents" "port 6443 of the machines leads to Shoal's agents" "$(machine_exec m3 shoal describe service empty)"
     _net_check_names_a_pair
     kubectl_start
     expect_match "expose" "service/exposed exposed" "$(k m2 expose deployment web --name exposed --port 80 --target-port 8080)"

@@ -36,7 +36,10 @@ static struct bytes claim_body(void *context, const struct wire_claim *claim)
 static const struct services *look(struct world *world)
 {
     const struct services_source source = {
-        .store = world->store, .claim_body = claim_body, .ingress_ports = {80, 443}};
+        .store = world->store,
+        .claim_body = claim_body,
+        .ingress_ports = {80, 443},
+        .agent_ports = {.members = 7600, .api = 30443, .tunnels = {7601, 7602}}};
     while (!services_refresh(world->services, &source, 1)) {
     }
     services_validate(world->services);
@@ -303,6 +306,33 @@ START_TEST(ingresses_and_older_services_keep_their_ports)
 }
 END_TEST
 
+static const struct {
+    const char *port, *taken;
+} agent_ports[] = {
+    {"'port':7600", "port 7600 of the machines leads to Shoal's agents"},
+    {"'port':7600,'protocol':'UDP'", "port 7600 of the machines leads to Shoal's agents"},
+    {"'port':7601,'protocol':'UDP'", "port 7601 of the machines leads to Shoal's agents"},
+    {"'port':7602,'protocol':'UDP'", "port 7602 of the machines leads to Shoal's agents"},
+    {"'port':30443", "port 30443 of the machines leads to Shoal's agents"},
+    {"'port':81,'nodePort':30443", "port 30443 of the machines leads to Shoal's agents"},
+    {"'port':7601", ""},
+    {"'port':30443,'protocol':'UDP'", ""},
+};
+
+START_TEST(the_agents_keep_their_ports)
+{
+    char spec[100];
+    struct world world = begin();
+    (void)snprintf(spec, sizeof(spec), "'type':'LoadBalancer','ports':[{%s}]",
+                   agent_ports[_i].port);
+    put_service(&world, "web", 1, 30, spec);
+    ck_assert_str_eq(taken(&world, "web"), agent_ports[_i].taken);
+    ck_assert_int_eq(services_find(world.services, "default", "web")->port_taken,
+                     agent_ports[_i].taken[0] != '\0');
+    end(&world);
+}
+END_TEST
+
 /* Nobody of this cluster listens for it. */
 START_TEST(an_ingress_of_another_controller_has_no_port)
 {
@@ -460,6 +490,8 @@ int main(void)
     tcase_add_test(tcase, no_service_gets_the_address_of_the_api);
     tcase_add_test(tcase, no_service_gets_the_name_of_the_api);
     tcase_add_test(tcase, ingresses_and_older_services_keep_their_ports);
+    tcase_add_loop_test(tcase, the_agents_keep_their_ports, 0,
+                        (int)(sizeof(agent_ports) / sizeof(agent_ports[0])));
     tcase_add_test(tcase, an_ingress_of_another_controller_has_no_port);
     tcase_add_test(tcase, it_says_why_nobody_answers);
     tcase_add_test(tcase, free_addresses_are_the_same_for_a_name);

@@ -24,8 +24,10 @@
 #define PODNET_PREFIX_BITS_MAX   30
 #define PODNET_NAME_DEFAULT      "shoal0"
 #define PODNET_NAME_BYTES_MAX    16
-#define PODNET_TROUBLE_BYTES_MAX 161 /* what `cut_off` of proto/gossip.toml holds, and a NUL */
-#define PODNET_KEY_BYTES         32  /* of WireGuard: Curve25519 */
+#define PODNET_TROUBLE_BYTES_MAX 161  /* what `cut_off` of proto/gossip.toml holds, and a NUL */
+#define PODNET_KEY_BYTES         32   /* of WireGuard: Curve25519 */
+#define PODNET_TUNNEL_PORT       7601 /* of VXLAN: UDP, beside that of the agents */
+#define PODNET_WIREGUARD_PORT    7602 /* UDP */
 
 struct podnet;
 

@@ -29,6 +29,7 @@ struct services_source {
     struct bytes (*claim_body)(void *context, const struct wire_claim *claim);
     void *context;
     uint16_t ingress_ports[2]; /* of the machines; 0: none */
+    struct service_agent_ports agent_ports;
 };
 /* Something is marked that readers may see. */
 bool services_stale(const struct services *services);

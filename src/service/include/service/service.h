@@ -40,6 +40,13 @@ struct service_endpoint {
     const uint16_t *ports;
 };
 
+/* Ports of the machines that the agents themselves use, and that no Service gets; 0: none. */
+struct service_agent_ports {
+    uint16_t members;    /* TCP and UDP */
+    uint16_t api;        /* TCP */
+    uint16_t tunnels[2]; /* UDP */
+};
+
 struct service {
     const struct spec_service *spec; /* namespace, name, type, ports, ...; NULL: it is removed */
     const char *namespace_name;
@@ -51,7 +58,8 @@ struct service {
     bool address_taken;
     /* For each port: where the machines listen for it, host order; 0: nowhere. `balancer_ports` are
      * those of type LoadBalancer. `port_taken`: an older Service, or the Ingresses if the oldest is
-     * older, have one of them; a node port is another one then, a balancer port 0. */
+     * older, have one of them; a node port is another one then, a balancer port 0. A port of the
+     * agents is taken, too, and 0. */
     const uint16_t *node_ports, *balancer_ports;
     bool port_taken;
     const struct service_endpoint *endpoints; /* in the order of their pods' uids */
