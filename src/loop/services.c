@@ -110,6 +110,11 @@ static void put_port(struct service_feed *feed, const struct service *service, s
                                              .port = places[i].port,
                                              .sticky = spec->client_affinity};
         put_backends(feed, service, port, places[i].local, frontend);
+        /* externalTrafficPolicy is about clients outside: the machine and its pods are served. */
+        frontend->inside_only =
+            frontend->ip == 0 && places[i].local && frontend->backends_count == 0;
+        if (frontend->inside_only)
+            put_backends(feed, service, port, false, frontend);
     }
 }
 

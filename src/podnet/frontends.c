@@ -104,6 +104,7 @@ static struct frontend make(const uint8_t owner[static 16], const struct podnet_
     struct frontend frontend = {.ip = wanted->ip,
                                 .protocol = wanted->protocol,
                                 .port = wanted->port,
+                                .inside_only = wanted->inside_only,
                                 .sticky = wanted->sticky,
                                 .masqueraded = wanted->masqueraded,
                                 .buckets_count = podnet_buckets_for(wanted->backends_count)};
@@ -120,7 +121,7 @@ static bool keeps_bucket(const struct frontend *before, const struct frontend *a
                          uint32_t index)
 {
     return before != NULL && after != NULL && before->buckets_count == after->buckets_count &&
-           before->sticky == after->sticky &&
+           before->inside_only == after->inside_only && before->sticky == after->sticky &&
            is_same_backend(&before->buckets[index], &after->buckets[index]);
 }
 

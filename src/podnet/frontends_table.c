@@ -9,10 +9,12 @@
  *     chain machine {            # ports of all addresses of the machine stand under 0.0.0.0
  *         ip daddr 10.1.2.1 th dport 53 return      # the name server at the gateway; TCP and UDP
  *         dnat ip to 0.0.0.0 . meta l4proto . th dport . numgen random ... map @buckets }
+ *     chain inside { the same with 0.0.0.1 }      # ports only for the machine and its pods
  *     chain prerouting { type nat hook prerouting priority dstnat + 1;
  *         ip daddr 10.96.0.0/12 jump virtual
- *         ip daddr != 127.0.0.0/8 fib daddr type local jump machine }
- *     chain output { type nat hook output priority -99; the same }
+ *         ip daddr != 127.0.0.0/8 fib daddr type local jump machine
+ *         iifname "sh*" ip daddr != 127.0.0.0/8 fib daddr type local jump inside }
+ *     chain output { type nat hook output priority -99; the same, without iifname }
  *     chain postrouting { type nat hook postrouting priority srcnat + 1; # behind that of rules.c
  *         ct status dnat ct original ip daddr . meta l4proto . ct original proto-dst @masqueraded
  *             masquerade
@@ -35,6 +37,9 @@
 #include "podnet_internal.h"
 
 #define LOOPBACK_NETWORK 0x7f000000u
+/* In keys of buckets these stand for every address of the machine. No Service has either. */
+#define MACHINE_KEY 0u
+#define INSIDE_KEY  1u
 
 /* How many buckets an address has, by its number of backends: enough that none gets a quarter more
  * than another. A bucket's number is at the same time the beginning of its count's numbers, so that
@@ -61,6 +66,7 @@ static const struct nft_set masqueraded_set = {
 static const struct nft_chain chains[] = {
     {.name = "virtual"},
     {.name = "machine"},
+    {.name = "inside"},
     {.name = "refuse"},
     {.name = "prerouting",
      .type = "nat",
@@ -90,9 +96,9 @@ uint32_t podnet_buckets_for(size_t backends_count)
 
 static void put_spread(struct nft *nft, const char *chain, uint32_t buckets, bool sticky)
 {
-    const uint32_t any = 0;
+    const uint32_t any = htonl(strcmp(chain, "inside") == 0 ? INSIDE_KEY : MACHINE_KEY);
     nft_rule_begin(nft, chain);
-    if (strcmp(chain, "machine") == 0)
+    if (strcmp(chain, "virtual") != 0)
         nft_load_value(nft, &any, sizeof(any), 0);
     else
         nft_load_address(nft, NFT_DESTINATION, 0);
@@ -127,17 +133,27 @@ static void put_name_server(const struct podnet *podnet, struct nft *nft, const 
     }
 }
 
-static void put_jumps(const struct podnet *podnet, struct nft *nft, const char *chain)
+/* `input`: how the name of the packet's interface begins; NULL: any. */
+static void put_local_jump(struct nft *nft, const char *chain, const char *input, const char *to)
+{
+    nft_rule_begin(nft, chain);
+    if (input != NULL)
+        nft_match_input(nft, input);
+    nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, 8, false);
+    nft_match_local_destination(nft);
+    nft_verdict(nft, NFT_JUMP, to);
+    nft_rule_end(nft);
+}
+
+static void put_jumps(const struct podnet *podnet, struct nft *nft, const char *chain,
+                      const char *inside_input)
 {
     nft_rule_begin(nft, chain);
     nft_match_address(nft, NFT_DESTINATION, podnet->virtual_network, podnet->virtual_bits, true);
     nft_verdict(nft, NFT_JUMP, "virtual");
     nft_rule_end(nft);
-    nft_rule_begin(nft, chain);
-    nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, 8, false);
-    nft_match_local_destination(nft);
-    nft_verdict(nft, NFT_JUMP, "machine");
-    nft_rule_end(nft);
+    put_local_jump(nft, chain, NULL, "machine");
+    put_local_jump(nft, chain, inside_input, "inside");
 }
 
 static void put_masquerade(const struct podnet *podnet, struct nft *nft, bool machine)
@@ -167,16 +183,17 @@ static void put_refusal(const struct podnet *podnet, struct nft *nft, const char
 
 static void put_rules(const struct podnet *podnet, struct nft *nft)
 {
-    static const char *const names[] = {"virtual", "machine"};
+    static const char *const names[] = {"virtual", "machine", "inside"};
     put_name_server(podnet, nft, "machine");
-    for (size_t i = 0; i < 2; i++)
+    put_name_server(podnet, nft, "inside");
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         for (size_t j = 0; j < SPREADS_COUNT; j++) {
             put_spread(nft, names[i], spreads[j].buckets, false);
             if (spreads[j].buckets > 1)
                 put_spread(nft, names[i], spreads[j].buckets, true);
         }
-    put_jumps(podnet, nft, "prerouting");
-    put_jumps(podnet, nft, "output");
+    put_jumps(podnet, nft, "prerouting", PODNET_LINK_PREFIX);
+    put_jumps(podnet, nft, "output", NULL);
     put_masquerade(podnet, nft, false);
     put_masquerade(podnet, nft, true);
     put_refusal(podnet, nft, "forward");
@@ -210,7 +227,7 @@ void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_
     if (frontend->sticky && frontend->buckets_count > 1)
         offset += STICKY_OFFSET;
     const struct bucket_element storage = {
-        .ip = htonl(frontend->ip),
+        .ip = htonl(frontend->inside_only ? INSIDE_KEY : frontend->ip),
         .protocol = {frontend->protocol},
         .port = {htons(frontend->port)},
         .number = offset + index,

@@ -53,7 +53,7 @@ struct frontend {
     uint32_t ip;
     uint8_t protocol;
     uint16_t port;
-    bool sticky, masqueraded;
+    bool inside_only, sticky, masqueraded;
     uint32_t buckets_count;
     struct podnet_backend *buckets;
 };

@@ -139,6 +139,7 @@ YAML
         eval '[[ $(echoes m6 "http://$(machine_address "$here"):$port/") =~ ^echo-[a-z0-9-]+\ $(machine_address m6)$ ]]'
     expect_match "by UDP, too" "^echo-.* $(machine_address m6)" "$(talk m6 "$(machine_address "$here")" "$(service_get m1 here '.spec.ports[1].nodePort')")"
     expect_no_match "a machine without one does not answer" echo- "$(echoes m6 "http://$(machine_address "$there"):$port/")"
+    expect_match "except to itself" "^echo-" "$(echoes "$there" "http://$(machine_address "$there"):$port/")"
     expect_match "inside, too" "^echo-[a-z0-9-]+ [0-9.]+$" "$(echoes "$here" "http://$(service_get m1 here .spec.clusterIP)/")"
     expect_no_match "and not elsewhere" echo- "$(echoes "$there" "http://$(service_get m1 here .spec.clusterIP)/")"
 

@@ -190,6 +190,26 @@ START_TEST(a_port_of_the_machine)
 }
 END_TEST
 
+START_TEST(a_port_can_be_for_the_machine_and_its_pods_only)
+{
+    struct scene scene;
+    set_up(&scene, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&scene, PODS_COUNT);
+    frontend.ip = 0;
+    for (int i = 0; i < 3; i++) {
+        frontend.inside_only = i != 1;
+        set(&scene, 1, &frontend);
+        (void)share_of_first(&scene, scene.node, &scene.node_address, 8000, 1);
+        (void)share_of_first(&scene, scene.client, &scene.node_address, 8000, 1);
+        if (frontend.inside_only)
+            ck_assert_int_eq(place_connect(scene.world, &scene.node_address, 8000), ECONNREFUSED);
+        else
+            (void)share_of_first(&scene, scene.world, &scene.node_address, 8000, 1);
+    }
+    tear_down(&scene);
+}
+END_TEST
+
 /* The world asks at a port of the node for somebody who is in the world as well. */
 START_TEST(who_is_no_pod_answers_by_the_way_the_question_came)
 {
@@ -373,6 +393,7 @@ int main(void)
     tcase_add_test(tcase, a_client_can_keep_its_backend);
     tcase_add_test(tcase, nobody_behind_an_address_is_told_at_once);
     tcase_add_test(tcase, a_port_of_the_machine);
+    tcase_add_test(tcase, a_port_can_be_for_the_machine_and_its_pods_only);
     tcase_add_test(tcase, who_is_no_pod_answers_by_the_way_the_question_came);
     tcase_add_test(tcase, an_address_goes_from_one_owner_to_another);
     tcase_add_test(tcase, the_table_of_an_earlier_agent_stands_until_the_new_one_knows);

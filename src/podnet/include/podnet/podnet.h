@@ -153,7 +153,8 @@ struct podnet_frontend {
     uint32_t ip;
     uint8_t protocol;
     uint16_t port;
-    bool sticky; /* a client always gets the same backend, for as long as it is there */
+    bool inside_only; /* with `ip` 0: only this machine and its pods are led to the backends */
+    bool sticky;      /* a client always gets the same backend, for as long as it is there */
     /* Backends see this machine in place of their clients. Needed for those that are no pods: their
      * answers would take another way. */
     bool masqueraded;
