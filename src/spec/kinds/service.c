@@ -243,7 +243,8 @@ static const struct spec_schema_field service_spec[] = {
      .number = 14,
      .support = SPEC_IGNORED,
      .harmless = "{\"clientIP\":{\"timeoutSeconds\":10800}}",
-     .reason = "a client keeps its pod for as long as the pod is there"},
+     .reason = "a client's address chooses its pod, without a timeout; clients can move when pods "
+               "come or go"},
     {.name = "ipFamilyPolicy",
      .number = 17,
      .type = SPEC_TYPE_STRING,

@@ -154,7 +154,7 @@ struct podnet_frontend {
     uint8_t protocol;
     uint16_t port;
     bool inside_only; /* with `ip` 0: only this machine and its pods are led to the backends */
-    bool sticky;      /* a client always gets the same backend, for as long as it is there */
+    bool sticky;      /* a client's address chooses the backend, until the backends change */
     /* Backends see this machine in place of their clients. Needed for those that are no pods: their
      * answers would take another way. */
     bool masqueraded;
