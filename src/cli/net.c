@@ -9,6 +9,7 @@
 struct summary {
     struct table table; /* of what failed */
     size_t nodes_count, probes_count, failed_count, plain_count;
+    bool pods_refused; /* the name server of another node refused a connection */
 };
 
 static void add_failure(struct summary *summary, const char *node, const char *what, const char *to,
@@ -28,6 +29,8 @@ static void add_probes(struct summary *summary, const char *node, const json_t *
         const char *error = field_text(probe, "error");
         summary->probes_count++;
         summary->plain_count += field_true(probe, "plain");
+        summary->pods_refused |=
+            field_true(probe, "refused") && strcmp(field_text(probe, "what"), "pods") == 0;
         if (error[0] != '\0')
             add_failure(summary, node, field_text(probe, "what"), field_text(probe, "to"), error);
     }
@@ -51,23 +54,35 @@ static void check_node(struct client *client, const char *node, struct summary *
     buf_fini(&path);
 }
 
-static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
+/* The caller releases the summary's table. */
+static void check_nodes(struct client *client, const json_t *nodes, struct summary *ret_summary)
 {
     static const char *const headers[] = {"FROM", "WHAT", "TO", "WHY NOT"};
+    *ret_summary = (struct summary){.nodes_count = 0};
+    table_init(&ret_summary->table);
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        table_column(&ret_summary->table, headers[i]);
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (strcmp(field_text(node, "status.shoal.state"), "alive") == 0)
+            check_node(client, field_text(node, "metadata.name"), ret_summary);
+    }
+}
+
+static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
+{
     struct error error = ERROR_INIT;
     struct client *client = NULL;
-    struct summary summary = {.nodes_count = 0};
+    struct summary summary;
     json_t *nodes = NULL;
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
         resource_list(client, spec_kind_info(SPEC_KIND_NODE), NULL, &nodes, &error) < 0)
         return cli_fail(cli, &error);
-    table_init(&summary.table);
-    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
-        table_column(&summary.table, headers[i]);
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        if (strcmp(field_text(node, "status.shoal.state"), "alive") == 0)
-            check_node(client, field_text(node, "metadata.name"), &summary);
+    check_nodes(client, nodes, &summary);
+    /* A new node starts its name server with its own check: earlier nodes have to try again. */
+    if (summary.pods_refused) {
+        table_fini(&summary.table);
+        check_nodes(client, nodes, &summary);
     }
     if (summary.failed_count > 0)
         table_print(&summary.table, cli, true);

@@ -184,6 +184,7 @@ static void mark_ingress(struct edge *edge, const struct spec_key *key)
     char name[sizeof(INGRESS_PREFIX) + SPEC_NAMESPACE_CHARS_MAX + SPEC_NAME_CHARS_MAX + 2];
     (void)snprintf(name, sizeof(name), INGRESS_PREFIX "%s/%s", key->namespace_name, key->name);
     edge_mirror_mark(edge->mirror, name);
+    runtime_start_edge(edge->agent->runtime); /* its clients also come to a node without pods */
 }
 
 static bool visit_ingress(void *context, const struct brain_object *object)
@@ -446,6 +447,8 @@ void edge_open(struct agent *agent)
     (void)choose_ports(edge);
     agent->edge = edge;
     edge_serve_here(agent);
+    if (edge->serves_http)
+        runtime_start_edge(agent->runtime);
 }
 
 void edge_close(struct agent *agent)

@@ -20,6 +20,9 @@
 
 /* Who asks all members waits no longer for one of them. */
 #define ANSWER_MS_MAX 1000
+/* This node's name server, while it refuses, is asked again this often: it starts in some tens of
+ * milliseconds. */
+#define AGAIN_MS 50
 /* Of larger clusters and many Services a part is enough to find what is wrong. */
 #define MEMBERS_MAX  256
 #define SERVICES_MAX 32
@@ -30,10 +33,11 @@ struct probe {
     char what[16]; /* "machine", "pods", "names", "service", "node port", "outside" */
     char to[320];
     struct sockaddr_in at;
-    const char *hint;  /* what is known of the way there; NULL: nothing */
-    bool plain;        /* by VXLAN, which others on the way can read and forge */
-    const char *name;  /* that is asked for there, by UDP; NULL: a TCP connection is enough */
-    const char *wrong; /* with the answer; NULL: nothing */
+    const char *hint;     /* what is known of the way there; NULL: nothing */
+    bool plain;           /* by VXLAN, which others on the way can read and forge */
+    const char *name;     /* that is asked for there, by UDP; NULL: a TCP connection is enough */
+    const char *wrong;    /* with the answer; NULL: nothing */
+    bool may_be_starting; /* this node's name server, which the check starts if need be */
     int fd;
     bool answered;
     int errnum;
@@ -103,6 +107,7 @@ static bool add_member(void *context, const struct brain_member *member)
                        (const char *)record->name.data);
         probes[1]->hint = member->self ? "the process shoal edge does not answer"
                                        : hint_of(check->agent, &machine);
+        probes[1]->may_be_starting = member->self;
         probes[1]->name = member->self ? KNOWN_NAME : NULL;
         enum podnet_way way;
         probes[1]->plain =
@@ -193,14 +198,15 @@ static void look(struct probe *probe, uint64_t began_ms)
         read_answer(probe);
 }
 
-static void work(uv_work_t *request)
+/* Tries all probes that have no answer yet, and waits for them. */
+static void try_unanswered(struct netcheck *check, uint64_t began_ms)
 {
-    struct netcheck *check = request->data;
     struct pollfd *waits = MEM_NEW_ARRAY(struct pollfd, check->count + 1);
-    uint64_t began_ms = now_ms(), passed_ms = 0;
+    uint64_t passed_ms = now_ms() - began_ms;
     size_t left_count = 1;
     for (size_t i = 0; i < check->count; i++)
-        begin(&check->probes[i]);
+        if (!check->probes[i].answered)
+            begin(&check->probes[i]);
     while (left_count > 0 && passed_ms < ANSWER_MS_MAX) {
         left_count = 0;
         for (size_t i = 0; i < check->count; i++) {
@@ -216,10 +222,39 @@ static void work(uv_work_t *request)
                 look(&check->probes[i], began_ms);
         passed_ms = now_ms() - began_ms;
     }
-    for (size_t i = 0; i < check->count; i++)
+    for (size_t i = 0; i < check->count; i++) {
         if (check->probes[i].fd >= 0)
             close(check->probes[i].fd);
+        check->probes[i].fd = -1;
+    }
     mem_free(waits);
+}
+
+/* Forgets the refusal of a name server that may be starting. Returns true if there was one. */
+static bool forget_refusals(struct netcheck *check)
+{
+    bool any = false;
+    for (size_t i = 0; i < check->count; i++) {
+        struct probe *probe = &check->probes[i];
+        if (!probe->may_be_starting || probe->errnum != ECONNREFUSED)
+            continue;
+        probe->answered = false;
+        probe->errnum = 0;
+        any = true;
+    }
+    return any;
+}
+
+static void work(uv_work_t *request)
+{
+    struct netcheck *check = request->data;
+    uint64_t began_ms = now_ms();
+    try_unanswered(check, began_ms);
+    /* The last try needs time for its answer, too. */
+    while (now_ms() - began_ms + 2 * AGAIN_MS < ANSWER_MS_MAX && forget_refusals(check)) {
+        uv_sleep(AGAIN_MS);
+        try_unanswered(check, began_ms);
+    }
 }
 
 /* ---- telling: on the loop */
@@ -234,6 +269,8 @@ static json_t *present(const struct probe *probe)
                              "milliseconds", (int)probe->took_ms);
     if (probe->plain)
         (void)json_object_set_new(json, "plain", json_true());
+    if (probe->errnum == ECONNREFUSED)
+        (void)json_object_set_new(json, "refused", json_true());
     if (!probe->answered)
         buf_append_text(&error, "no answer within 1 s: something on the way drops the packets");
     else if (probe->errnum != 0)
@@ -293,6 +330,7 @@ void netcheck_begin(void *context, void (*done)(void *user, json_t *probes), voi
     struct arena arena;
     *check = (struct netcheck){.agent = agent, .done = done, .user = user};
     check->work.data = check;
+    runtime_start_edge(agent->runtime);
     brain_each_member(agent->brain, add_member, check);
     arena_init(&arena, SIZE_MAX);
     (void)add_service(check, apiservice_make(agent, &arena));

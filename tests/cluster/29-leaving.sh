@@ -27,7 +27,7 @@ _pod_cidr_is_refused() {
 }
 
 case_a_machine_that_leaves_is_as_it_was() {
-    local before
+    local before name
     given_cluster
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
     machine_exec m6 sh -c 'nft add table ip mine; nft add chain ip mine own; nft add rule ip mine own counter accept
@@ -41,6 +41,9 @@ case_a_machine_that_leaves_is_as_it_was() {
     expect_soon 5 "status names a route in the way" eval '[[ $(machine_exec m1 shoal status) == *m6*"route 10.100.0.0/16 via"* ]]'
     machine_exec m6 ip route delete 10.100.0.0/16
     expect_soon 5 "until it is gone" eval '[[ $(machine_exec m1 shoal status) != *overlaps* ]]'
+    for name in $(cluster_names) m6; do cluster_await_members "$name" 6; done
+    # Sooner than the five seconds after which a node without pods starts its name server by itself.
+    expect_match "net check after a first join" "^[0-9]+ of [0-9]+ connections work" "$(machine_exec m1 shoal net check)"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
 kind: Pod

@@ -49,6 +49,12 @@ void edge_tell(void *user)
     keeper_call_send(runtime->client, &call, on_reply, runtime);
 }
 
+void runtime_start_edge(struct runtime *runtime)
+{
+    if (!runtime->warm && !runtime->closing)
+        deadline_set(&runtime->deadlines, &runtime->warm_turn, 0);
+}
+
 void runtime_serve_edge(struct runtime *runtime, const struct runtime_edge *edge)
 {
     runtime->edge = *edge;

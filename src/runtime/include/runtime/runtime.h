@@ -141,6 +141,9 @@ struct runtime_edge {
 /* Once there is a keeper: on_edge tells. One that serves this already, of this build, goes on;
  * another one takes over the sockets and finishes what it has begun. */
 void runtime_serve_edge(struct runtime *runtime, const struct runtime_edge *edge);
+/* Starts the keeper, and with it the edge process, without waiting for the first pod
+ * (docs/adr/0024). Later calls do nothing. */
+void runtime_start_edge(struct runtime *runtime);
 /* A connection for its table (edge/feed.h), which the caller owns. */
 int runtime_connect_edge(const struct runtime *runtime, struct error *error);
 
