@@ -110,6 +110,9 @@ enum event_kind {
     EVENT_PRESSURE,
     /* payload: why the node's pods do not reach other machines, likewise; empty: they do */
     EVENT_CUT_OFF,
+    /* payload: which route of the machine overlaps a subnet of the cluster, likewise; empty: none
+     */
+    EVENT_OVERLAP,
     EVENT_USAGE,     /* usage: what this node's pods use and its proxy passes on, every 15 s */
     EVENT_PERSISTED, /* sequence: everything up to it is on disk */
 };
@@ -307,6 +310,7 @@ struct brain_member {
     const struct wire_resources *allocated; /* NULL: not known yet */
     struct bytes pressure;                  /* why it takes no new pods for now; empty: it does */
     struct bytes cut_off; /* why its pods do not reach other machines; empty: they do */
+    struct bytes overlap; /* which of its routes overlaps a subnet of the cluster; empty: none */
     /* How far we are behind it: the newest of its own records that came (0: none in this
      * generation), and when its digest was last seen equal to ours and different (0: never). */
     uint64_t records_seq;

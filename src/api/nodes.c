@@ -96,7 +96,9 @@ static json_t *conditions(const struct brain_member *member, struct instant now)
                              "NodeHasNoDiskPressure", ready);
     json_t *network = condition("NetworkUnavailable", member->cut_off, "PodsAreCutOff",
                                 "PodsReachOtherMachines", ready);
-    return json_pack("[o, o, o]", ready, disk, network);
+    json_t *overlap =
+        condition("RouteOverlap", member->overlap, "RouteOverlapsSubnet", "NoRouteOverlaps", ready);
+    return json_pack("[o, o, o, o]", ready, disk, network, overlap);
 }
 
 /* It changes with what the node says of itself, and with what others see of it. */

@@ -338,7 +338,8 @@ static void dispatch(struct brain *brain, const struct event *event)
         note_pressure(brain, event->payload);
         return;
     case EVENT_CUT_OFF:
-        note(brain->cut_off, event->payload);
+    case EVENT_OVERLAP:
+        note(event->kind == EVENT_CUT_OFF ? brain->cut_off : brain->overlap, event->payload);
         records_restate_status(brain);
         return;
     case EVENT_USAGE:

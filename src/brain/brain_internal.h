@@ -165,6 +165,7 @@ struct brain {
 
     char pressure[BRAIN_PRESSURE_BYTES_MAX + 1]; /* "": this node takes pods */
     char cut_off[BRAIN_PRESSURE_BYTES_MAX + 1];  /* "": its pods reach other machines */
+    char overlap[BRAIN_PRESSURE_BYTES_MAX + 1];  /* "": no route overlaps the cluster's subnets */
     bool started, adoption_done, synced, differs, alone_at_start, leaving, could_heal;
     bool stranger; /* it knew nobody at its start, was to join, and was in step with nobody yet */
     bool watched;  /* brain_watch_protocol */

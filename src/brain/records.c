@@ -136,6 +136,7 @@ static void publish_status(void *context, const struct wire_resources *allocated
         .holding = member_is_holding(brain->members),
         .pressure = {(const uint8_t *)brain->pressure, strlen(brain->pressure)},
         .cut_off = {(const uint8_t *)brain->cut_off, strlen(brain->cut_off)},
+        .overlap = {(const uint8_t *)brain->overlap, strlen(brain->overlap)},
     };
     (void)store_write_node_status(brain->store, brain->now, &status, &change);
     record_changed(brain, &change);

@@ -238,6 +238,7 @@ static struct brain_member member_of_view(const struct brain *brain, const struc
         .allocated = status != NULL ? &status->allocated : NULL,
         .pressure = status != NULL ? status->pressure : (struct bytes){.data = NULL},
         .cut_off = status != NULL ? status->cut_off : (struct bytes){.data = NULL},
+        .overlap = status != NULL ? status->overlap : (struct bytes){.data = NULL},
     };
     memcpy(member.accusers, view->accusers, sizeof(member.accusers));
     if (!view->self)

@@ -32,6 +32,7 @@ struct status {
     json_t *gossip, *nodes, *pods, *ingresses;
     json_t *workloads; /* lists, by their plurals */
     struct troubles troubles;
+    struct troubles warnings; /* of what may be harmless, and cannot always be changed */
 };
 
 /* ---- members */
@@ -75,7 +76,7 @@ static void node_trouble(struct status *status, const char *name, const char *st
 }
 
 /* A condition of the node that is bad when it holds. */
-static void condition_trouble(struct status *status, const json_t *node, const char *name,
+static void condition_trouble(struct troubles *troubles, const json_t *node, const char *name,
                               const char *type, const char *means)
 {
     const json_t *condition = field_find(field_at(node, "status.conditions"), "type", type);
@@ -84,7 +85,7 @@ static void condition_trouble(struct status *status, const json_t *node, const c
     buf_printf(&subject, "node %s", name);
     buf_printf(&cause, "%s: %s", means, field_text(condition, "message"));
     if (strcmp(field_text(condition, "status"), "True") == 0)
-        troubles_add(&status->troubles, buf_text(&subject), buf_text(&cause));
+        troubles_add(troubles, buf_text(&subject), buf_text(&cause));
     buf_fini(&subject);
     buf_fini(&cause);
 }
@@ -115,9 +116,11 @@ static void show_members(struct status *status)
             node_trouble(status, name, state, duration);
         if (strcmp(state, "alive") != 0)
             continue;
-        condition_trouble(status, node, name, "DiskPressure", "takes no new pods");
-        condition_trouble(status, node, name, "NetworkUnavailable",
+        condition_trouble(&status->troubles, node, name, "DiskPressure", "takes no new pods");
+        condition_trouble(&status->troubles, node, name, "NetworkUnavailable",
                           "its pods do not reach other machines");
+        condition_trouble(&status->warnings, node, name, "RouteOverlap",
+                          "some addresses may be out of reach");
     }
     table_print(&table, status->cli, true);
     table_fini(&table);
@@ -374,6 +377,9 @@ static void show(struct status *status)
         (void)fprintf(out, "\n%sNot well%s\n", output_tone(status->cli, TONE_BAD),
                       output_tone(status->cli, TONE_NONE));
     troubles_print(&status->troubles, status->cli);
+    if (status->warnings.count > 0)
+        (void)fputs("\nWarnings\n", out);
+    troubles_print(&status->warnings, status->cli);
 }
 
 static int show_json(const struct status *status)
@@ -425,6 +431,7 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
     json_decref(status.pods);
     json_decref(status.ingresses);
     troubles_fini(&status.troubles);
+    troubles_fini(&status.warnings);
     return code;
 }
 

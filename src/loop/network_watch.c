@@ -34,11 +34,11 @@ struct network {
     bool unsettled; /* podnet_settle has not succeeded yet */
     bool nodes_changed, look_due;
     uint32_t pause_ms, look_pause_ms;
-    char trouble[PODNET_TROUBLE_BYTES_MAX]; /* of podnet_trouble, as members were told; "": none */
+    const char *trouble; /* of podnet_trouble */
     boot_ms_t repaired_boot_ms;
     /* Of the work: */
     bool tell_nodes, look;
-    char found_trouble[PODNET_TROUBLE_BYTES_MAX];
+    const char *found_trouble;
     struct podnet_node *nodes;
     size_t nodes_count, nodes_capacity;
     bool move; /* another member has the subnet of our pods */
@@ -78,12 +78,8 @@ static void work(uv_work_t *request)
     if (network->tell_nodes &&
         podnet_set_nodes(podnet, network->nodes, network->nodes_count, error) < 0)
         return;
-    if (podnet_attend(podnet, &network->news, error) < 0 ||
-        !(network->look || network->news.overlap_changed))
-        return;
-    const char *trouble = podnet_trouble(podnet);
-    (void)snprintf(network->found_trouble, sizeof(network->found_trouble), "%s",
-                   trouble != NULL ? trouble : "");
+    if (podnet_attend(podnet, &network->news, error) == 0 && network->look)
+        network->found_trouble = podnet_trouble(podnet);
 }
 
 /* ---- another address of the machine */
@@ -126,25 +122,33 @@ static void on_look(uv_timer_t *timer)
 static void tell_trouble(struct agent *agent, const char *trouble)
 {
     struct event event = {.kind = EVENT_CUT_OFF};
-    if (trouble[0] != '\0') {
+    if (trouble != NULL)
         event.payload = (struct bytes){(const uint8_t *)trouble, strlen(trouble)};
-        agent_log(agent, "pods do not reach other machines: %s", trouble);
-    } else {
-        agent_log(agent, "pods reach other machines again");
-    }
+    agent_log(agent, "pods %s%s", trouble != NULL ? "do not reach other machines: " : "",
+              trouble != NULL ? trouble : "reach other machines again");
     agent_step(agent, &event);
+}
+
+static void tell_overlap(struct agent *agent, const char *overlap)
+{
+    agent_log(agent, "%s",
+              overlap[0] != '\0' ? overlap : "no route overlaps the cluster's subnets any more");
+    agent_step(agent, &(struct event){.kind = EVENT_OVERLAP,
+                                      .payload = {(const uint8_t *)overlap, strlen(overlap)}});
 }
 
 static void take_look(struct network *network)
 {
     struct agent *agent = network->agent;
-    if (strcmp(network->found_trouble, network->trouble) != 0)
-        tell_trouble(agent, network->found_trouble);
-    memcpy(network->trouble, network->found_trouble, sizeof(network->trouble));
-    if (!network->look) /* something has changed */
+    if (!network->look) { /* something has changed */
         network->look_pause_ms = LOOK_MS;
-    else if (network->look_pause_ms < LOOK_MS_MAX)
-        network->look_pause_ms *= 2;
+    } else {
+        if (network->found_trouble != network->trouble)
+            tell_trouble(agent, network->found_trouble);
+        network->trouble = network->found_trouble;
+        if (network->look_pause_ms < LOOK_MS_MAX)
+            network->look_pause_ms *= 2;
+    }
     if (runtime_pods_count(agent->runtime) > 0)
         (void)uv_timer_start(&network->look_timer, on_look, network->look_pause_ms, 0);
 }
@@ -246,6 +250,8 @@ static void on_worked(uv_work_t *request, int status)
     if (failed || network->news.repaired)
         slow_down(network);
     network->unsettled = network->unsettled && failed;
+    if (network->news.overlap_changed)
+        tell_overlap(network->agent, network->news.overlap);
     if (network->news.fences_lost)
         policies_again(network->agent);
     if (network->news.machine_moved)

@@ -100,7 +100,7 @@ struct podnet {
     uint64_t tried_count, left_count; /* at the last look */
     bool blocked;                     /* packets tried to leave since, and none did */
     bool gateway_doubted, rules_doubted;
-    char overlap[PODNET_TROUBLE_BYTES_MAX]; /* with a route of the machine; "": there is none */
+    char overlap[PODNET_OVERLAP_BYTES_MAX]; /* with a route of the machine; "": there is none */
     bool overlap_doubted;
     bool unsupported;                            /* the kernel has no nf_tables */
     bool forwarding_was_off, redirects_were_off; /* before there was an agent */

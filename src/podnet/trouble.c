@@ -34,8 +34,6 @@ const char *podnet_trouble(struct podnet *podnet)
     else if (podnet->blocked)
         trouble = "a firewall of the machine drops what they send (Docker's does: see "
                   "docs/operating.md, The network of pods)";
-    else if (podnet->overlap[0] != '\0')
-        trouble = podnet->overlap;
     pthread_mutex_unlock(&podnet->lock);
     return trouble;
 }

@@ -288,6 +288,7 @@ int podnet_attend(struct podnet *podnet, struct podnet_news *ret_news, struct er
     /* A known overlap is always checked again: routes vanish with their link without a message. */
     if (result == 0 && (podnet->overlap_doubted || podnet->overlap[0] != '\0'))
         ret_news->overlap_changed = podnet_find_overlaps(podnet);
+    memcpy(ret_news->overlap, podnet->overlap, sizeof(ret_news->overlap));
     ret_news->fences_lost = podnet->fences_lost;
     podnet->fences_lost = false;
     pthread_mutex_unlock(&podnet->lock);

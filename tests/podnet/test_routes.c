@@ -41,13 +41,12 @@ static struct podnet *start(void)
     return podnet;
 }
 
-static const char *trouble_of(struct podnet *podnet)
+static const char *overlap_of(struct podnet *podnet)
 {
-    struct podnet_news news;
+    static struct podnet_news news;
     struct error error = ERROR_INIT;
     ck_assert_msg(podnet_attend(podnet, &news, &error) == 0, "%s", error.message);
-    const char *trouble = podnet_trouble(podnet);
-    return trouble != NULL ? trouble : "";
+    return news.overlap;
 }
 
 static const char *const same_subnets[] = {OWN_SUBNET, PEER_SUBNET, PLACE_VIRTUALS};
@@ -84,7 +83,7 @@ START_TEST(a_route_of_an_older_version_does_not_hide_the_new_one)
 END_TEST
 
 static const struct {
-    const char *route, *trouble;
+    const char *route, *text;
 } overlaps[] = {
     {"10.96.7.0/24 via 10.77.0.1",
      "the Service range 10.96.0.0/16 overlaps the machine's route 10.96.7.0/24 via 10.77.0.1 "
@@ -105,14 +104,14 @@ START_TEST(an_overlap_is_reported_while_the_route_is_there)
 {
     enter_machine();
     struct podnet *podnet = start();
-    ck_assert_str_eq(trouble_of(podnet), "");
+    ck_assert_str_eq(overlap_of(podnet), "");
     change_route("add", overlaps[_i].route);
-    ck_assert_str_eq(trouble_of(podnet), overlaps[_i].trouble);
+    ck_assert_str_eq(overlap_of(podnet), overlaps[_i].text);
     podnet_close(podnet);
     podnet = start();
-    ck_assert_str_eq(trouble_of(podnet), overlaps[_i].trouble);
+    ck_assert_str_eq(overlap_of(podnet), overlaps[_i].text);
     change_route("delete", overlaps[_i].route);
-    ck_assert_str_eq(trouble_of(podnet), "");
+    ck_assert_str_eq(overlap_of(podnet), "");
     podnet_close(podnet);
 }
 END_TEST

@@ -24,7 +24,7 @@
 #define PODNET_PREFIX_BITS_MAX   30
 #define PODNET_NAME_DEFAULT      "shoal0"
 #define PODNET_NAME_BYTES_MAX    16
-#define PODNET_TROUBLE_BYTES_MAX 161  /* what `cut_off` of proto/gossip.toml holds, and a NUL */
+#define PODNET_OVERLAP_BYTES_MAX 161  /* what `overlap` of proto/gossip.toml holds, and a NUL */
 #define PODNET_KEY_BYTES         32   /* of WireGuard: Curve25519 */
 #define PODNET_TUNNEL_PORT       7601 /* of VXLAN: UDP, beside that of the agents */
 #define PODNET_WIREGUARD_PORT    7602 /* UDP */
@@ -105,10 +105,12 @@ int podnet_settle(struct podnet *podnet, struct error *error);
  * podnet_attend. Belongs to the podnet. */
 int podnet_watch_fd(const struct podnet *podnet);
 struct podnet_news {
-    bool repaired;        /* something of the pod network had to be made again */
-    bool machine_moved;   /* the machine's addresses or its default route have changed */
-    bool fences_lost;     /* podnet_set_fences has to be called again */
-    bool overlap_changed; /* podnet_trouble may have another answer */
+    bool repaired;      /* something of the pod network had to be made again */
+    bool machine_moved; /* the machine's addresses or its default route have changed */
+    bool fences_lost;   /* podnet_set_fences has to be called again */
+    bool overlap_changed;
+    /* Which route of the machine overlaps a subnet of the cluster, in words; "": none. */
+    char overlap[PODNET_OVERLAP_BYTES_MAX];
 };
 /* Reads what has happened and makes again what was removed. Milliseconds, if all pods are
  * concerned: not for a loop's thread. After an error it tries again at the next call. */
@@ -216,8 +218,7 @@ int podnet_set_fences(struct podnet *podnet, const struct podnet_fence *fences, 
                       const uint32_t *known, size_t known_count, struct error *error);
 
 /* Returns why pods do not reach other machines, in a few words; NULL: they do, or have not tried
- * since the last call. A route of the machine that overlaps a subnet of the cluster is such a
- * reason. The text fits PODNET_TROUBLE_BYTES_MAX and is valid until the next podnet_attend. */
+ * since the last call. */
 const char *podnet_trouble(struct podnet *podnet);
 
 /* The gateway's address: the node as its pods see it. */
