@@ -117,12 +117,14 @@ static void step(struct rig *rig, const struct event *event)
         case EFFECT_TRACE:
             trace(rig, effect);
             break;
+        case EFFECT_SERVICES:
+            (void)brain_services(rig->brain);
+            break;
         case EFFECT_POD_UNTIL:
         case EFFECT_DATAGRAM:
         case EFFECT_STREAM:
         case EFFECT_WATCH:
         case EFFECT_KEYS:
-        case EFFECT_SERVICES:
         case EFFECT_TRACK:
         case EFFECT_FATAL:
             break;
