@@ -19,6 +19,9 @@ endif
 # Modules that talk to Linux (everything above the brain) add this; the brain stays plain C17.
 gnu_source = ['-D_GNU_SOURCE']
 
+# Tests spend most of their time in the core, which sanitizers without any optimisation make very slow.
+core_args = get_option('optimization') == '0' and get_option('b_sanitize') != 'none' ? ['-Og'] : []
+
 # Third-party libraries, each with its reason in docs/dependencies.md.
 sodium_dep = dependency('libsodium', static: static_exe)
 msgpack_dep = dependency('msgpack', static: static_exe)

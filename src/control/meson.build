@@ -63,6 +63,6 @@ control_lib = static_library('control',
     'why.c',
     'workloads.c',
   ),
-  include_directories: control_inc, dependencies: [base_dep, effect_dep, wire_dep, spec_dep, place_dep, store_dep])
+  include_directories: control_inc, dependencies: [base_dep, effect_dep, wire_dep, spec_dep, place_dep, store_dep], c_args: core_args)
 control_dep = declare_dependency(link_with: control_lib, include_directories: control_inc,
   dependencies: [base_dep, effect_dep, wire_dep, spec_dep, place_dep, store_dep])

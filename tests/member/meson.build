@@ -1,4 +1,4 @@
-member_cluster = static_library('member_cluster', 'cluster.c', 'cluster_network.c', 'cluster_wait.c', dependencies: [member_dep, gossip_dep, effect_dep, seal_dep])
+member_cluster = static_library('member_cluster', 'cluster.c', 'cluster_network.c', 'cluster_wait.c', dependencies: [member_dep, gossip_dep, effect_dep, seal_dep], c_args: core_args)
 member_cluster_dep = declare_dependency(link_with: member_cluster,
   dependencies: [member_dep, gossip_dep, effect_dep, seal_dep, check_dep])
 foreach t : [

@@ -1,6 +1,6 @@
 store_test_lib = static_library('store_test', files('lib.c'),
   include_directories: [include_directories('.'), include_directories('../../src/store')],
-  dependencies: [store_dep, check_dep])
+  dependencies: [store_dep, check_dep], c_args: core_args)
 store_test_dep = declare_dependency(link_with: store_test_lib, dependencies: [store_dep, check_dep],
   include_directories: [include_directories('.'), include_directories('../../src/store')])
 
