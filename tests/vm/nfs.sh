@@ -93,7 +93,7 @@ shoal apply -f /run/pods.yaml || fail "apply"
 soon 60 "a pod writes to the server" grep -q hello /var/lib/export/shared/greeting
 shoal apply -f /run/reader.yaml || fail "apply"
 soon 60 "another reads that" logged reader hello
-logged reader read-only || fail "the reader may write"
+soon 30 "and may not write" logged reader read-only
 [ "$(grep -c '^v4' /proc/fs/nfsfs/volumes)" = 2 ] || fail "not one mount for each pod"
 
 shoal delete pod reader || fail "delete"
