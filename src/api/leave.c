@@ -32,9 +32,17 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
         else
             respond_error(leaving->connection, code, message);
     }
+    mem_free(leaving);
+}
+
+static void on_left(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    const struct api_host *host = &((struct leaving *)user)->api->host;
+    on_reply(user, code, message, object);
     if (code == ERROR_NONE)
         host->left(host->context);
-    mem_free(leaving);
+    else
+        host->stays(host->context);
 }
 
 static void on_last_request(void *user)
@@ -42,7 +50,7 @@ static void on_last_request(void *user)
     struct leaving *leaving = user;
     const struct api_host *host = &leaving->api->host;
     const struct brain_request request = {.verb = BRAIN_LEAVE, .ack_timeout_ms = leaving->move_ms};
-    host->submit(host->context, &request, on_reply, leaving);
+    host->submit(host->context, &request, on_left, leaving);
 }
 
 void leave_handle(struct api_connection *connection)

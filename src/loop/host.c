@@ -445,6 +445,7 @@ void host_init(struct agent *agent, struct api_host *ret_host)
         .data_dir = agent->options->data_dir,
         .authority = gate_authority,
         .await_last_requests = lastrequests_await,
+        .stays = lastrequests_cancel,
         .left = host_left,
         .net_check = netcheck_begin,
         .volumes_measure = volumelist_begin,

@@ -66,3 +66,11 @@ bool lastrequests_await(void *context, void (*done)(void *user), void *user)
     (void)uv_timer_start(&last->timer, on_look, LOOK_MS, LOOK_MS);
     return true;
 }
+
+void lastrequests_cancel(void *context)
+{
+    struct agent *agent = context;
+    ASSERT(agent->leaves && agent->lastrequests == NULL);
+    agent->leaves = false;
+    edge_services_changed(agent);
+}

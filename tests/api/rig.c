@@ -328,7 +328,7 @@ static bool host_await_last_requests(void *context, void (*done)(void *user), vo
     return true;
 }
 
-static void host_left(void *context)
+static void host_ignore(void *context)
 {
     (void)context;
 }
@@ -522,7 +522,8 @@ void rig_init(struct rig *rig)
         .data_dir = "/nowhere",
         .submit = host_submit,
         .await_last_requests = host_await_last_requests,
-        .left = host_left,
+        .stays = host_ignore,
+        .left = host_ignore,
         .mark = host_mark,
         .log_open = log_open,
         .log_open_ended = log_open_ended,

@@ -112,6 +112,8 @@ case_a_full_disk_is_reported_and_survived() {
     machine_agent_start "$spare" --join "$(machine_address m1)" --token-file /etc/shoal/token
     expect_soon 10 "$spare answers" machine_exec "$spare" shoal status
     apply_namespace "$spare" before
+    machine_exec "$spare" shoal apply -f - <<<'{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: door},
+        spec: {defaultBackend: {service: {name: none, port: {number: 80}}}}}'
     machine_exec "$spare" dd if=/dev/zero of=/var/lib/shoal/filler bs=64k status=none 2>/dev/null || true
     machine_exec "$spare" dd if=/dev/zero of=/var/lib/shoal/filler2 bs=1k status=none 2>/dev/null || true
     # The state file may have room left. These are more than the whole disk, so one of them is refused.
@@ -121,6 +123,8 @@ case_a_full_disk_is_reported_and_survived() {
     done
     expect_match "the refusal" 'No space left|is full|cannot store' "$(cat "$MACHINES_DIR/full")"
     expect_match "$spare still tells" before "$(namespaces_on "$spare")"
+    expect_fail 1 machine_exec "$spare" shoal leave
+    expect_soon 10 "its Ingress is open again" machine_exec m1 curl -sS -m 2 "http://$(machine_address "$spare")/" </dev/null
     apply_namespace m1 elsewhere
     expect_soon 5 "it reaches $spare, too" eval '[[ $(namespaces_on "$spare") == *elsewhere* ]]'
     machine_exec "$spare" rm /var/lib/shoal/filler /var/lib/shoal/filler2

@@ -210,6 +210,8 @@ struct api_host {
      * when the requests under way have ended, perhaps before this returns. False: it leaves
      * already. */
     bool (*await_last_requests)(void *context, void (*done)(void *user), void *user);
+    /* Its leaving was refused after that: the Ingress takes connections again. */
+    void (*stays)(void *context);
     /* This node has left the cluster: its agent ends once that is answered. */
     void (*left)(void *context);
     /* Tries whom this node reaches; `done` comes later from the loop, exactly once, with an array
