@@ -283,6 +283,9 @@ static void on_ended(void *user)
 struct downstream *downstream_begin(struct http *http, struct stream *stream, bool secure,
                                     const char *address)
 {
+    /* Connections that do nothing must not shut out those with requests. */
+    if (http->clients_count >= http->clients_max && !TAILQ_EMPTY(&http->idle))
+        downstream_free(TAILQ_FIRST(&http->idle));
     if (http->clients_count >= http->clients_max)
         return NULL;
     struct downstream *client = MEM_NEW(struct downstream);
@@ -310,9 +313,8 @@ void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
     if (stream == NULL)
         return;
     stream_peer(stream, address);
-    /* Connections that do nothing must not shut out those with requests. */
-    if (http->clients_count >= http->clients_max && !TAILQ_EMPTY(&http->idle))
-        downstream_free(TAILQ_FIRST(&http->idle));
+    if (http->clients_count >= http->clients_max && TAILQ_EMPTY(&http->idle))
+        h2_close_idle(http);
     struct downstream *client = downstream_begin(http, stream, secure, address);
     if (client != NULL)
         set_idle(client, true);

@@ -585,6 +585,19 @@ void h2_check_time(struct http *http)
     check_time(h2, uv_now(http->loop));
 }
 
+void h2_close_idle(struct http *http)
+{
+    for (int i = 0; i < 2; i++) {
+        struct h2 *h2, *oldest = NULL;
+        LIST_FOREACH (h2, &http->h2s, entry)
+            if (LIST_EMPTY(&h2->requests) &&
+                (oldest == NULL || h2->idle_since_ms <= oldest->idle_since_ms))
+                oldest = h2;
+        if (oldest != NULL)
+            on_ended(oldest);
+    }
+}
+
 void h2_stop(struct http *http)
 {
     struct h2 *h2, *next;

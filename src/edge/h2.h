@@ -16,6 +16,9 @@
 void h2_open(struct downstream *client);
 /* Once a second: ends connections that are idle, and answers that nobody reads. */
 void h2_check_time(struct http *http);
+/* Closes up to two connections without requests: room for a new one and its request.
+ * O(connections). */
+void h2_close_idle(struct http *http);
 /* New requests are to go elsewhere; those that are under way are answered. */
 void h2_stop(struct http *http);
 

@@ -12,6 +12,7 @@
 #include "http.h"
 #include "names.h"
 #include "sandbox.h"
+#include "stream.h"
 #include "table.h"
 
 /* Where the keeper puts the sockets (src/runtime/keeper/edge.c); a file that is no socket stands
@@ -95,7 +96,8 @@ static void on_report(uv_timer_t *timer)
 static void on_drain(uv_timer_t *timer)
 {
     struct edge *edge = timer->data;
-    if ((names_waiting_count(edge->names) == 0 && http_clients_count(edge->http) == 0) ||
+    if ((names_waiting_count(edge->names) == 0 && http_clients_count(edge->http) == 0 &&
+         stream_sending_count() == 0) ||
         uv_now(&edge->loop) >= edge->drained_ms)
         uv_stop(&edge->loop);
 }

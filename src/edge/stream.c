@@ -15,8 +15,12 @@
 #define READ_BYTES ((size_t)64 << 10)
 #define FULL_BYTES ((size_t)256 << 10)
 /* How long one that has been finished waits for the other end to close. */
-#define LINGER_MS   3000
-#define KEEPALIVE_S 60
+#define LINGER_MS 3000
+/* How long it waits before that for a slow reader to take what was written. Such streams no longer
+ * count as clients, so only so many get this time. */
+#define FLUSH_MS          60000
+#define SENDING_COUNT_MAX 1024
+#define KEEPALIVE_S       60
 /* Then so often, until what was sent is unheard for so long: the other machine is dead (tcp(7)). */
 #define KEEPALIVE_INTERVAL_S 10
 #define UNHEARD_MS           30000
@@ -43,6 +47,13 @@ struct write {
 
 /* One buffer for all reads: what is read is passed on at once. */
 static char read_bytes[READ_BYTES];
+
+static size_t sending_count; /* streams with unsent bytes */
+
+size_t stream_sending_count(void)
+{
+    return sending_count;
+}
 
 static void on_closed(uv_handle_t *handle)
 {
@@ -72,6 +83,7 @@ static void on_written(uv_write_t *request, int status)
     struct write *write = request->data;
     struct stream *stream = write->stream;
     stream->unsent_bytes -= write->size_bytes;
+    sending_count -= stream->unsent_bytes == 0;
     mem_free(write);
     if (stream->closed)
         return;
@@ -103,6 +115,7 @@ static void send_raw(struct stream *stream, const uint8_t *data, size_t size_byt
         mem_free(write); /* the end shows when reading */
         return;
     }
+    sending_count += stream->unsent_bytes == 0;
     stream->unsent_bytes += size_bytes;
     stream->was_full = stream->was_full || stream_is_full(stream);
 }
@@ -225,6 +238,15 @@ void stream_resume(struct stream *stream)
 
 /* Closing at once would reset the connection if there is something left to read, and the other end
  * could lose what we have just said (RFC 9112 9.6). */
+/* The kernel has all that was written. */
+static void on_shut_down(uv_shutdown_t *request, int status)
+{
+    struct stream *stream = request->data;
+    (void)status;
+    if (!stream->closed)
+        (void)uv_timer_start(&stream->linger, on_linger, LINGER_MS, 0);
+}
+
 void stream_finish(struct stream *stream)
 {
     if (stream->closed || stream->finishing)
@@ -242,8 +264,10 @@ void stream_finish(struct stream *stream)
         flush_tls(stream);
     }
     stream_resume(stream);
-    (void)uv_timer_start(&stream->linger, on_linger, LINGER_MS, 0);
-    if (uv_shutdown(&stream->shutdown, (uv_stream_t *)&stream->tcp, NULL) < 0)
+    (void)uv_timer_start(&stream->linger, on_linger,
+                         sending_count <= SENDING_COUNT_MAX ? FLUSH_MS : LINGER_MS, 0);
+    stream->shutdown.data = stream;
+    if (uv_shutdown(&stream->shutdown, (uv_stream_t *)&stream->tcp, on_shut_down) < 0)
         stream_close(stream);
 }
 

@@ -36,6 +36,8 @@ void stream_set_events(struct stream *stream, const struct stream_events *events
 void stream_write(struct stream *stream, struct bytes data);
 /* More than a good share of memory waits to be sent. */
 bool stream_is_full(const struct stream *stream);
+/* Returns how many streams of this process have output that the kernel has not taken yet. */
+size_t stream_sending_count(void);
 /* Nothing is received until it is resumed; what has been read already may still come. */
 void stream_pause(struct stream *stream);
 void stream_resume(struct stream *stream);

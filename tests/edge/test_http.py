@@ -334,6 +334,33 @@ class Http(unittest.TestCase):
             self.assertEqual(idle.sock.recv(1), b"")
         old.wait(10)
 
+    def test_a_slow_reader_gets_all_from_a_replaced_process(self):
+        self.feed_web()
+        with socket.socket() as client:
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)  # keeps the sender's buffer small, too
+            client.settimeout(10)
+            client.connect(("127.0.0.1", self.edge.http))
+            client.sendall(b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nX-Size: 250000\r\n\r\n")
+            answer = client.recv(1)
+            old = self.edge.replace()
+            time.sleep(4)  # longer than a connection lingers
+            while piece := client.recv(65536):
+                answer += piece
+            self.assertGreater(len(answer), 250000)
+        old.wait(10)
+
+    def test_idle_connections_of_http2_make_room(self):
+        self.edge.close()
+        self.edge = Edge(EXE, files_max=256 + 2 * 140)
+        self.feed_web()
+        with contextlib.ExitStack() as stack:
+            for _ in range(140):
+                client = stack.enter_context(socket.create_connection(("127.0.0.1", self.edge.http), 10))
+                client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0))
+                client.recv(1)
+            self.assertIn(b" /x 0 ", self.curl("/x"))
+
     def test_idle_clients_make_room(self):
         """Also run against the file that ships, which filters its system calls."""
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
