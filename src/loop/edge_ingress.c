@@ -8,9 +8,21 @@
 #include "base/base64.h"
 #include "edge/feed.h"
 #include "edge_entries.h"
+#include "proxy/routes.h"
 #include "spec/field.h"
 #include "spec/ingress.h"
 #include "tls/certificate.h"
+
+/* In the one spelling in which the paths of requests are compared. */
+static void put_path(const char *path, struct buf *value)
+{
+    struct buf space = BUF_INIT;
+    struct bytes normal =
+        routes_normalize((struct bytes){(const uint8_t *)path, strlen(path)}, &space);
+    buf_append(value, normal.data, normal.size_bytes);
+    buf_append_byte(value, 0);
+    buf_fini(&space);
+}
 
 static void put_routes(const struct spec_ingress *ingress, wall_ms_t created_wall_ms,
                        struct buf *frames)
@@ -31,7 +43,7 @@ static void put_routes(const struct spec_ingress *ingress, wall_ms_t created_wal
     for (size_t i = 0; i < ingress->routes_count; i++) {
         const struct spec_ingress_route *route = &ingress->routes[i];
         edge_put_text(&value, route->host);
-        edge_put_text(&value, route->path);
+        put_path(route->path, &value);
         edge_put_u8(&value, route->exact);
         edge_put_u8(&value, route->redirects);
         edge_put_text(&value, edge_backend_key(ingress->namespace_name, route->service, route->port,

@@ -93,13 +93,14 @@ static bool host_fits(const char *pattern, const char *host)
            (pattern[0] == '*' && dot != NULL && strcmp(pattern + 1, dot) == 0);
 }
 
+/* Returns true if some host of the route has one: a route may be for many hosts, or for all. */
 static bool has_certificate(const struct spec_ingress *ingress, const char *host)
 {
     for (size_t i = 0; i < ingress->certificates_count; i++) {
         const struct spec_ingress_certificate *certificate = &ingress->certificates[i];
-        bool fits = certificate->hosts_count == 0;
+        bool fits = certificate->hosts_count == 0 || host[0] == '\0';
         for (size_t j = 0; j < certificate->hosts_count && !fits; j++)
-            fits = host_fits(certificate->hosts[j], host);
+            fits = host_fits(certificate->hosts[j], host) || host_fits(host, certificate->hosts[j]);
         if (fits)
             return true;
     }

@@ -44,7 +44,7 @@ START_TEST(each_host_has_the_default_backend_and_its_own_redirect)
     ck_assert_str_eq(buf_text(&text), "a.safe.example/x -> x by https\n"
                                       "a.safe.example -> rest by https\n"
                                       "plain.example/ -> rest\n"
-                                      " -> rest\n");
+                                      " -> rest by https\n");
     buf_fini(&text);
     spec_ingress_fini(&ingress);
 }
