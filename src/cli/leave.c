@@ -122,7 +122,7 @@ const struct cli_command command_leave = {
     .summary = "take this node out of the cluster without a gap",
     .description =
         "Its Ingress closes its ports and finishes the requests under way, for 30 s at most.\n"
-        "Its pods start on other nodes first, as in a rolling update; then they stop here,\n"
+        "Its pods start on other nodes, as in a rolling update; only then they stop here,\n"
         "the other members are told, and the agent ends and takes its interfaces, routes\n"
         "and rules with it. A node that is started again joins again. With --server: the\n"
         "node of that agent.\n"
