@@ -81,6 +81,6 @@ case_a_late_joiner_knows_everything_and_may_work() {
     expect_soon 20 "they are gone" eval '[[ $(pods_count m1) == 0 ]]'
     machine_signal m6 agent KILL
     expect_soon 20 "five again" _members_are m1 5
-    machine_exec m6 rm -rf /var/lib/shoal/late
-    then_clean
+    await_no_pods m1
+    # The cluster remembers a dead sixth member: the next case begins with another one.
 }
