@@ -79,7 +79,7 @@ case_an_important_pod_takes_the_place_of_another() {
     expect_equal "the others that still run" 3 "$(pods m2 '[.items[] | select(ready and (.metadata.name | startswith("web-1")))] | length')"
     expect_match "why the others wait" 'not enough cpu' "$(machine_exec m4 shoal why web-1)"
     machine_exec m1 shoal delete deployment web-2
-    await_ready m1 5 '' 45 # the deleted pods may use all 30 s of their grace period
+    await_ready m1 5 '' 45 # a pod that is stopped just after its start may use all 30 s of its grace period
     expect_fail 1 machine_exec m1 shoal delete priorityclass system-node-critical
     machine_exec m1 shoal delete deployment web-1
     machine_exec m1 shoal delete priorityclass important
