@@ -12,7 +12,16 @@ add_project_arguments(cc.get_supported_arguments([
   '-Wconversion', '-Wsign-conversion', '-Wshadow', '-Wvla', '-Wstrict-prototypes',
   '-Wmissing-prototypes', '-Wpointer-arith', '-Wcast-qual', '-Wformat=2', '-Wundef',
   '-Wwrite-strings', '-Wimplicit-fallthrough', '-Wno-format-truncation', '-Wold-style-definition',
-  '-fno-common', '-fstack-protector-strong']), language: 'c')
+  '-fno-common']), language: 'c')
+
+# Hardening, after the OpenSSF Compiler Options Hardening Guide. scripts/check-hardening verifies it in the release binary.
+add_project_arguments(cc.get_supported_arguments([
+  '-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection=full', '-mbranch-protection=standard']),
+  language: 'c')
+add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: 'c')
+if get_option('optimization') != '0' and get_option('b_sanitize') == 'none' # fortified calls bypass ASan's interceptors
+  add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
+endif
 if get_option('fuzz') # the fuzzer is blind in code that is not instrumented; build with -Db_sanitize=address,undefined
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif

@@ -8,4 +8,4 @@ cmd_lib = static_library('cmd', service, files('agent.c', 'build.c', 'doctor.c',
   include_directories: cmd_inc, dependencies: cmd_deps, c_args: cmd_args)
 cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: cmd_inc, dependencies: cmd_deps)
 shoal_exe = executable('shoal', files('main.c'), dependencies: cmd_dep, c_args: cmd_args,
-  link_args: (static_exe ? ['-static'] : []) + (get_option('strip') ? ['-s'] : []), install: true)
+  link_args: (static_exe ? ['-static-pie'] : []) + (get_option('strip') ? ['-s'] : []), install: true)
