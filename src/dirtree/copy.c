@@ -191,7 +191,7 @@ static bool visit(void *context, int dir_fd, const char *name, const struct stat
                                  : !copy_node(copy, dir_fd, name, status))
         return false;
     if (linked) /* a file with too many links gets a copy of its own */
-        (void)linkat(copy->to_fd, name, copy->copying->links_fd, link, 0);
+        (void)!linkat(copy->to_fd, name, copy->copying->links_fd, link, 0);
     return true;
 }
 

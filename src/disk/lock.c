@@ -84,6 +84,6 @@ int directory_lock(const char *directory, struct error *error)
     char text[32];
     int text_bytes = snprintf(text, sizeof(text), "%ld\n", (long)getpid());
     if (ftruncate(fd, 0) == 0 && pwrite(fd, text, (size_t)text_bytes, 0) != text_bytes)
-        (void)ftruncate(fd, 0);
+        (void)!ftruncate(fd, 0);
     return fd;
 }

@@ -110,7 +110,7 @@ static void link_names(int volume_fd, const char *generation)
         struct buf target = BUF_INIT;
         buf_printf(&target, DATA_LINK "/%s", entry->d_name);
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            (void)symlinkat(buf_text(&target), volume_fd, entry->d_name);
+            (void)!symlinkat(buf_text(&target), volume_fd, entry->d_name);
         buf_fini(&target);
     }
     while (before != NULL && (entry = readdir(before)) != NULL) {

@@ -217,7 +217,7 @@ static int put_data_away(int volumes_fd, const char *name, uint64_t now_seconds)
     int place_fd = trash_fd < 0 ? -1 : open_folder(trash_fd, place, true);
     int result = volume_fd < 0 && errno == ENOENT ? 0 : -1;
     if (place_fd >= 0) {
-        (void)linkat(volume_fd, ABOUT, place_fd, ABOUT, 0);
+        (void)!linkat(volume_fd, ABOUT, place_fd, ABOUT, 0);
         result = renameat(volume_fd, DATA, place_fd, DATA) == 0 || errno == ENOENT ? 0 : -1;
     }
     int errnum = errno;

@@ -74,7 +74,7 @@ static void expect_file(const char *path, const char *text)
     char found[256] = "";
     FILE *file = fopen(path, "r");
     ck_assert_msg(file != NULL, "%s is not there", path);
-    (void)fread(found, 1, sizeof(found) - 1, file);
+    (void)!fread(found, 1, sizeof(found) - 1, file);
     (void)fclose(file);
     ck_assert_str_eq(found, text);
 }

@@ -68,8 +68,8 @@ static int own_streams(uint32_t uid, struct step_failure *failure)
 {
     if (isatty(STDIN_FILENO) && fchown(STDIN_FILENO, uid, (gid_t)-1) < 0)
         return step_fail(failure, STEP_USER, errno, "give the terminal to user %u", uid);
-    (void)fchown(STDOUT_FILENO, uid, (gid_t)-1);
-    (void)fchown(STDERR_FILENO, uid, (gid_t)-1);
+    (void)!fchown(STDOUT_FILENO, uid, (gid_t)-1);
+    (void)!fchown(STDERR_FILENO, uid, (gid_t)-1);
     return 0;
 }
 
