@@ -133,7 +133,6 @@ static void take_query(void *context, const struct names_asker *asker, struct by
         send_reply(names, asker);
         return;
     }
-    upstream_searches(names->upstream, &names->domains);
     if (dns_resolve(names->zone, &names->domains, &query, bytes_max, &names->reply, &plan)) {
         names->counts.from_zone++;
         send_reply(names, asker);
@@ -190,6 +189,15 @@ void names_set_domain(struct names *names, const char *domain)
     static const struct dns_name svc = {.size_bytes = 5, .data = "\3svc"};
     names->has_domain = dns_name_parse(domain, &names->domains.cluster) &&
                         dns_name_join(&svc, 1, &names->domains.cluster, &names->domains.services);
+}
+
+void names_set_resolver(struct names *names, struct bytes text)
+{
+    struct dns_config config;
+    dns_config_parse(text, &config);
+    upstream_configure(names->upstream, &config);
+    memcpy(names->domains.searches, config.searches, sizeof(config.searches));
+    names->domains.searches_count = config.searches_count;
 }
 
 struct dns_zone *names_zone(struct names *names)

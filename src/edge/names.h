@@ -13,6 +13,8 @@ struct names;
 struct names *names_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint64_t seed);
 void names_start(struct names *names);
 void names_set_domain(struct names *names, const char *domain);
+/* Sets the upstream servers and the search list from the contents of a resolv.conf. */
+void names_set_resolver(struct names *names, struct bytes text);
 /* To be filled by the caller. */
 struct dns_zone *names_zone(struct names *names);
 /* Takes no more queries; those that wait are answered. */

@@ -25,6 +25,10 @@ enum { FD_TABLE = 3, FD_DNS_UDP, FD_DNS_TCP, FD_HTTP, FD_HTTPS };
 /* Between reports of what has become of requests. */
 #define REPORT_MS 1000
 
+/* No account has this user ID. The memory limit is a last resort, well above the budgets for
+ * clients and the table. */
+static const struct sandbox sandbox = {.uid = 64207, .memory_bytes_max = (size_t)1 << 30};
+
 struct edge {
     uv_loop_t loop;
     uv_signal_t sigterm;
@@ -52,6 +56,14 @@ static bool set_domain(void *context, struct bytes key, struct bytes value)
     if (value.size_bytes > 0)
         names_set_domain(edge->names, edge_take_text(&reader));
     return !reader.bad;
+}
+
+static bool set_resolver(void *context, struct bytes key, struct bytes value)
+{
+    struct edge *edge = context;
+    (void)key;
+    names_set_resolver(edge->names, value);
+    return true;
 }
 
 static bool set_name(void *context, struct bytes key, struct bytes value)
@@ -132,6 +144,7 @@ static void open_edge(struct edge *edge, size_t files_max)
     edge->http = http_new(&edge->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS), files_max, seed);
     const struct table_handlers handlers = {
         .kinds = {[EDGE_DOMAIN] = {set_domain, edge},
+                  [EDGE_RESOLVER] = {set_resolver, edge},
                   [EDGE_NAME] = {set_name, edge},
                   [EDGE_BACKEND] = {http_set_backend, edge->http},
                   [EDGE_ROUTES] = {http_set_routes, edge->http},
@@ -158,7 +171,7 @@ int edge_main(void)
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)prctl(PR_SET_NAME, "shoal-edge", 0, 0, 0);
-    if (sandbox_enter(&files_max, &error) < 0) {
+    if (sandbox_enter(&sandbox, &files_max, &error) < 0) {
         (void)fprintf(stderr, "edge: %s\n", error.message);
         return 1;
     }

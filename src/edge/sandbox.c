@@ -5,18 +5,27 @@
 #include <grp.h>
 #include <seccomp.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 
-/* A user that no machine has, so nobody else's processes can be touched by it. */
-#define EDGE_UID 64207
-/* Before the keeper (-999) and the agent, long after pods. */
+/* The OOM killer takes this process before the shim (-999) and the agent, but long after pods. */
 #define OOM_SCORE "-900"
 
-static int give_up_root(struct error *error)
+#ifdef __SANITIZE_ADDRESS__
+static const bool sanitized = true;
+#else
+static const bool sanitized = false;
+#endif
+
+static void set_oom_score(void)
 {
     int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     if (fd >= 0) {
@@ -24,10 +33,56 @@ static int give_up_root(struct error *error)
         (void)ignored;
         close(fd);
     }
-    if (geteuid() == 0 && (setgroups(0, NULL) < 0 || setresgid(EDGE_UID, EDGE_UID, EDGE_UID) < 0 ||
-                           setresuid(EDGE_UID, EDGE_UID, EDGE_UID) < 0))
+}
+
+/* Returns a new tmpfs that only root can write to, or -1 with errno. It is attached nowhere, so it
+ * needs no mount point and disappears with the process. */
+static int open_empty_root(void)
+{
+    int root_fd = -1, fd = fsopen("tmpfs", FSOPEN_CLOEXEC);
+    if (fd < 0)
+        return -1;
+    if (fsconfig(fd, FSCONFIG_SET_STRING, "mode", "0555", 0) == 0 &&
+        fsconfig(fd, FSCONFIG_CMD_CREATE, NULL, NULL, 0) == 0)
+        root_fd = fsmount(fd, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC);
+    int errnum = errno;
+    close(fd);
+    errno = errnum;
+    return root_fd;
+}
+
+/* Without /dev/urandom, c-ares silently falls back to predictable DNS query IDs. */
+static int hide_files(struct error *error)
+{
+    int fd = open_empty_root();
+    (void)umask(0);
+    bool hidden = fd >= 0 && mkdirat(fd, "dev", 0555) == 0 &&
+                  mknodat(fd, "dev/urandom", S_IFCHR | 0444, makedev(1, 9)) == 0 &&
+                  fchdir(fd) == 0 && chroot(".") == 0;
+    int errnum = errno;
+    if (fd >= 0)
+        close(fd);
+    return hidden ? 0 : error_set_errno(error, errnum, "change to an empty root directory");
+}
+
+static int give_up_root(uint32_t uid, struct error *error)
+{
+    if (geteuid() != 0)
+        return 0;
+    if (!sanitized && hide_files(error) < 0)
+        return -1;
+    if (setgroups(0, NULL) < 0 || setresgid(uid, uid, uid) < 0 || setresuid(uid, uid, uid) < 0)
         return error_set_errno(error, errno, "give up root");
     return 0;
+}
+
+static int limit_memory(size_t bytes_max, struct error *error)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_max < bytes_max)
+        bytes_max = limit.rlim_max;
+    limit = (struct rlimit){bytes_max, bytes_max};
+    return setrlimit(RLIMIT_AS, &limit) == 0 ? 0 : error_set_errno(error, errno, "limit memory");
 }
 
 static int limit_resources(size_t *ret_files_max, struct error *error)
@@ -107,7 +162,6 @@ static const int calls[] = {
     SCMP_SYS(sendto),
     SCMP_SYS(setsockopt),
     SCMP_SYS(shutdown),
-    SCMP_SYS(socket),
     SCMP_SYS(stat),
     SCMP_SYS(statx),
     SCMP_SYS(tgkill),
@@ -122,6 +176,11 @@ static int filter_calls(struct error *error)
     int result = context != NULL ? 0 : -ENOMEM;
     for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]) && result == 0; i++)
         result = seccomp_rule_add(context, SCMP_ACT_ALLOW, calls[i], 0);
+    /* No netlink, packet, vsock or abstract UNIX sockets. */
+    static const scmp_datum_t families[] = {AF_INET, AF_INET6};
+    for (size_t i = 0; i < sizeof(families) / sizeof(families[0]) && result == 0; i++)
+        result = seccomp_rule_add(context, SCMP_ACT_ALLOW, SCMP_SYS(socket), 1,
+                                  SCMP_A0(SCMP_CMP_EQ, families[i], 0));
     if (result == 0)
         result = seccomp_load(context);
     if (context != NULL)
@@ -129,19 +188,17 @@ static int filter_calls(struct error *error)
     return result == 0 ? 0 : error_set_errno(error, -result, "filter system calls");
 }
 
-int sandbox_enter(size_t *ret_files_max, struct error *error)
+int sandbox_enter(const struct sandbox *sandbox, size_t *ret_files_max, struct error *error)
 {
-    if (give_up_root(error) < 0 || limit_resources(ret_files_max, error) < 0)
+    set_oom_score();
+    if (give_up_root(sandbox->uid, error) < 0 || limit_resources(ret_files_max, error) < 0)
         return -1;
     /* After the change of user, which clears it: without a keeper nobody would ever end us. */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)
         return error_set_errno(error, errno, "no new privileges");
-#ifdef __SANITIZE_ADDRESS__ /* looks at its own process by many more calls */
-    (void)filter_calls;
-    return 0;
-#else
-    return filter_calls(error);
-#endif
+    if (sanitized)
+        return 0;
+    return limit_memory(sandbox->memory_bytes_max, error) < 0 ? -1 : filter_calls(error);
 }

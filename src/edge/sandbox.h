@@ -1,13 +1,29 @@
+/* Confines a process that reads bytes from unauthenticated clients. */
 #ifndef SHOAL_EDGE_SANDBOX_H
 #define SHOAL_EDGE_SANDBOX_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 #include "base/error.h"
 
-/* Gives up all that this process does not need: root, other programs, most system calls. It keeps
- * its sockets, may connect to others and read files that anybody may read. `ret_files_max`: how
- * many descriptors it may have, which it cannot ask afterwards. */
-int sandbox_enter(size_t *ret_files_max, struct error *error);
+struct sandbox {
+    /* The user and group ID. Each kind of process has its own, so that one cannot signal or trace
+     * another. */
+    uint32_t uid;
+    /* Limits the address space (RLIMIT_AS). An allocation beyond it aborts the process. */
+    size_t memory_bytes_max;
+};
+
+/*
+ * Drops root, the host's files and most system calls. The process keeps its descriptors and can
+ * open TCP and UDP sockets. Its root directory holds only /dev/urandom. Call it before any thread
+ * starts. `ret_files_max` receives the limit on descriptors, which cannot be queried afterward.
+ *
+ * A process that was not started as root keeps its user and root directory. A build with
+ * AddressSanitizer changes only the user, because the sanitizer needs /proc, terabytes of address
+ * space and many more system calls.
+ */
+int sandbox_enter(const struct sandbox *sandbox, size_t *ret_files_max, struct error *error);
 
 #endif

@@ -4,14 +4,10 @@
 #include <string.h>
 
 #include <bsd/sys/queue.h>
-#include <sys/stat.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define CONFIG_PATH "/etc/resolv.conf"
-/* How often the file is looked at, at most. */
-#define LOOK_MS 1000
 /* c-ares looks at its clock when it is called. */
 #define TICK_MS 100
 /* Programs give up after 5 s (resolv.conf(5)): the second server must have had its turn by then. */
@@ -32,11 +28,9 @@ LIST_HEAD(watch_list, watch);
 
 struct upstream {
     uv_loop_t *loop;
-    ares_channel channel; /* NULL: it could not be made */
-    struct timespec changed_at;
-    uint64_t looked_ms;
-    bool is_new;   /* the channel, for upstream_searches */
-    int answering; /* callbacks of the channel that are under way: it must stay */
+    ares_channel channel; /* NULL: not configured yet, or it could not be created */
+    struct buf servers;   /* of the channel, separated by commas */
+    bool rotates;
     uv_timer_t tick;
     size_t questions_count;
     struct watch_list watches;
@@ -106,38 +100,47 @@ static void on_socket_state(void *context, ares_socket_t fd, int readable, int w
                         on_poll);
 }
 
-static void open_channel(struct upstream *upstream)
+static ares_channel open_channel(struct upstream *upstream)
 {
+    ares_channel channel;
     struct ares_options options = {.flags = ARES_FLAG_NOCHECKRESP | ARES_FLAG_NOSEARCH,
                                    .sock_state_cb = on_socket_state,
                                    .sock_state_cb_data = upstream,
                                    .timeout = TIMEOUT_MS,
                                    .tries = TRIES};
-    if (ares_init_options(&upstream->channel, &options,
-                          ARES_OPT_FLAGS | ARES_OPT_SOCK_STATE_CB | ARES_OPT_TIMEOUTMS |
-                              ARES_OPT_TRIES) != ARES_SUCCESS)
-        upstream->channel = NULL;
+    int mask = ARES_OPT_FLAGS | ARES_OPT_SOCK_STATE_CB | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
+               (upstream->rotates ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE);
+    if (ares_init_options(&channel, &options, mask) != ARES_SUCCESS)
+        return NULL;
+    if (ares_set_servers_csv(channel, buf_text(&upstream->servers)) == ARES_SUCCESS)
+        return channel;
+    ares_destroy(channel);
+    return NULL;
 }
 
-/* Reads the configuration again if the file has changed. What is being asked is answered "no" by
- * the old channel's end. */
-static void look(struct upstream *upstream)
+/* The callbacks of pending queries run here. They must not find the channel that is closing. */
+static void close_channel(struct upstream *upstream)
 {
-    struct stat status = {0};
-    uint64_t now_ms = uv_now(upstream->loop);
-    if (upstream->answering > 0 ||
-        (upstream->looked_ms != 0 && now_ms < upstream->looked_ms + LOOK_MS))
+    ares_channel channel = upstream->channel;
+    upstream->channel = NULL;
+    if (channel != NULL)
+        ares_destroy(channel);
+}
+
+void upstream_configure(struct upstream *upstream, const struct dns_config *config)
+{
+    struct buf servers = BUF_INIT;
+    for (size_t i = 0; i < config->servers_count; i++)
+        buf_printf(&servers, "%s%s", i > 0 ? "," : "", config->servers[i]);
+    bool same = upstream->channel != NULL && upstream->rotates == config->rotates &&
+                strcmp(buf_text(&servers), buf_text(&upstream->servers)) == 0;
+    buf_fini(&upstream->servers);
+    upstream->servers = servers;
+    upstream->rotates = config->rotates;
+    if (same)
         return;
-    upstream->looked_ms = now_ms;
-    (void)stat(CONFIG_PATH, &status);
-    if (upstream->channel != NULL &&
-        memcmp(&status.st_mtim, &upstream->changed_at, sizeof(status.st_mtim)) == 0)
-        return;
-    upstream->changed_at = status.st_mtim;
-    if (upstream->channel != NULL)
-        ares_destroy(upstream->channel);
-    open_channel(upstream);
-    upstream->is_new = true;
+    close_channel(upstream);
+    upstream->channel = open_channel(upstream);
 }
 
 struct upstream *upstream_new(uv_loop_t *loop)
@@ -158,9 +161,8 @@ static void on_tick_closed(uv_handle_t *handle)
 
 void upstream_free(struct upstream *upstream)
 {
-    if (upstream->channel != NULL)
-        ares_destroy(upstream->channel);
-    upstream->channel = NULL;
+    close_channel(upstream);
+    buf_fini(&upstream->servers);
     uv_close((uv_handle_t *)&upstream->tick, on_tick_closed);
 }
 
@@ -172,17 +174,14 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *an
     (void)timeouts;
     mem_free(question);
     copy.upstream->questions_count--;
-    copy.upstream->answering++;
     copy.done(copy.user, answer != NULL && length > 0 ? (struct bytes){answer, (size_t)length}
                                                       : (struct bytes){0});
-    copy.upstream->answering--;
 }
 
 void upstream_ask(struct upstream *upstream, const struct dns_name *name, uint16_t type,
                   upstream_fn *done, void *user)
 {
     char text[DNS_NAME_TEXT_BYTES_MAX];
-    look(upstream);
     if (upstream->channel == NULL || upstream->questions_count >= QUESTIONS_MAX ||
         dns_name_format(name, text) == NULL) {
         done(user, (struct bytes){0});
@@ -194,22 +193,4 @@ void upstream_ask(struct upstream *upstream, const struct dns_name *name, uint16
     if (!uv_is_active((uv_handle_t *)&upstream->tick))
         (void)uv_timer_start(&upstream->tick, on_tick, TICK_MS, TICK_MS);
     ares_query(upstream->channel, text, DNS_CLASS_IN, type, on_answer, question);
-}
-
-void upstream_searches(struct upstream *upstream, struct dns_domains *domains)
-{
-    struct ares_options options = {0};
-    int mask = 0;
-    look(upstream);
-    if (!upstream->is_new)
-        return;
-    upstream->is_new = false;
-    domains->searches_count = 0;
-    if (upstream->channel == NULL ||
-        ares_save_options(upstream->channel, &options, &mask) != ARES_SUCCESS)
-        return;
-    for (int i = 0; i < options.ndomains && domains->searches_count < DNS_SEARCHES_MAX; i++)
-        domains->searches_count +=
-            dns_name_parse(options.domains[i], &domains->searches[domains->searches_count]);
-    ares_destroy_options(&options);
 }

@@ -1,11 +1,11 @@
 /* Asks the machine's own name servers, those of its /etc/resolv.conf: also one on 127.0.0.53, which
- * pods would not reach. Notices when that file changes. */
+ * pods would not reach. */
 #ifndef SHOAL_EDGE_UPSTREAM_H
 #define SHOAL_EDGE_UPSTREAM_H
 
 #include <uv.h>
 
-#include "dns/resolve.h"
+#include "dns/config.h"
 
 struct upstream;
 
@@ -17,7 +17,8 @@ typedef void upstream_fn(void *user, struct bytes answer);
 void upstream_ask(struct upstream *upstream, const struct dns_name *name, uint16_t type,
                   upstream_fn *done, void *user);
 
-/* Brings the machine's search list up to date. Cheap when it has not changed. */
-void upstream_searches(struct upstream *upstream, struct dns_domains *domains);
+/* Sets the servers. If they changed, pending queries fail. Must not be
+ * called from an upstream_fn. */
+void upstream_configure(struct upstream *upstream, const struct dns_config *config);
 
 #endif

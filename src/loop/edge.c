@@ -3,9 +3,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "apiservice.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "edge/feed.h"
 #include "edge_counts.h"
@@ -28,6 +30,10 @@
 /* It has closed the connection: the next process is there already. */
 #define CONNECT_AGAIN_MS 10
 #define READ_BYTES       ((size_t)64 << 10)
+/* The process cannot see the node's files. The agent checks this one for changes once a second. */
+#define RESOLVER_PATH      "/etc/resolv.conf"
+#define RESOLVER_MS        1000
+#define RESOLVER_BYTES_MAX ((size_t)16 << 10)
 /* In the mirror. */
 #define SERVICE_PREFIX "s/"
 #define INGRESS_PREFIX "i/"
@@ -35,10 +41,11 @@
 struct edge {
     struct agent *agent;
     struct edge_mirror *mirror;
-    uv_timer_t turn;
-    uv_pipe_t *pipe; /* NULL: not connected */
-    bool served;     /* the keeper has said so */
-    bool repeating;  /* a full table is on its way */
+    uv_timer_t turn, resolver_check;
+    uint64_t resolver_hash; /* of the contents that were sent last */
+    uv_pipe_t *pipe;        /* NULL: not connected */
+    bool served;            /* the keeper has said so */
+    bool repeating;         /* a full table is on its way */
     boot_ms_t opened_boot_ms;
     uint64_t seen_revision;
     bool ingresses_stale, services_stale; /* all of them have to be looked at */
@@ -82,6 +89,7 @@ static void disconnect(struct edge *edge)
     if (edge->pipe != NULL)
         uv_close((uv_handle_t *)edge->pipe, on_pipe_closed);
     edge->pipe = NULL;
+    (void)uv_timer_stop(&edge->resolver_check);
     edge->repeating = false;
 }
 
@@ -146,6 +154,29 @@ static void put_domain(struct buf *frames)
     buf_fini(&value);
 }
 
+/* Appends the node's resolver configuration if it has changed, or `always`. */
+static void put_resolver(struct edge *edge, bool always, struct buf *frames)
+{
+    uint8_t text[RESOLVER_BYTES_MAX];
+    int fd = open(RESOLVER_PATH, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    ssize_t count = fd >= 0 ? read(fd, text, sizeof(text) - 1) : 0;
+    size_t size_bytes = count > 0 ? (size_t)count : 0;
+    if (fd >= 0)
+        close(fd);
+    text[size_bytes++] = '\n'; /* an empty value would remove the entry */
+    uint64_t hash = hash64(text, size_bytes, 0);
+    if (always || hash != edge->resolver_hash)
+        edge_put(frames, EDGE_RESOLVER, (struct bytes){0}, (struct bytes){text, size_bytes});
+    edge->resolver_hash = hash;
+}
+
+static void on_resolver_check(uv_timer_t *timer)
+{
+    struct buf frames = BUF_INIT;
+    put_resolver(timer->data, false, &frames);
+    send_frames(timer->data, &frames);
+}
+
 static bool connect_edge(struct edge *edge)
 {
     struct error error = ERROR_INIT;
@@ -161,6 +192,8 @@ static bool connect_edge(struct edge *edge)
     edge_counts_clear(edge->counts);
     edge_put(&frames, EDGE_BEGIN, (struct bytes){0}, (struct bytes){0});
     put_domain(&frames);
+    put_resolver(edge, true, &frames);
+    (void)uv_timer_start(&edge->resolver_check, on_resolver_check, RESOLVER_MS, RESOLVER_MS);
     edge_mirror_rewind(edge->mirror);
     edge->repeating = true;
     send_frames(edge, &frames);
@@ -329,6 +362,7 @@ static void on_turn(uv_timer_t *timer)
             plan(edge, CONNECT_RETRY_MS);
         return;
     }
+    put_resolver(edge, false, &frames);
     if (uv_stream_get_write_queue_size((uv_stream_t *)edge->pipe) < UNSENT_BYTES_MAX)
         repeat(edge, &frames);
     send_frames(edge, &frames); /* on_written goes on */
@@ -439,7 +473,8 @@ void edge_open(struct agent *agent)
     edge->opened_boot_ms = agent_now().boot_ms;
     edge->mirror = edge_mirror_new();
     ASSERT(uv_timer_init(agent->loop, &edge->turn) == 0);
-    edge->turn.data = edge;
+    ASSERT(uv_timer_init(agent->loop, &edge->resolver_check) == 0);
+    edge->turn.data = edge->resolver_check.data = edge;
     edge->counts = edge_counts_new();
     edge->ingresses_stale = true;
     /* What an earlier agent has opened stays open. */
@@ -457,6 +492,7 @@ void edge_close(struct agent *agent)
         return;
     disconnect(agent->edge);
     uv_close((uv_handle_t *)&agent->edge->turn, NULL);
+    uv_close((uv_handle_t *)&agent->edge->resolver_check, NULL);
 }
 
 void edge_free(struct agent *agent)

@@ -2,6 +2,7 @@
 """DNS of the edge process, by UDP and TCP, with and without an agent."""
 
 import os
+import pathlib
 import random
 import socket
 import struct
@@ -111,6 +112,10 @@ class Names(unittest.TestCase):
         self.assertNotIn("0", status["Uid"].split())
         self.assertEqual(int(status["CapEff"], 16) | int(status["CapPrm"], 16), 0)
         self.assertEqual(status["NoNewPrivs"].strip(), "1")
+        process = pathlib.Path(f"/proc/{self.edge.process.pid}")
+        if "libasan" not in (process / "maps").read_text():  # see src/edge/sandbox.h
+            self.assertEqual([path.name for path in (process / "root").rglob("*")], ["dev", "urandom"])
+            self.assertRegex((process / "limits").read_text(), r"Max address space +1073741824 ")
 
     def test_replaced_without_a_lost_query(self):
         self.feed_all("a.x.svc.cluster.local")

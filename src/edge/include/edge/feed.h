@@ -41,6 +41,8 @@ enum edge_kind {
      * Value: u64 each: by the first digit of the answer's code (0: no answer), by duration, all
      * their milliseconds. */
     EDGE_COUNTS,
+    /* Key: empty. Value: the node's /etc/resolv.conf, which the process cannot read itself. */
+    EDGE_RESOLVER,
     EDGE_KINDS_COUNT,
 };
 #define EDGE_CODES_COUNT   6
