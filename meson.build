@@ -50,7 +50,6 @@ zlib_dep = dependency('zlib', static: static_exe)
 zstd_dep = dependency('libzstd', static: static_exe)
 # pkg-config would pull libxml2 and ICU (35 MB) into a static link; only tar, gzip and zstd are used.
 archive_dep = static_exe ? cc.find_library('archive', static: true) : dependency('libarchive')
-http_parser_dep = cc.find_library('http_parser', static: static_exe)
 check_dep = dependency('check')
 
 shoal_inc = include_directories('include')

@@ -2,13 +2,14 @@
 #ifndef SHOAL_API_INTERNAL_H
 #define SHOAL_API_INTERNAL_H
 
-#include <http_parser.h>
 #include <jansson.h>
 
 #include "api/api.h"
 #include "journal.h"
 #include "keyset.h"
 #include "permits.h"
+#include "proxy/framing.h"
+#include "proxy/words.h"
 #include "spec/kind.h"
 #include "spec/load.h"
 #include "spec/owner.h"
@@ -159,17 +160,15 @@ struct api_connection {
     struct api_transport transport;
     bool from_peer;
     bool closing;
-    bool busy;      /* between a complete request and the end of its response */
-    bool chunked;   /* the response under way */
-    bool in_parser; /* a callback of the parser is on the stack */
-    http_parser parser;
+    bool busy;                /* between a complete request and the end of its response */
+    bool chunked;             /* the response under way */
+    bool in_parser;           /* connection_feed is on the stack */
+    struct http_framing body; /* of the request, while `turn` is TURN_BODY */
     struct request request;
     struct access_user user; /* who makes it */
     bool acts_as_other;      /* `user` is whom its client impersonates */
-    struct buf url, header_name, header_value;
-    bool header_value_seen;
-    struct buf waiting;  /* input that arrived while busy */
-    struct buf warnings; /* Warning headers of the response */
+    struct buf waiting;      /* input that arrived while busy */
+    struct buf warnings;     /* Warning headers of the response */
     struct ongoing ongoing;
     boot_ms_t busy_since_boot_ms;
     enum turn turn;

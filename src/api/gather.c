@@ -54,10 +54,13 @@ static void finish(void *context)
 /* A whole response: the member closes the connection behind it. */
 static void take_answer(struct gather *gather, const struct buf *answer)
 {
-    const char *text = buf_text(answer), *body = strstr(text, "\r\n\r\n");
-    if (answer->overflowed || strncmp(text, "HTTP/1.1 200", 12) != 0 || body == NULL)
+    struct http_head head;
+    if (answer->overflowed ||
+        http_read_response_as_client((struct bytes){answer->data, answer->size_bytes}, &head) !=
+            HTTP_COMPLETE ||
+        head.status != 200)
         return;
-    json_t *json = json_loads(body + 4, 0, NULL);
+    json_t *json = json_loads(buf_text(answer) + head.size_bytes, 0, NULL);
     if (json != NULL)
         gather->handler->take(gather->state, json);
     json_decref(json);

@@ -1,6 +1,6 @@
 /* Connections: HTTP/1.1 in, responses out. */
 #include <stdlib.h>
-#include <strings.h>
+#include <string.h>
 
 #include "access.h"
 #include "base/assert.h"
@@ -8,137 +8,61 @@
 #include "event_ring.h"
 #include "recorder.h"
 
-/* ---- the parser's callbacks */
+_Static_assert(API_HEADERS_BYTES_MAX == HTTP_HEAD_BYTES_MAX, "the parser enforces the limit");
 
-static struct api_connection *of(http_parser *parser)
-{
-    return parser->data;
-}
+/* ---- the head of a request */
 
-static int on_begin(http_parser *parser)
-{
-    limits_enter(of(parser), TURN_HEAD);
-    return 0;
-}
-
-static int on_url(http_parser *parser, const char *at, size_t size_bytes)
-{
-    buf_append(&of(parser)->url, at, size_bytes);
-    return of(parser)->url.overflowed;
-}
-
-/* Several Accept headers are one list (RFC 9110 5.3). */
-static void end_header(struct api_connection *connection)
-{
-    struct request *request = &connection->request;
-    const char *name = buf_text(&connection->header_name);
-    const char *value = buf_text(&connection->header_value);
-    if (strcasecmp(name, "content-type") == 0) {
-        buf_clear(&request->content_type);
-        buf_append_text(&request->content_type, value);
-    } else if (strcasecmp(name, "accept") == 0) {
-        buf_printf(&request->accept, "%s%s", request->accept.size_bytes > 0 ? "," : "", value);
-    } else if (strcasecmp(name, "authorization") == 0) {
-        buf_append_text(&request->authorization, value); /* of two, neither counts */
-    } else if (strcasecmp(name, "upgrade") == 0) {
-        buf_append_text(&request->upgrade, value);
-    } else if (strcasecmp(name, "sec-websocket-key") == 0) {
-        buf_append_text(&request->websocket_key, value);
-    } else if (strcasecmp(name, "sec-websocket-protocol") == 0 ||
-               strcasecmp(name, "x-stream-protocol-version") == 0) {
-        buf_printf(&request->subprotocols, "%s%s", request->subprotocols.size_bytes > 0 ? "," : "",
-                   value);
-    } else if (strcasecmp(name, "shoal-user") == 0) {
-        buf_append_text(&request->on_behalf, value);
-    } else if (strcasecmp(name, "impersonate-user") == 0) {
-        buf_append_text(&request->as_user, value);
-    } else if (strcasecmp(name, "impersonate-group") == 0) {
-        buf_append_text(&request->as_group, value);
-    } else if (strcasecmp(name, "user-agent") == 0) {
-        buf_clear(&request->user_agent);
-        buf_append_text(&request->user_agent, value);
-    }
-    buf_clear(&connection->header_name);
-    buf_clear(&connection->header_value);
-    connection->header_value_seen = false;
-}
-
-static int on_header_field(http_parser *parser, const char *at, size_t size_bytes)
-{
-    struct api_connection *connection = of(parser);
-    if (connection->header_value_seen)
-        end_header(connection);
-    buf_append(&connection->header_name, at, size_bytes);
-    return connection->header_name.overflowed;
-}
-
-static int on_header_value(http_parser *parser, const char *at, size_t size_bytes)
-{
-    struct api_connection *connection = of(parser);
-    connection->header_value_seen = true;
-    buf_append(&connection->header_value, at, size_bytes);
-    return connection->header_value.overflowed;
-}
-
-static int on_headers_complete(http_parser *parser)
-{
-    struct api_connection *connection = of(parser);
-    struct request *request = &connection->request;
-    struct http_parser_url url;
-    const char *text = buf_text(&connection->url);
-    end_header(connection);
-    http_parser_url_init(&url);
-    if (parser->http_major != 1 ||
-        http_parser_parse_url(text, connection->url.size_bytes, 0, &url) != 0 ||
-        (url.field_set & (1 << UF_PATH)) == 0)
-        return -1;
-    request->method = (enum http_method)parser->method;
-    request->raw_url = mem_strdup(text);
-    request->keep_alive = http_should_keep_alive(parser) != 0;
-    request_take_path(request, text + url.field_data[UF_PATH].off, url.field_data[UF_PATH].len);
-    if ((url.field_set & (1 << UF_QUERY)) != 0)
-        request_take_query(request, text + url.field_data[UF_QUERY].off,
-                           url.field_data[UF_QUERY].len);
-    buf_clear(&connection->url);
-    connection->busy_since_boot_ms =
-        connection->api->host.now(connection->api->host.context).boot_ms;
-    limits_enter(connection, TURN_BODY);
-    access_take(connection);
-    route_headers(connection);
-    return 0;
-}
-
-static int on_body(http_parser *parser, const char *at, size_t size_bytes)
-{
-    struct api_connection *connection = of(parser);
-    if (connection->ongoing.body != NULL) {
-        connection->ongoing.body(connection->ongoing.state,
-                                 (struct bytes){(const uint8_t *)at, size_bytes});
-        return 0;
-    }
-    buf_append(&connection->request.body, at, size_bytes);
-    connection->request.too_large = connection->request.body.overflowed;
-    return 0;
-}
-
-static int on_message_complete(http_parser *parser)
-{
-    struct api_connection *connection = of(parser);
-    connection->busy = true;
-    limits_enter(connection, TURN_ANSWER);
-    http_parser_pause(parser, 1); /* the next request waits until this one is answered */
-    return 0;
-}
-
-static const http_parser_settings settings = {
-    .on_message_begin = on_begin,
-    .on_url = on_url,
-    .on_header_field = on_header_field,
-    .on_header_value = on_header_value,
-    .on_headers_complete = on_headers_complete,
-    .on_body = on_body,
-    .on_message_complete = on_message_complete,
+/* What happens when a header is repeated. */
+enum repeat {
+    REPEAT_REPLACES,
+    REPEAT_LISTS,  /* the values form one list (RFC 9110 5.3) */
+    REPEAT_SPOILS, /* the values are concatenated, so that neither matches anything */
 };
+
+static const struct {
+    const char *name;
+    size_t offset; /* of a struct buf in struct request */
+    enum repeat repeat;
+} headers[] = {
+    {"accept", offsetof(struct request, accept), REPEAT_LISTS},
+    {"authorization", offsetof(struct request, authorization), REPEAT_SPOILS},
+    {"content-type", offsetof(struct request, content_type), REPEAT_REPLACES},
+    {"impersonate-group", offsetof(struct request, as_group), REPEAT_SPOILS},
+    {"impersonate-user", offsetof(struct request, as_user), REPEAT_SPOILS},
+    {"sec-websocket-key", offsetof(struct request, websocket_key), REPEAT_SPOILS},
+    {"sec-websocket-protocol", offsetof(struct request, subprotocols), REPEAT_LISTS},
+    {"shoal-user", offsetof(struct request, on_behalf), REPEAT_SPOILS},
+    {"upgrade", offsetof(struct request, upgrade), REPEAT_SPOILS},
+    {"user-agent", offsetof(struct request, user_agent), REPEAT_REPLACES},
+    {"x-stream-protocol-version", offsetof(struct request, subprotocols), REPEAT_LISTS},
+};
+
+static void take_header(struct request *request, const struct http_field *field)
+{
+    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++) {
+        if (!http_text_is(field->name, headers[i].name))
+            continue;
+        struct buf *value = (struct buf *)(void *)((char *)request + headers[i].offset);
+        if (headers[i].repeat == REPEAT_REPLACES)
+            buf_clear(value);
+        if (headers[i].repeat == REPEAT_LISTS && value->size_bytes > 0)
+            buf_append_byte(value, ',');
+        buf_append(value, field->value.data, field->value.size_bytes);
+    }
+}
+
+static void take_head(struct request *request, const struct http_head *head)
+{
+    char *url = mem_strndup((const char *)head->target.data, head->target.size_bytes);
+    size_t path_bytes = strcspn(url, "?");
+    request->raw_url = url;
+    request->keep_alive = !head->closes;
+    request_take_path(request, url, path_bytes);
+    if (url[path_bytes] == '?')
+        request_take_query(request, url + path_bytes + 1, strlen(url + path_bytes + 1));
+    for (size_t i = 0; i < head->fields_count; i++)
+        take_header(request, &head->fields[i]);
+}
 
 /* ---- life */
 
@@ -158,11 +82,6 @@ struct api_connection *api_connection_new(struct api *api, const struct api_tran
         connection->next->link = &connection->next;
     api->connections = connection;
     api->connections_count++;
-    http_parser_init(&connection->parser, HTTP_REQUEST);
-    connection->parser.data = connection;
-    buf_init(&connection->url, API_HEADERS_BYTES_MAX);
-    buf_init(&connection->header_name, API_HEADERS_BYTES_MAX);
-    buf_init(&connection->header_value, API_HEADERS_BYTES_MAX);
     buf_init(&connection->waiting, PIPELINE_BYTES_MAX);
     request_clear(&connection->request);
     /* Whoever connects has something to ask. */
@@ -187,9 +106,6 @@ void api_connection_closed(struct api_connection *connection)
     connection->api->connections_count--;
     request_clear(&connection->request);
     buf_fini(&connection->request.body);
-    buf_fini(&connection->url);
-    buf_fini(&connection->header_name);
-    buf_fini(&connection->header_value);
     buf_fini(&connection->waiting);
     buf_fini(&connection->warnings);
     mem_free(connection);
@@ -226,6 +142,90 @@ static void pass_input(struct api_connection *connection)
     buf_fini(&waiting);
 }
 
+static void end_request(struct api_connection *connection)
+{
+    connection->busy = true; /* the next request waits until this one is answered */
+    limits_enter(connection, TURN_ANSWER);
+    if (connection->ongoing.body_end != NULL)
+        connection->ongoing.body_end(connection->ongoing.state);
+    else
+        route(connection);
+}
+
+/* The body of an unauthenticated request is never read: the response goes out at once and closes
+ * the connection. Only an authenticated request gets "100 Continue", and the API proxy relies on
+ * that (docs/adr/0055). */
+static void begin_request(struct api_connection *connection, bool expects_continue)
+{
+    static const char proceed[] = "HTTP/1.1 100 Continue\r\n\r\n";
+    connection->busy_since_boot_ms =
+        connection->api->host.now(connection->api->host.context).boot_ms;
+    limits_enter(connection, TURN_BODY);
+    access_take(connection);
+    if (connection->transport.guarded && connection->user.role == ACCESS_NOBODY) {
+        connection->request.keep_alive = connection->request.keep_alive && connection->body.done;
+        end_request(connection);
+        return;
+    }
+    if (expects_continue)
+        connection_send(connection, (struct bytes){(const uint8_t *)proceed, sizeof(proceed) - 1});
+    route_headers(connection);
+    if (connection->body.done && connection->turn == TURN_BODY)
+        end_request(connection);
+}
+
+/* Returns false if the head is incomplete. */
+static bool read_head(struct api_connection *connection)
+{
+    struct buf *input = &connection->waiting;
+    struct http_head head;
+    unsigned status = 400;
+    if (connection->turn == TURN_IDLE)
+        limits_enter(connection, TURN_HEAD);
+    if (input->size_bytes >= 2 && memcmp(input->data, "\r\n", 2) == 0) /* RFC 9112 2.2 */
+        buf_consume(input, 2);
+    enum http_verdict verdict =
+        http_read_request_as_server((struct bytes){input->data, input->size_bytes}, &head, &status);
+    if (verdict == HTTP_MORE)
+        return false;
+    if (verdict == HTTP_REFUSED || head.target.data[0] != '/') {
+        refuse(connection, 400, "BadRequest",
+               status == 431 ? "the request headers are too large"
+                             : "the request is not well-formed HTTP/1.1");
+    } else if (!http_method_find(head.method, &connection->request.method)) {
+        refuse(connection, 405, "MethodNotAllowed", "the request method is not supported");
+    } else {
+        take_head(&connection->request, &head);
+        http_framing_init(&connection->body, &head);
+        buf_consume(input, head.size_bytes);
+        begin_request(connection, head.expects_continue);
+    }
+    return true;
+}
+
+static void read_body(struct api_connection *connection)
+{
+    struct request *request = &connection->request;
+    struct buf *input = &connection->waiting;
+    struct buf piece = BUF_INIT; /* for a handler that takes the body as a stream */
+    size_t used_bytes = 0;
+    if (!http_framing_decode(&connection->body, (struct bytes){input->data, input->size_bytes},
+                             connection->ongoing.body != NULL ? &piece : &request->body, NULL,
+                             &used_bytes)) {
+        buf_fini(&piece);
+        refuse(connection, 400, "BadRequest", "the chunks of the request body are malformed");
+        return;
+    }
+    buf_consume(input, used_bytes);
+    request->too_large = request->body.overflowed;
+    if (piece.size_bytes > 0)
+        connection->ongoing.body(connection->ongoing.state,
+                                 (struct bytes){piece.data, piece.size_bytes});
+    buf_fini(&piece);
+    if (connection->body.done && connection->turn == TURN_BODY)
+        end_request(connection);
+}
+
 /* Feeds what waits, one request at a time; a handler may answer at once or later. */
 void connection_feed(struct api_connection *connection)
 {
@@ -233,26 +233,10 @@ void connection_feed(struct api_connection *connection)
         return;
     connection->in_parser = true;
     while (!connection->busy && !connection->closing && connection->waiting.size_bytes > 0) {
-        size_t used_bytes =
-            http_parser_execute(&connection->parser, &settings, buf_text(&connection->waiting),
-                                connection->waiting.size_bytes);
-        enum http_errno problem = HTTP_PARSER_ERRNO(&connection->parser);
-        buf_consume(&connection->waiting, used_bytes);
-        if (problem == HPE_PAUSED) {
-            http_parser_pause(&connection->parser, 0);
-            if (connection->ongoing.body_end != NULL)
-                connection->ongoing.body_end(connection->ongoing.state);
-            else if (!connection->closing)
-                route(connection);
-        } else if (problem != HPE_OK || connection->parser.upgrade) {
-            struct buf message = BUF_INIT;
-            buf_printf(&message, "this is not HTTP/1.1 that Shoal understands: %s",
-                       problem == HPE_CB_headers_complete
-                           ? "another version, or a URL without a path"
-                           : http_errno_description(problem));
-            refuse(connection, 400, "BadRequest", buf_text(&message));
-            buf_fini(&message);
-        }
+        if (connection->turn == TURN_BODY)
+            read_body(connection);
+        else if (!read_head(connection))
+            break;
     }
     connection->in_parser = false;
     pass_input(connection);

@@ -105,8 +105,7 @@ static size_t held_bytes(const struct api_connection *connection)
 {
     if (connection->transport.local)
         return 0;
-    return connection->url.size_bytes + connection->header_value.size_bytes +
-           connection->waiting.size_bytes + connection->request.body.size_bytes +
+    return connection->waiting.size_bytes + connection->request.body.size_bytes +
            queued_bytes(connection);
 }
 

@@ -95,6 +95,6 @@ api_lib = static_library('api',
     'work.c',
     'write.c',
   ),
-  include_directories: api_inc, dependencies: [base_dep, effect_dep, wire_dep, spec_dep, seal_dep, websocket_dep, spdy_dep, brain_dep, jansson_dep, http_parser_dep],
+  include_directories: api_inc, dependencies: [base_dep, effect_dep, wire_dep, spec_dep, seal_dep, websocket_dep, spdy_dep, brain_dep, proxy_dep, jansson_dep],
   c_args: gnu_source)
-api_dep = declare_dependency(link_with: api_lib, include_directories: api_inc, dependencies: [base_dep, brain_dep, spec_dep])
+api_dep = declare_dependency(link_with: api_lib, include_directories: api_inc, dependencies: [base_dep, brain_dep, proxy_dep, spec_dep])

@@ -8,31 +8,37 @@
 #include "api_internal.h"
 #include "base/assert.h"
 
-static const char *status_text(int status)
-{
-#define HTTP_STATUS_CASE(number, name, text)                                                       \
-    case number:                                                                                   \
-        return #text;
-    switch (status) {
-        HTTP_STATUS_MAP(HTTP_STATUS_CASE)
-    default:
-        return "Unknown";
-    }
-#undef HTTP_STATUS_CASE
-}
+/* Keep the head of a response within what the parser of the API proxy and the CLI accepts. */
+#define EXTRA_HEADERS_BYTES_MAX (HTTP_HEAD_BYTES_MAX / 2)
+#define EXTRA_HEADERS_MAX       80
 
 static void put(struct api_connection *connection, const struct buf *data)
 {
     connection_send(connection, (struct bytes){data->data, data->size_bytes});
 }
 
+static size_t lines_count(const struct buf *text)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < text->size_bytes; i++)
+        count += text->data[i] == '\n';
+    return count;
+}
+
 void respond_header(struct api_connection *connection, const char *name, const char *value)
 {
-    buf_printf(&connection->warnings, "%s: ", name);
-    for (const char *c = value; *c != '\0'; c++)
-        buf_append_byte(&connection->warnings,
-                        *c == '\r' || *c == '\n' ? (uint8_t)' ' : (uint8_t)*c);
-    buf_append_text(&connection->warnings, "\r\n");
+    static const char omitted[] = "Warning: 299 - \"more warnings were omitted\"\r\n";
+    struct buf *headers = &connection->warnings;
+    if (headers->size_bytes + strlen(value) > EXTRA_HEADERS_BYTES_MAX ||
+        lines_count(headers) >= EXTRA_HEADERS_MAX) {
+        if (strstr(buf_text(headers), omitted) == NULL)
+            buf_append_text(headers, omitted);
+        return;
+    }
+    buf_printf(headers, "%s: ", name);
+    for (const uint8_t *c = (const uint8_t *)value; *c != '\0'; c++)
+        buf_append_byte(headers, *c < ' ' || *c == 0x7f ? (uint8_t)' ' : *c);
+    buf_append_text(headers, "\r\n");
 }
 
 static void put_head(struct api_connection *connection, int status, const char *content_type,
@@ -40,7 +46,7 @@ static void put_head(struct api_connection *connection, int status, const char *
 {
     struct buf head = BUF_INIT;
     buf_printf(&head, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s%s%s\r\n", status,
-               status_text(status), content_type, length, buf_text(&connection->warnings),
+               http_reason((unsigned)status), content_type, length, buf_text(&connection->warnings),
                connection->request.keep_alive ? "" : "Connection: close\r\n");
     buf_clear(&connection->warnings);
     put(connection, &head);
@@ -50,7 +56,8 @@ static void put_head(struct api_connection *connection, int status, const char *
 /* The response is complete: the next request, or the end. */
 static void finish(struct api_connection *connection)
 {
-    bool keep_alive = connection->request.keep_alive;
+    /* After an early response, the rest of the body must not be read as the next request. */
+    bool keep_alive = connection->request.keep_alive && connection->body.done;
     connection->ongoing = (struct ongoing){.state = NULL};
     request_clear(&connection->request);
     connection->busy = false;

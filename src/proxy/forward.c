@@ -145,30 +145,6 @@ void http_redirect(const struct http_head *head, bool closes, struct buf *out)
     buf_printf(out, "\r\nContent-Length: 0\r\n%s\r\n", closes ? "Connection: close\r\n" : "");
 }
 
-const char *http_reason(unsigned status)
-{
-    static const struct {
-        unsigned status;
-        const char *reason;
-    } reasons[] = {
-        {400, "Bad Request"},
-        {404, "Not Found"},
-        {405, "Method Not Allowed"},
-        {408, "Request Timeout"},
-        {413, "Content Too Large"},
-        {431, "Request Header Fields Too Large"},
-        {501, "Not Implemented"},
-        {502, "Bad Gateway"},
-        {503, "Service Unavailable"},
-        {504, "Gateway Timeout"},
-        {505, "HTTP Version Not Supported"},
-    };
-    for (size_t i = 0; i < COUNT(reasons); i++)
-        if (reasons[i].status == status)
-            return reasons[i].reason;
-    return "Error";
-}
-
 void http_answer(unsigned status, const char *text, bool closes, bool with_body, struct buf *out)
 {
     const char *reason = http_reason(status);

@@ -3,6 +3,7 @@
 /* Of a chunked body. */
 enum {
     CHUNK_SIZE,
+    CHUNK_EXTENSION,
     CHUNK_SIZE_LF,
     CHUNK_DATA,
     CHUNK_DATA_CR,
@@ -16,12 +17,15 @@ enum {
 
 /* 2^60 bytes are more than anybody sends. */
 #define SIZE_DIGITS_MAX 15
+/* The extensions of one chunk; the same limit as in Go. */
+#define EXTENSION_BYTES_MAX 4096
 
 void http_framing_init(struct http_framing *framing, const struct http_head *head)
 {
     *framing = (struct http_framing){
         .body = head->body,
         .left_bytes = head->body == HTTP_BODY_SIZED ? head->body_bytes : 0,
+        .is_lenient = head->is_lenient,
         .done = head->body == HTTP_BODY_NONE,
     };
 }
@@ -42,8 +46,9 @@ static bool take_size(struct http_framing *framing, uint8_t byte)
         framing->digits++;
         return true;
     }
-    framing->state = CHUNK_SIZE_LF;
-    return byte == '\r' && framing->digits > 0;
+    bool extends = framing->is_lenient && (byte == ';' || byte == ' ');
+    framing->state = extends ? CHUNK_EXTENSION : CHUNK_SIZE_LF;
+    return (byte == '\r' || extends) && framing->digits > 0;
 }
 
 static bool take_trailer(struct http_framing *framing, uint8_t byte)
@@ -70,7 +75,12 @@ static bool take_byte(struct http_framing *framing, uint8_t byte)
     switch (framing->state) {
     case CHUNK_SIZE:
         return take_size(framing, byte);
+    case CHUNK_EXTENSION:
+        if (byte == '\r')
+            framing->state = CHUNK_SIZE_LF;
+        return byte != '\n' && ++framing->extension_bytes <= EXTENSION_BYTES_MAX;
     case CHUNK_SIZE_LF:
+        framing->extension_bytes = 0;
         framing->state = framing->left_bytes > 0 ? CHUNK_DATA : TRAILER_BEGIN;
         framing->digits = 0;
         return byte == '\n';

@@ -78,30 +78,35 @@ static bool is_value(struct bytes text)
     return true;
 }
 
-/* Takes the next line off `input`, which has one, ended by CR LF. */
+/* Takes the next line off `input`, which has one, as find_end has checked. */
 static struct bytes take_line(struct bytes *input)
 {
     const uint8_t *end = memchr(input->data, '\n', input->size_bytes);
     size_t size_bytes = (size_t)(end - input->data) + 1;
-    struct bytes line = {input->data, size_bytes - 2};
+    bool has_cr = size_bytes > 1 && end[-1] == '\r';
+    struct bytes line = {input->data, size_bytes - (has_cr ? 2 : 1)};
     input->data += size_bytes;
     input->size_bytes -= size_bytes;
     return line;
 }
 
-/* Finds the empty line. Each LF must have its CR; a CR without LF is refused with its line. */
-static enum http_verdict find_end(struct bytes input, size_t *ret_size_bytes)
+/* Finds the empty line. Each LF must have its CR unless `lenient`; a CR without LF is refused with
+ * its line. */
+static enum http_verdict find_end(struct bytes input, bool lenient, size_t *ret_size_bytes)
 {
     size_t at = 0;
+    if (input.size_bytes == 0)
+        return HTTP_MORE;
     for (;;) {
         const uint8_t *end = memchr(input.data + at, '\n', input.size_bytes - at);
         if (end == NULL)
             return input.size_bytes > HTTP_HEAD_BYTES_MAX ? HTTP_REFUSED : HTTP_MORE;
         size_t line_bytes = (size_t)(end - input.data) - at;
-        if (line_bytes == 0 || end[-1] != '\r' || at + line_bytes >= HTTP_HEAD_BYTES_MAX)
+        bool has_cr = line_bytes > 0 && end[-1] == '\r';
+        if ((!has_cr && !lenient) || at + line_bytes >= HTTP_HEAD_BYTES_MAX)
             return HTTP_REFUSED;
         at += line_bytes + 1;
-        if (line_bytes == 1) {
+        if (line_bytes == (has_cr ? 1 : 0)) {
             *ret_size_bytes = at;
             return HTTP_COMPLETE;
         }
@@ -166,11 +171,15 @@ static bool read_fields(struct http_head *head, struct bytes lines, struct lengt
         struct bytes line = take_line(&lines);
         if (line.size_bytes == 0)
             return true;
+        if (head->is_lenient && (line.data[0] == ' ' || line.data[0] == '\t'))
+            continue;
         const uint8_t *colon = memchr(line.data, ':', line.size_bytes);
-        if (colon == NULL || head->fields_count == HTTP_FIELDS_MAX)
+        bool is_full = head->fields_count == HTTP_FIELDS_MAX;
+        if (colon == NULL || (is_full && !head->is_lenient))
             return false;
         size_t name_bytes = (size_t)(colon - line.data);
-        struct http_field *field = &head->fields[head->fields_count++];
+        struct http_field left_out;
+        struct http_field *field = is_full ? &left_out : &head->fields[head->fields_count++];
         field->name = (struct bytes){line.data, name_bytes};
         field->value = trim((struct bytes){colon + 1, line.size_bytes - name_bytes - 1});
         /* A folded line begins with a space, which no name has. */
@@ -221,7 +230,7 @@ static bool split_target(struct http_head *head, struct bytes *ret_host)
     struct bytes *target = &head->target;
     *ret_host = (struct bytes){0};
     if (target->size_bytes > 0 && target->data[0] == '/')
-        return !climbs(*target);
+        return true;
     if (target->size_bytes == 1 && target->data[0] == '*')
         return http_text_is(head->method, "OPTIONS");
     size_t at = sizeof(scheme) - 1;
@@ -233,7 +242,7 @@ static bool split_target(struct http_head *head, struct bytes *ret_host)
     size_t path_at = (size_t)(slash - target->data);
     *ret_host = (struct bytes){target->data + at, path_at - at};
     *target = (struct bytes){slash, target->size_bytes - path_at};
-    return !climbs(*target);
+    return true;
 }
 
 static unsigned read_request_line(struct http_head *head, struct bytes line)
@@ -280,14 +289,17 @@ static unsigned choose_body(struct http_head *head, const struct lengths *length
     return 0;
 }
 
-enum http_verdict http_read_request(struct bytes input, struct http_head *ret_head,
-                                    unsigned *ret_status)
+static enum http_verdict read_request(struct bytes input, bool forwards, struct http_head *ret_head,
+                                      unsigned *ret_status)
 {
     struct lengths lengths = {0};
     struct bytes host;
     size_t size_bytes = 0;
-    enum http_verdict verdict = find_end(input, &size_bytes);
+    enum http_verdict verdict = find_end(input, false, &size_bytes);
     *ret_status = input.size_bytes >= HTTP_HEAD_BYTES_MAX ? 431 : 400;
+    /* Another protocol, such as TLS, may never send a line end. */
+    if (input.size_bytes > 0 && input.data[0] != '\r' && !is_token((struct bytes){input.data, 1}))
+        return HTTP_REFUSED;
     if (verdict != HTTP_COMPLETE)
         return verdict;
     *ret_head = (struct http_head){.size_bytes = size_bytes};
@@ -298,7 +310,9 @@ enum http_verdict http_read_request(struct bytes input, struct http_head *ret_he
     *ret_status = 400;
     if (lines.size_bytes == 0 || !split_target(ret_head, &host) ||
         !read_fields(ret_head, lines, &lengths) || lengths.hosts_count > 1 ||
-        (lengths.hosts_count == 0 && !ret_head->is_old) || !is_host(ret_head->host))
+        !is_host(ret_head->host))
+        return HTTP_REFUSED;
+    if (forwards && (climbs(ret_head->target) || (lengths.hosts_count == 0 && !ret_head->is_old)))
         return HTTP_REFUSED;
     if (host.size_bytes > 0 && !text_equal(host, ret_head->host))
         return HTTP_REFUSED;
@@ -308,6 +322,18 @@ enum http_verdict http_read_request(struct bytes input, struct http_head *ret_he
         !http_list_has(ret_head->protocol, (struct bytes){(const uint8_t *)"h2c", 3});
     *ret_status = choose_body(ret_head, &lengths);
     return *ret_status == 0 ? HTTP_COMPLETE : HTTP_REFUSED;
+}
+
+enum http_verdict http_read_request(struct bytes input, struct http_head *ret_head,
+                                    unsigned *ret_status)
+{
+    return read_request(input, true, ret_head, ret_status);
+}
+
+enum http_verdict http_read_request_as_server(struct bytes input, struct http_head *ret_head,
+                                              unsigned *ret_status)
+{
+    return read_request(input, false, ret_head, ret_status);
 }
 
 /* ---- responses */
@@ -328,15 +354,17 @@ static bool read_status_line(struct http_head *head, struct bytes line)
            (line.size_bytes == 12 || line.data[12] == ' ');
 }
 
-enum http_verdict http_read_response(struct bytes input, struct bytes method,
-                                     struct http_head *ret_head)
+static enum http_verdict read_response(struct bytes input, struct bytes method, bool lenient,
+                                       struct http_head *ret_head)
 {
     struct lengths lengths = {0};
     size_t size_bytes = 0;
-    enum http_verdict verdict = find_end(input, &size_bytes);
+    if (input.size_bytes > 0 && input.data[0] != 'H') /* another protocol */
+        return HTTP_REFUSED;
+    enum http_verdict verdict = find_end(input, lenient, &size_bytes);
     if (verdict != HTTP_COMPLETE)
         return verdict;
-    *ret_head = (struct http_head){.size_bytes = size_bytes};
+    *ret_head = (struct http_head){.size_bytes = size_bytes, .is_lenient = lenient};
     struct bytes lines = {input.data, size_bytes};
     if (!read_status_line(ret_head, take_line(&lines)) || lines.size_bytes == 0 ||
         !read_fields(ret_head, lines, &lengths) || choose_body(ret_head, &lengths) != 0)
@@ -350,4 +378,15 @@ enum http_verdict http_read_response(struct bytes input, struct bytes method,
     ret_head->closes = ret_head->closes || ret_head->body == HTTP_BODY_TO_END;
     ret_head->upgrades = ret_head->status == 101;
     return HTTP_COMPLETE;
+}
+
+enum http_verdict http_read_response(struct bytes input, struct bytes method,
+                                     struct http_head *ret_head)
+{
+    return read_response(input, method, false, ret_head);
+}
+
+enum http_verdict http_read_response_as_client(struct bytes input, struct http_head *ret_head)
+{
+    return read_response(input, (struct bytes){0}, true, ret_head);
 }

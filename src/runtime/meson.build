@@ -29,8 +29,8 @@ runtime_lib = static_library('runtime',
         'supervise/status.c', 'supervise/stop.c', 'supervise/trash.c', 'supervise/usage.c', 'supervise/users.c', 'supervise/volumes.c', 'supervise/worker.c') + [pause_image],
   c_args: gnu_source,
   include_directories: runtime_inc,
-  dependencies: [base_dep, dirtree_dep, tarball_dep, tls_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, http_parser_dep, jansson_dep])
+  dependencies: [base_dep, dirtree_dep, tarball_dep, proxy_dep, tls_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
 runtime_dep = declare_dependency(link_with: runtime_lib, include_directories: runtime_inc,
-  dependencies: [base_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, http_parser_dep, jansson_dep])
+  dependencies: [base_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
 # The internal headers, for the fuzz harness.
 runtime_private_dep = declare_dependency(include_directories: '.')

@@ -141,6 +141,26 @@ START_TEST(chunked_bodies_are_joined)
 }
 END_TEST
 
+START_TEST(an_authenticated_client_is_told_to_continue)
+{
+    put("POST " DEPLOYMENTS " HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
+    ck_assert_str_eq(buf_text(&connection.output), "HTTP/1.1 100 Continue\r\n\r\n");
+}
+END_TEST
+
+START_TEST(the_body_of_an_unauthenticated_request_is_not_awaited)
+{
+    rig_hang_up(&connection);
+    rig_connect_as(&rig, &connection, RIG_GUARDED);
+    put("POST " DEPLOYMENTS " HTTP/1.1\r\nAuthorization: Bearer wrong\r\nExpect: 100-continue\r\n"
+        "Content-Length: 1000000\r\n\r\nGET /healthz HTTP/1.1\r\n\r\n");
+    take_answer(&connection, &answer);
+    ck_assert_int_eq(answer.status, 401);
+    ck_assert(connection.close_asked);
+    ck_assert_uint_eq(connection.output.size_bytes, 0);
+}
+END_TEST
+
 static const char *const noise[] = {
     "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", /* TLS */
     "hello\r\n\r\n",
@@ -151,6 +171,12 @@ static const char *const noise[] = {
     "POST / HTTP/1.1\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\n",
     "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
     "CONNECT x:1 HTTP/1.1\r\n\r\n",
+    /* Spellings that can hide one request in another. */
+    "GET /healthz HTTP/1.1\nX: y\n\n",
+    "GET /healthz HTTP/1.1\r\nX: y\r\n z\r\n\r\n",
+    "POST / HTTP/1.1\r\nTransfer-Encoding : chunked\r\n\r\n0\r\n\r\n",
+    "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n0\r\n\r\n",
+    "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0;x\r\n\r\n",
 };
 
 START_TEST(noise_is_refused_and_the_connection_ends)
@@ -388,6 +414,8 @@ int main(void)
     tcase_add_test(tcase, a_client_may_go_while_its_write_is_under_way);
     tcase_add_test(tcase, keep_alive_and_close);
     tcase_add_test(tcase, chunked_bodies_are_joined);
+    tcase_add_test(tcase, an_authenticated_client_is_told_to_continue);
+    tcase_add_test(tcase, the_body_of_an_unauthenticated_request_is_not_awaited);
     tcase_add_loop_test(tcase, noise_is_refused_and_the_connection_ends, 0,
                         (int)(sizeof(noise) / sizeof(noise[0])));
     tcase_add_test(tcase, headers_have_a_limit);

@@ -2,7 +2,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <http_parser.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "proxy/framing.h"
 
 #define WRITABLE_BYTES ((size_t)64 << 10)
 
@@ -32,8 +32,10 @@ static struct {
 struct connection {
     uv_timer_t timer;
     struct cli_stream_callbacks callbacks;
-    http_parser parser;
-    struct buf url, body;
+    struct buf input;   /* not parsed yet */
+    struct buf request; /* "GET /path"; empty until the head is complete */
+    struct http_framing framing;
+    struct buf body;
     struct buf answer; /* not yet delivered */
     bool hang_up;
     bool answered; /* early */
@@ -66,47 +68,52 @@ static void put_answer(struct connection *connection, const struct fake_exchange
 
 static const struct fake_exchange *next_exchange(const struct connection *connection)
 {
-    struct buf request = BUF_INIT;
-    buf_printf(&request, "%s %s", http_method_str((enum http_method)connection->parser.method),
-               buf_text(&connection->url));
-    ck_assert_msg(agent.next < agent.script_count, "the agent was asked once more: %s",
-                  buf_text(&request));
+    const char *request = buf_text(&connection->request);
+    ck_assert_msg(agent.next < agent.script_count, "the agent was asked once more: %s", request);
     const struct fake_exchange *exchange = &agent.script[agent.next++];
     if (exchange->request != NULL)
-        ck_assert_str_eq(buf_text(&request), exchange->request);
-    buf_fini(&request);
+        ck_assert_str_eq(request, exchange->request);
     return exchange;
 }
 
-static int on_url(http_parser *parser, const char *at, size_t size_bytes)
+/* Returns false if the head is incomplete. */
+static bool read_head(struct connection *connection)
 {
-    struct connection *connection = parser->data;
-    buf_append(&connection->url, at, size_bytes);
-    return 0;
-}
-
-static int on_headers_complete(http_parser *parser)
-{
-    struct connection *connection = parser->data;
-    agent.body_was_chunked = (parser->flags & F_CHUNKED) != 0;
+    struct buf *input = &connection->input;
+    struct http_head head;
+    unsigned status = 0;
+    enum http_verdict verdict =
+        http_read_request_as_server((struct bytes){input->data, input->size_bytes}, &head, &status);
+    ck_assert_msg(verdict != HTTP_REFUSED, "the client does not speak HTTP: %s", buf_text(input));
+    if (verdict == HTTP_MORE)
+        return false;
+    buf_printf(&connection->request, "%.*s %.*s", (int)head.method.size_bytes, head.method.data,
+               (int)head.target.size_bytes, head.target.data);
+    http_framing_init(&connection->framing, &head);
+    buf_consume(input, head.size_bytes);
+    agent.body_was_chunked = head.body == HTTP_BODY_CHUNKED;
     if (agent.next < agent.script_count && agent.script[agent.next].early) {
         put_answer(connection, next_exchange(connection));
         connection->answered = true;
     }
-    return 0;
+    return true;
 }
 
-static int on_body(http_parser *parser, const char *at, size_t size_bytes)
+/* Returns false if the body is incomplete. */
+static bool read_body(struct connection *connection)
 {
-    struct connection *connection = parser->data;
-    buf_append(&connection->body, at, size_bytes);
-    agent.body_bytes += size_bytes;
-    return 0;
+    struct buf *input = &connection->input;
+    size_t used_bytes = 0, before_bytes = connection->body.size_bytes;
+    ck_assert(http_framing_decode(&connection->framing,
+                                  (struct bytes){input->data, input->size_bytes}, &connection->body,
+                                  NULL, &used_bytes));
+    buf_consume(input, used_bytes);
+    agent.body_bytes += connection->body.size_bytes - before_bytes;
+    return connection->framing.done;
 }
 
-static int on_message_complete(http_parser *parser)
+static void end_request(struct connection *connection)
 {
-    struct connection *connection = parser->data;
     if (!connection->answered) {
         const struct fake_exchange *exchange = next_exchange(connection);
         if (exchange->contains != NULL)
@@ -115,24 +122,17 @@ static int on_message_complete(http_parser *parser)
         put_answer(connection, exchange);
     }
     connection->answered = false;
-    buf_clear(&connection->url);
+    buf_clear(&connection->request);
     buf_clear(&connection->body);
-    return 0;
 }
-
-static const http_parser_settings settings = {
-    .on_url = on_url,
-    .on_headers_complete = on_headers_complete,
-    .on_body = on_body,
-    .on_message_complete = on_message_complete,
-};
 
 /* ---- the transport */
 
 static void on_timer_closed(uv_handle_t *handle)
 {
     struct connection *connection = handle->data;
-    buf_fini(&connection->url);
+    buf_fini(&connection->input);
+    buf_fini(&connection->request);
     buf_fini(&connection->body);
     buf_fini(&connection->answer);
     mem_free(connection);
@@ -179,8 +179,6 @@ static int fake_open(void *context, const struct cli_stream_callbacks *callbacks
     (void)error;
     struct connection *connection = MEM_NEW(struct connection);
     connection->callbacks = *callbacks;
-    http_parser_init(&connection->parser, HTTP_REQUEST);
-    connection->parser.data = connection;
     ASSERT(uv_timer_init(agent.loop, &connection->timer) == 0);
     connection->timer.data = connection;
     (void)uv_timer_start(&connection->timer, on_timer, 0, 1);
@@ -193,10 +191,9 @@ static void fake_write(void *stream, struct bytes data)
 {
     struct connection *connection = stream;
     connection->unread_bytes += data.size_bytes;
-    size_t used_bytes = http_parser_execute(&connection->parser, &settings, (const char *)data.data,
-                                            data.size_bytes);
-    ck_assert_msg(used_bytes == data.size_bytes, "the client does not speak HTTP: %s",
-                  http_errno_description(HTTP_PARSER_ERRNO(&connection->parser)));
+    buf_append(&connection->input, data.data, data.size_bytes);
+    while ((connection->request.size_bytes > 0 || read_head(connection)) && read_body(connection))
+        end_request(connection);
 }
 
 static bool fake_is_writable(void *stream)

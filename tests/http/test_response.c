@@ -46,6 +46,12 @@ static const struct response_case good[] = {
     /* interim answers are not the answer */
     {"HTTP/1.1 100 Continue\r\nX: 1\r\n\r\nHTTP/1.1 404 No\r\nContent-Length: 2\r\n\r\nno", 404,
      "no", NULL, 1, true, true, true},
+    /* what simple servers send, and Go's client accepts */
+    {"HTTP/1.1 200 OK\nX: bare\nContent-Length: 2\n\nok", 200, "ok", "bare", 2, true, true, true},
+    {"HTTP/1.1 200 OK\r\nY: a\r\n b\r\nContent-Length: 0\r\n\r\n", 200, "", NULL, 2, true, true,
+     true},
+    {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2;a=b\r\nok\r\n0\r\nY: z\r\n\r\n", 200,
+     "ok", NULL, 1, true, true, true},
     /* cut off */
     {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhel", 200, "hel", NULL, 1, false, false, false},
     {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nab", 200, "ab", NULL, 1, false,

@@ -6,7 +6,6 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include <http_parser.h>
 #include <netinet/in.h>
 
 #include "../common/ip.h"
@@ -15,6 +14,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "netns.h"
+#include "proxy/head.h"
 #include "tls/session.h"
 
 #define REQUEST_BYTES_MAX RUNTIME_POD_BYTES_MAX /* path and headers are part of the pod's */
@@ -30,10 +30,9 @@ struct socket_run {
     struct buf request;
     struct tls_session *tls; /* NULL: in the clear */
     bool tls_open;           /* the handshake is done */
-    http_parser parser;
+    struct buf response;     /* until its head is complete */
     struct grpc_health health;
     size_t answer_bytes;
-    bool has_status;
     char bytes[2048];
 };
 
@@ -42,6 +41,7 @@ static void on_closed(uv_handle_t *handle)
     struct socket_run *socket = handle->data;
     struct runtime *runtime = socket->runtime;
     buf_fini(&socket->request);
+    buf_fini(&socket->response);
     tls_session_free(socket->tls);
     mem_free(socket);
     runtime->open_handles--;
@@ -62,14 +62,6 @@ static void finish(struct socket_run *socket, bool success, const char *message)
         action_finish(socket->run, success, message);
 }
 
-static int on_headers_complete(http_parser *parser)
-{
-    struct socket_run *socket =
-        (struct socket_run *)(void *)((char *)parser - offsetof(struct socket_run, parser));
-    socket->has_status = true;
-    return 1; /* the body is of no interest */
-}
-
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
     struct socket_run *socket = handle->data;
@@ -87,17 +79,22 @@ static void read_health(struct socket_run *socket, struct bytes data)
         finish(socket, false, "the answer is not gRPC");
 }
 
+/* The status decides; the body is not read. */
 static void read_http(struct socket_run *socket, struct bytes data)
 {
-    static const http_parser_settings settings = {.on_headers_complete = on_headers_complete};
+    struct buf *response = &socket->response;
+    struct http_head head;
+    enum http_verdict verdict;
     char message[64];
-    size_t parsed =
-        http_parser_execute(&socket->parser, &settings, (const char *)data.data, data.size_bytes);
-    if (socket->has_status) {
-        unsigned status = socket->parser.status_code;
-        snprintf(message, sizeof(message), "HTTP status %u", status);
-        finish(socket, status >= 200 && status < 400, message);
-    } else if (parsed != data.size_bytes || socket->answer_bytes > ANSWER_BYTES_MAX) {
+    buf_append(response, data.data, data.size_bytes);
+    while ((verdict = http_read_response_as_client(
+                (struct bytes){response->data, response->size_bytes}, &head)) == HTTP_COMPLETE &&
+           head.status < 200 && !head.upgrades)
+        buf_consume(response, head.size_bytes); /* an interim response */
+    if (verdict == HTTP_COMPLETE) {
+        snprintf(message, sizeof(message), "HTTP status %u", head.status);
+        finish(socket, head.status >= 200 && head.status < 400, message);
+    } else if (verdict == HTTP_REFUSED || socket->answer_bytes > ANSWER_BYTES_MAX) {
         finish(socket, false, "the answer is not HTTP");
     }
 }
@@ -221,7 +218,6 @@ static void on_connected(uv_connect_t *request, int status)
         finish(socket, true, "");
         return;
     }
-    http_parser_init(&socket->parser, HTTP_RESPONSE);
     if (socket->request.overflowed) {
         finish(socket, false, "the request is too long");
         return;
@@ -313,6 +309,7 @@ void socket_start(struct action_run *run)
     socket->tcp.data = socket;
     socket->connect.data = socket;
     buf_init(&socket->request, REQUEST_BYTES_MAX);
+    socket->response = BUF_INIT;
     if (run->action->kind == RUNTIME_ACTION_HTTP)
         ask_http(socket, host);
     else if (run->action->kind == RUNTIME_ACTION_GRPC)

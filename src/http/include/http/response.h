@@ -5,15 +5,14 @@
 #ifndef SHOAL_HTTP_RESPONSE_H
 #define SHOAL_HTTP_RESPONSE_H
 
-#include <http_parser.h>
 #include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "proxy/framing.h"
 
-#define HTTP_HEADER_BYTES_MAX ((size_t)64 << 10) /* one of them */
-#define HTTP_HEADERS_MAX      96                 /* more are left out */
+#define HTTP_HEADERS_MAX 96 /* more are left out */
 
 struct http_header {
     char *name;
@@ -21,9 +20,8 @@ struct http_header {
 };
 
 struct http_response {
-    http_parser parser;
-    struct buf name, value; /* of the header being read */
-    bool value_seen;
+    struct buf head; /* until it is complete; at most HTTP_HEAD_BYTES_MAX and one piece */
+    struct http_framing body;
     /* Filled in as it comes. */
     int status;
     struct http_header headers[HTTP_HEADERS_MAX]; /* in their order */

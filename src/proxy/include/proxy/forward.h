@@ -4,6 +4,7 @@
 #define SHOAL_PROXY_FORWARD_H
 
 #include "proxy/head.h"
+#include "proxy/words.h"
 
 struct http_client {
     const char *address;    /* without port */
@@ -22,6 +23,5 @@ void http_forward_response(const struct http_head *head, bool closes, struct buf
 void http_answer(unsigned status, const char *text, bool closes, bool with_body, struct buf *out);
 /* To the same place by https. */
 void http_redirect(const struct http_head *head, bool closes, struct buf *out);
-const char *http_reason(unsigned status);
 
 #endif

@@ -12,7 +12,9 @@ struct http_framing {
     uint64_t left_bytes; /* of the body, or of the chunk */
     uint8_t state;
     uint8_t digits; /* of the chunk's size so far */
+    uint16_t extension_bytes;
     uint32_t trailers_bytes;
+    bool is_lenient; /* skips chunk extensions */
     bool done;
 };
 

@@ -4,6 +4,9 @@
  * one spelling for everything: lines end with CR LF, no field is folded, no space stands before a
  * colon, a body has one length. Whatever else comes is refused.
  *
+ * This is the program's only HTTP/1 parser (docs/adr/0054). The API server and the HTTP clients use
+ * it through the two functions that relax the rules that matter only to a proxy.
+ *
  * Reads in place and allocates nothing: all texts point into the input.
  */
 #ifndef SHOAL_PROXY_HEAD_H
@@ -44,6 +47,7 @@ struct http_head {
     bool upgrades;       /* wants, or has agreed, to speak something else: `protocol` */
     struct bytes protocol;
     bool expects_continue;
+    bool is_lenient; /* from http_read_response_as_client */
 };
 
 enum http_verdict {
@@ -58,6 +62,15 @@ enum http_verdict http_read_request(struct bytes input, struct http_head *ret_he
 /* `method`: of the request that it answers. */
 enum http_verdict http_read_response(struct bytes input, struct bytes method,
                                      struct http_head *ret_head);
+
+/* Like http_read_request, for the server that handles the request itself. Host is optional, and the
+ * path may contain "..". The syntax and the framing are as strict. */
+enum http_verdict http_read_request_as_server(struct bytes input, struct http_head *ret_head,
+                                              unsigned *ret_status);
+/* Like http_read_response, for a client that does not forward the response and did not send HEAD.
+ * Accepts what Go's client accepts from simple servers: lines that end with a bare LF, and chunk
+ * extensions. Continuation lines and fields beyond HTTP_FIELDS_MAX are left out of `fields`. */
+enum http_verdict http_read_response_as_client(struct bytes input, struct http_head *ret_head);
 
 /* Letter case does not count. */
 bool http_text_is(struct bytes text, const char *word);
