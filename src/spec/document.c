@@ -33,11 +33,36 @@ static void append_utf8_4(struct buf *buf, unsigned code_point)
     buf_append_byte(buf, (uint8_t)(0x80 | (code_point & 0x3f)));
 }
 
-/* JSON is YAML but for one thing: a character beyond 16 bits is two \u escapes (RFC 8259 7), which
- * YAML does not know. `text` is JSON, where a backslash occurs in strings only. */
-static void replace_surrogates(const char *text, size_t size_bytes, struct buf *replaced)
+/* Returns the size of the character at the start of `text` if JSON allows it unescaped in a string,
+ * but YAML rejects it or treats it as a line break (YAML 1.1, 5.1 and 5.4). Otherwise returns 0. */
+static size_t needs_escape(const char *text, size_t size_bytes, unsigned *ret_code_point)
+{
+    const uint8_t *at = (const uint8_t *)text;
+    size_t count = at[0] == 0x7f ? 1 : at[0] == 0xc2 ? 2 : at[0] == 0xe2 || at[0] == 0xef ? 3 : 0;
+    if (count == 0 || count > size_bytes)
+        return 0;
+    unsigned c = count == 1 ? at[0] : at[0] & 0x0fU;
+    for (size_t i = 1; i < count; i++) {
+        if ((at[i] & 0xc0) != 0x80)
+            return 0;
+        c = c << 6 | (at[i] & 0x3fU);
+    }
+    *ret_code_point = c;
+    return c <= 0x9f || c == 0x2028 || c == 0x2029 || c >= 0xfffe ? count : 0;
+}
+
+/* JSON is YAML except for those characters, and for characters beyond 16 bits, which JSON writes as
+ * two \u escapes (RFC 8259 7). `text` is JSON, where both occur in strings only. */
+static void json_to_yaml(const char *text, size_t size_bytes, struct buf *replaced)
 {
     for (size_t i = 0; i < size_bytes;) {
+        unsigned code_point = 0;
+        size_t count = needs_escape(text + i, size_bytes - i, &code_point);
+        if (count > 0) {
+            buf_printf(replaced, "\\u%04x", code_point);
+            i += count;
+            continue;
+        }
         if (text[i] != '\\' || size_bytes - i < 2) {
             buf_append_byte(replaced, (uint8_t)text[i++]);
             continue;
@@ -57,10 +82,12 @@ static void replace_surrogates(const char *text, size_t size_bytes, struct buf *
     }
 }
 
-static bool has_surrogates(const char *text, size_t size_bytes)
+static bool differs_from_yaml(const char *text, size_t size_bytes)
 {
+    unsigned code_point = 0;
     for (size_t i = 0; i + 2 < size_bytes; i++)
-        if (text[i] == '\\' && text[i + 1] == 'u' && (text[i + 2] == 'd' || text[i + 2] == 'D'))
+        if ((text[i] == '\\' && text[i + 1] == 'u' && (text[i + 2] == 'd' || text[i + 2] == 'D')) ||
+            needs_escape(text + i, size_bytes - i, &code_point) > 0)
             return true;
     return false;
 }
@@ -157,9 +184,9 @@ static int read_piece(struct reading *reading, struct spec_composer *composer,
     struct buf replaced;
     struct bytes text = piece->text;
     int result;
-    buf_init(&replaced, text.size_bytes + 1);
-    if (piece->json && has_surrogates((const char *)text.data, text.size_bytes)) {
-        replace_surrogates((const char *)text.data, text.size_bytes, &replaced);
+    buf_init(&replaced, text.size_bytes * strlen("\\u007f") + 1);
+    if (piece->json && differs_from_yaml((const char *)text.data, text.size_bytes)) {
+        json_to_yaml((const char *)text.data, text.size_bytes, &replaced);
         text = (struct bytes){.data = replaced.data, .size_bytes = replaced.size_bytes};
     }
     spec_composer_feed(composer, text, piece->at);
