@@ -5,118 +5,38 @@
 
 #include "base/base64.h"
 #include "json.h"
-#include "messages.h"
-#include "schema.h"
+#include "protobuf_schema.h"
+#include "protobuf_wire.h"
 #include "spec/document.h"
-#include "spec/kind.h"
+#include "spec/when.h"
 
-/* The envelope: apimachinery, runtime/generated.proto, Unknown and TypeMeta. */
+#define CANNOT_READ "the protobuf body cannot be read: "
+#define SECONDS_MAX INT64_C(253402300799) /* 9999-12-31T23:59:59Z, the end of RFC 3339 */
+
 static const uint8_t magic[] = {'k', '8', 's', 0};
-#define UNKNOWN_TYPE_META 1
-#define UNKNOWN_RAW       2
-
-bool spec_is_protobuf(struct bytes body)
-{
-    return body.size_bytes >= sizeof(magic) && memcmp(body.data, magic, sizeof(magic)) == 0;
-}
-
-/* ---- the wire format (protobuf.dev, "Encoding") */
-
-enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
-
-struct item {
-    uint32_t number;
-    enum wire_type type;
-    uint64_t value;
-    struct bytes bytes;
-};
 
 struct reading {
     struct error *error;
-    uint32_t depth, values_count;
+    uint32_t depth;
+    size_t values_count; /* includes zero values that JSON omits: they take time to read */
 };
 
-static bool take_varint(struct bytes *at, uint64_t *ret_value)
+static int fail(const struct reading *reading, const char *problem)
 {
-    *ret_value = 0;
-    for (unsigned shift = 0; shift < 64 && at->size_bytes > 0; shift += 7) {
-        uint8_t byte = *at->data++;
-        at->size_bytes--;
-        *ret_value |= (uint64_t)(byte & 0x7f) << shift;
-        if ((byte & 0x80) == 0)
-            return true;
-    }
-    return false;
+    return error_set(reading->error, ERROR_INVALID, CANNOT_READ "%s", problem);
 }
 
-static bool take_bytes(struct bytes *at, uint64_t size_bytes, struct bytes *ret_bytes)
+static int count_values(struct reading *reading, size_t count)
 {
-    if (size_bytes > at->size_bytes)
-        return false;
-    *ret_bytes = (struct bytes){at->data, (size_t)size_bytes};
-    at->data += size_bytes;
-    at->size_bytes -= (size_t)size_bytes;
-    return true;
+    reading->values_count += count;
+    return reading->values_count > SPEC_LIMITS_DEFAULT.nodes_max
+               ? fail(reading, "it has too many values")
+               : 0;
 }
 
-/* False: it is cut off, or no protobuf. */
-static bool take_item(struct bytes *at, struct item *ret_item)
-{
-    uint64_t key = 0, size_bytes = 0;
-    *ret_item = (struct item){.number = 0};
-    if (!take_varint(at, &key) || key >> 3 == 0 || key >> 3 > UINT32_MAX)
-        return false;
-    ret_item->number = (uint32_t)(key >> 3);
-    ret_item->type = (enum wire_type)(key & 7);
-    switch (ret_item->type) {
-    case WIRE_VARINT:
-        return take_varint(at, &ret_item->value);
-    case WIRE_BYTES:
-        return take_varint(at, &size_bytes) && take_bytes(at, size_bytes, &ret_item->bytes);
-    case WIRE_FIXED64:
-        return take_bytes(at, 8, &ret_item->bytes);
-    case WIRE_FIXED32:
-        return take_bytes(at, 4, &ret_item->bytes);
-    }
-    return false;
-}
+/* ---- Values. Each function returns a new reference, or NULL if the input is invalid. */
 
-static int fail(const struct reading *reading, const char *what)
-{
-    return error_set(reading->error, ERROR_INVALID, "the protobuf body cannot be read: %s", what);
-}
-
-/* The last field of that number; an empty item when there is none. Messages of one or two fields
- * are read with it. */
-static struct item find_item(struct bytes message, uint32_t number)
-{
-    struct item item, found = {.number = 0};
-    while (message.size_bytes > 0 && take_item(&message, &item))
-        if (item.number == number)
-            found = item;
-    return found;
-}
-
-/* Go's clients write fields that nobody set, as zeros and empty messages. */
-static bool is_zero(struct bytes message, uint32_t depth)
-{
-    struct item item;
-    while (message.size_bytes > 0) {
-        if (depth == 0 || !take_item(&message, &item))
-            return false;
-        if (item.type != WIRE_BYTES ? item.value != 0 : !is_zero(item.bytes, depth - 1))
-            return false;
-    }
-    return true;
-}
-
-/* ---- values */
-
-static int read_object(struct reading *reading, const struct spec_schema_object *schema,
-                       struct bytes message, uint32_t inline_number, json_t *object);
-
-/* NULL: it is not UTF-8, or holds a NUL. */
-static json_t *plain_text(struct bytes bytes)
+static json_t *string_value(struct bytes bytes)
 {
     if (bytes.size_bytes == 0)
         return json_string("");
@@ -125,11 +45,8 @@ static json_t *plain_text(struct bytes bytes)
                : NULL;
 }
 
-/* Bytes are base64 in JSON. */
-static json_t *text_of(const struct spec_schema_field *field, struct bytes bytes)
+static json_t *bytes_value(struct bytes bytes)
 {
-    if (field->format != SPEC_FORMAT_BASE64)
-        return plain_text(bytes);
     struct buf text = BUF_INIT;
     base64_encode(bytes, &text);
     json_t *json = json_string(buf_text(&text));
@@ -137,205 +54,335 @@ static json_t *text_of(const struct spec_schema_field *field, struct bytes bytes
     return json;
 }
 
-/* IntOrString: 1 type (1: text), 2 number, 3 text. Numbers are int32 on the wire of 64 bits. */
-static json_t *int_or_text(struct bytes message)
+/* 1: the string. */
+static json_t *quantity_value(struct bytes message)
 {
-    if (find_item(message, 1).value != 0)
-        return plain_text(find_item(message, 3).bytes);
-    return json_integer((json_int_t)(int64_t)find_item(message, 2).value);
-}
-
-/* NULL: reported. */
-static json_t *read_value(struct reading *reading, const struct spec_schema_field *field,
-                          const struct item *item)
-{
-    json_t *value = NULL;
-    bool wants_number = field->type == SPEC_TYPE_BOOL || field->type == SPEC_TYPE_INT;
-    if (++reading->values_count > SPEC_LIMITS_DEFAULT.nodes_max) {
-        (void)fail(reading, "too many values");
+    struct protobuf_record string;
+    if (!spec_protobuf_split(message, "b", &string))
         return NULL;
-    }
-    if (field->type != SPEC_TYPE_ANY && (item->type != WIRE_VARINT) == wants_number) {
-        (void)error_set(reading->error, ERROR_INVALID,
-                        "the protobuf body cannot be read: %s has another type", field->name);
+    return string.number != 0 ? string_value(string.bytes) : json_string("0");
+}
+
+/* 1: which of the other two applies, 2: the number, 3: the string. */
+static json_t *int_or_string_value(struct bytes message)
+{
+    struct protobuf_record parts[3];
+    if (!spec_protobuf_split(message, "vvb", parts) || parts[0].value > 1)
         return NULL;
-    }
-    switch (field->type) {
-    case SPEC_TYPE_ANY:
-        return json_true();
-    case SPEC_TYPE_BOOL:
-        return json_boolean(item->value != 0);
-    case SPEC_TYPE_INT:
-        return json_integer((json_int_t)(int64_t)item->value);
-    case SPEC_TYPE_STRING:
-        value = text_of(field, item->bytes);
-        break;
-    case SPEC_TYPE_QUANTITY: /* Quantity: 1 text */
-        value = text_of(field, find_item(item->bytes, 1).bytes);
-        break;
-    case SPEC_TYPE_INT_OR_STRING:
-        value = int_or_text(item->bytes);
-        break;
-    case SPEC_TYPE_OBJECT:
-        value = json_object();
-        if (read_object(reading, field->object, item->bytes, 0, value) == 0)
-            return value;
-        json_decref(value);
+    return parts[0].value == 1 ? string_value(parts[2].bytes)
+                               : json_integer((int32_t)parts[1].value);
+}
+
+/* 1: seconds since 1970, 2: nanoseconds. Go's zero time is an empty message, and null in JSON. */
+static json_t *time_value(struct bytes message, bool microseconds)
+{
+    struct protobuf_record parts[2];
+    char text[WHEN_TEXT_BYTES_MAX];
+    if (message.size_bytes == 0)
+        return json_null();
+    if (!spec_protobuf_split(message, "vv", parts) || parts[0].value > SECONDS_MAX ||
+        parts[1].value >= 1000000000)
         return NULL;
+    when_format(parts[0].value * 1000, text);
+    if (!microseconds)
+        return json_string(text);
+    return json_sprintf("%.*s.%06" PRIu64 "Z", (int)strlen(text) - 1, text, parts[1].value / 1000);
+}
+
+/* The parser has limited the depth of `json`. */
+static size_t json_values_count(json_t *json)
+{
+    size_t count = 1;
+    for (size_t i = 0; i < json_array_size(json); i++)
+        count += json_values_count(json_array_get(json, i));
+    for (void *at = json_object_iter(json); at != NULL; at = json_object_iter_next(json, at))
+        count += json_values_count(json_object_iter_value(at));
+    return count;
+}
+
+/* 1: a JSON document. */
+static json_t *raw_json_value(struct reading *reading, struct bytes message)
+{
+    struct protobuf_record raw;
+    struct spec_documents documents;
+    struct spec_limits limits = SPEC_LIMITS_DEFAULT;
+    struct error error = ERROR_INIT;
+    if (!spec_protobuf_split(message, "b", &raw))
+        return NULL;
+    if (raw.bytes.size_bytes == 0)
+        return json_null();
+    limits.depth_max -= reading->depth;
+    if (spec_documents_parse(raw.bytes.data, raw.bytes.size_bytes, &limits, &documents, &error) < 0)
+        return NULL;
+    bool single = documents.count == 1 && documents.items[0].list_item == 0;
+    json_t *json = single ? json_incref(documents.items[0].json) : NULL;
+    spec_documents_fini(&documents);
+    reading->values_count += json_values_count(json);
+    return json;
+}
+
+/* 1: a string, repeated. */
+static json_t *strings_value(struct reading *reading, struct bytes message)
+{
+    json_t *list = spec_json_made(json_array());
+    while (message.size_bytes > 0 && reading->values_count++ < SPEC_LIMITS_DEFAULT.nodes_max) {
+        struct protobuf_record item;
+        if (!spec_protobuf_take_record(&message, &item) || item.number != 1 ||
+            item.type != PROTOBUF_WIRE_BYTES ||
+            json_array_append_new(list, string_value(item.bytes)) != 0) {
+            json_decref(list);
+            return NULL;
+        }
     }
-    if (value == NULL)
-        (void)error_set(reading->error, ERROR_INVALID,
-                        "the protobuf body cannot be read: %s is not UTF-8", field->name);
-    return value;
+    return list;
 }
 
-/* An entry of a map is a message: 1 key, 2 value. */
-static int read_entry(struct reading *reading, const struct spec_schema_field *field,
-                      const struct item *item, json_t *object)
+static json_t *builtin_value(struct reading *reading, enum protobuf_type type,
+                             const struct protobuf_record *record)
 {
-    struct item value = find_item(item->bytes, 2);
-    const struct item key = find_item(item->bytes, 1);
-    json_t *map = json_object_get(object, field->name);
-    if (value.number == 0)
-        value = (struct item){.number = 2, .type = WIRE_BYTES};
-    json_t *json = read_value(reading, field, &value);
-    json_t *name = plain_text(key.bytes);
-    int result = json != NULL && name != NULL ? 0 : -1;
-    if (json != NULL && name == NULL)
-        (void)fail(reading, "a key is not UTF-8");
-    if (result == 0 && map == NULL) {
-        map = json_object();
-        spec_json_put(object, field->name, map);
+    switch (type) {
+    case PROTOBUF_STRING:
+        return string_value(record->bytes);
+    case PROTOBUF_BYTES:
+        return bytes_value(record->bytes);
+    case PROTOBUF_BOOL:
+        return json_boolean(record->value != 0);
+    case PROTOBUF_INT32:
+        return json_integer((int32_t)record->value);
+    case PROTOBUF_INT64:
+        return json_integer((int64_t)record->value);
+    case PROTOBUF_QUANTITY:
+        return quantity_value(record->bytes);
+    case PROTOBUF_INT_OR_STRING:
+        return int_or_string_value(record->bytes);
+    case PROTOBUF_TIME:
+    case PROTOBUF_MICRO_TIME:
+        return time_value(record->bytes, type == PROTOBUF_MICRO_TIME);
+    case PROTOBUF_RAW_JSON:
+        return raw_json_value(reading, record->bytes);
+    case PROTOBUF_STRINGS:
+        return strings_value(reading, record->bytes);
+    case PROTOBUF_MESSAGE:
+        break;
     }
-    if (result == 0 && json_object_size(map) >= SPEC_LIMITS_DEFAULT.keys_max)
-        result = fail(reading, "too many keys in a map");
-    if (result == 0)
-        spec_json_put(map, json_string_value(name), json_incref(json));
-    json_decref(name);
-    json_decref(json);
-    return result;
-}
-
-static bool is_unset(const struct spec_schema_field *field, const struct item *item)
-{
-    if (field->keep_zero || field->type == SPEC_TYPE_OBJECT)
-        return false;
-    return item->type == WIRE_VARINT ? item->value == 0
-                                     : is_zero(item->bytes, SPEC_LIMITS_DEFAULT.depth_max);
-}
-
-static int read_field(struct reading *reading, const struct spec_schema_field *field,
-                      const struct item *item, json_t *object)
-{
-    if (field->shape == SPEC_SHAPE_MAP && field->type != SPEC_TYPE_ANY)
-        return read_entry(reading, field, item, object);
-    bool list = field->shape == SPEC_SHAPE_LIST;
-    if (!list && is_unset(field, item))
-        return 0;
-    json_t *value = read_value(reading, field, item);
-    if (value == NULL)
-        return -1;
-    json_t *items = json_object_get(object, field->name);
-    if (!list) {
-        spec_json_put(object, field->name, value);
-        return 0;
-    }
-    if (items == NULL) {
-        items = json_array();
-        spec_json_put(object, field->name, items);
-    }
-    spec_json_push(items, value);
-    return 0;
-}
-
-/* ---- messages */
-
-/* The message with this number holds fields that JSON shows as the object's own. */
-static bool is_inline(const struct spec_schema_object *schema, uint32_t number)
-{
-    for (size_t i = 0; i < schema->fields_count; i++)
-        if (schema->fields[i].inline_number == number)
-            return true;
-    return false;
-}
-
-static const struct spec_schema_field *field_of(const struct spec_schema_object *schema,
-                                                uint32_t number, uint32_t inline_number)
-{
-    for (size_t i = 0; i < schema->fields_count; i++)
-        if (schema->fields[i].number == number && schema->fields[i].inline_number == inline_number)
-            return &schema->fields[i];
     return NULL;
 }
 
-static int read_item(struct reading *reading, const struct spec_schema_object *schema,
-                     uint32_t inline_number, const struct item *item, json_t *object)
+/* ---- Fields */
+
+static int read_message(struct reading *reading, uint16_t message_index, struct bytes input,
+                        json_t *object);
+
+static bool is_varint(const struct protobuf_field *field)
 {
-    const struct spec_schema_field *field = field_of(schema, item->number, inline_number);
-    if (field != NULL)
-        return field->support == SPEC_SERVER && field->type == SPEC_TYPE_ANY
-                   ? 0
-                   : read_field(reading, field, item, object);
-    if (inline_number == 0 && item->type == WIRE_BYTES && is_inline(schema, item->number))
-        return read_object(reading, schema, item->bytes, item->number, object);
-    if (item->type == WIRE_VARINT ? item->value == 0
-                                  : is_zero(item->bytes, SPEC_LIMITS_DEFAULT.depth_max))
-        return 0;
-    return error_set(reading->error, ERROR_INVALID,
-                     "the protobuf body has field %" PRIu32 " of %s, which is not known here",
-                     item->number, schema->name);
+    return field->type == PROTOBUF_BOOL || field->type == PROTOBUF_INT32 ||
+           field->type == PROTOBUF_INT64;
 }
 
-static int read_object(struct reading *reading, const struct spec_schema_object *schema,
-                       struct bytes message, uint32_t inline_number, json_t *object)
+static int fail_field(const struct reading *reading, const struct protobuf_field *field,
+                      const char *problem)
 {
-    struct item item;
+    return error_set(reading->error, ERROR_INVALID, CANNOT_READ "%s %s", field->name, problem);
+}
+
+/* Returns a new reference, or NULL after setting the error. */
+static json_t *read_value(struct reading *reading, const struct protobuf_field *field,
+                          const struct protobuf_record *record)
+{
+    bool is_message = field->type == PROTOBUF_MESSAGE;
+    json_t *value =
+        is_message ? spec_json_made(json_object()) : builtin_value(reading, field->type, record);
+    int result = 0;
+    if (is_message)
+        result = read_message(reading, field->message_index, record->bytes, value);
+    else if (value == NULL)
+        result = fail_field(reading, field,
+                            field->type == PROTOBUF_STRING ? "is not UTF-8, or contains NUL"
+                                                           : "has an invalid value");
+    if (result == 0 && count_values(reading, 1) == 0)
+        return value;
+    json_decref(value);
+    return NULL;
+}
+
+/* Returns the list or object that holds the field's content, borrowed. Creates it if necessary. */
+static json_t *container_of(json_t *object, const struct protobuf_field *field)
+{
+    if (json_object_get(object, field->name) == NULL)
+        spec_json_put(object, field->name,
+                      field->form == PROTOBUF_LIST ? json_array() : json_object());
+    return json_object_get(object, field->name);
+}
+
+/* 1: the key, 2: the value. */
+static int read_map_entry(struct reading *reading, const struct protobuf_field *field,
+                          struct bytes entry, json_t *map)
+{
+    struct protobuf_record parts[2];
+    if (!spec_protobuf_split(entry, is_varint(field) ? "bv" : "bb", parts))
+        return fail_field(reading, field, "has a malformed entry");
+    json_t *key = string_value(parts[0].bytes);
+    if (key == NULL)
+        return fail_field(reading, field, "has a key that is not UTF-8, or contains NUL");
+    json_t *value = read_value(reading, field, &parts[1]);
+    if (value != NULL)
+        spec_json_put(map, json_string_value(key), value);
+    json_decref(key);
+    if (json_object_size(map) > SPEC_LIMITS_DEFAULT.keys_max)
+        return fail_field(reading, field, "has too many keys");
+    return value != NULL ? 0 : -1;
+}
+
+static int read_list_item(struct reading *reading, const struct protobuf_field *field,
+                          const struct protobuf_record *record, json_t *list)
+{
+    json_t *value = read_value(reading, field, record);
+    if (value == NULL)
+        return -1;
+    spec_json_push(list, value);
+    return 0;
+}
+
+/* A list of numbers may arrive as one record that holds all of them. */
+static int read_packed(struct reading *reading, const struct protobuf_field *field,
+                       struct bytes input, json_t *object)
+{
+    while (input.size_bytes > 0) {
+        struct protobuf_record item = {.type = PROTOBUF_WIRE_VARINT};
+        if (!spec_protobuf_take_varint(&input, &item.value))
+            return fail_field(reading, field, "is truncated");
+        if (read_list_item(reading, field, &item, container_of(object, field)) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+static bool is_zero(const json_t *value)
+{
+    return json_is_false(value) || (json_is_integer(value) && json_integer_value(value) == 0) ||
+           (json_is_string(value) && json_string_length(value) == 0);
+}
+
+/* If the field occurs more than once, the last value wins. */
+static int read_scalar(struct reading *reading, const struct protobuf_field *field,
+                       const struct protobuf_record *record, json_t *object)
+{
+    json_t *value = read_value(reading, field, record);
+    if (value == NULL)
+        return -1;
+    if (json_is_null(value) || (field->form == PROTOBUF_OMITEMPTY && is_zero(value))) {
+        (void)json_object_del(object, field->name);
+        json_decref(value);
+    } else {
+        spec_json_put(object, field->name, value);
+    }
+    return 0;
+}
+
+static int read_field(struct reading *reading, const struct protobuf_field *field,
+                      const struct protobuf_record *record, json_t *object)
+{
+    if (field->form == PROTOBUF_LIST && is_varint(field) && record->type == PROTOBUF_WIRE_BYTES)
+        return read_packed(reading, field, record->bytes, object);
+    if ((record->type == PROTOBUF_WIRE_VARINT) != (is_varint(field) && field->form != PROTOBUF_MAP))
+        return fail_field(reading, field, "has the wrong wire type");
+    if (field->form == PROTOBUF_LIST)
+        return read_list_item(reading, field, record, container_of(object, field));
+    if (field->form == PROTOBUF_MAP)
+        return read_map_entry(reading, field, record->bytes, container_of(object, field));
+    if (field->type != PROTOBUF_MESSAGE)
+        return read_scalar(reading, field, record, object);
+    /* If a message occurs more than once, the occurrences are merged. */
+    if (count_values(reading, 1) < 0)
+        return -1;
+    return read_message(reading, field->message_index, record->bytes,
+                        field->form == PROTOBUF_INLINE ? object : container_of(object, field));
+}
+
+/* ---- Messages */
+
+static int read_record(struct reading *reading, const struct protobuf_message *message,
+                       const struct protobuf_record *record, json_t *object)
+{
+    const struct protobuf_field *fields = &spec_protobuf_fields[message->first_field_index];
+    for (size_t i = 0; i < message->fields_count; i++)
+        if (fields[i].number == record->number)
+            return read_field(reading, &fields[i], record, object);
+    /* Clients of other versions send zeros for fields that the schema lacks. Anything else would be
+     * lost silently, and without its type there is no way to tell whether it matters. */
+    if (record->value == 0 && record->bytes.size_bytes == 0)
+        return count_values(reading, 1);
+    return error_set(reading->error, ERROR_INVALID,
+                     CANNOT_READ "field %" PRIu32 " of %s is unknown; send the object as JSON",
+                     record->number, message->name);
+}
+
+static int read_message(struct reading *reading, uint16_t message_index, struct bytes input,
+                        json_t *object)
+{
     int result = 0;
     if (reading->depth == SPEC_LIMITS_DEFAULT.depth_max)
         return fail(reading, "it is nested too deeply");
     reading->depth++;
-    while (message.size_bytes > 0 && result == 0) {
-        if (!take_item(&message, &item))
-            result = fail(reading, "it is cut off, or damaged");
-        else
-            result = read_item(reading, schema, inline_number, &item, object);
+    while (input.size_bytes > 0 && result == 0) {
+        struct protobuf_record record;
+        result = spec_protobuf_take_record(&input, &record)
+                     ? read_record(reading, &spec_protobuf_messages[message_index], &record, object)
+                     : fail(reading, "it is truncated or malformed");
     }
     reading->depth--;
     return result;
 }
 
-/* ---- the envelope */
+/* ---- The envelope: Unknown and TypeMeta in apimachinery's runtime/generated.proto */
+
+enum { ENVELOPE_TYPE, ENVELOPE_RAW, ENVELOPE_ENCODING, ENVELOPE_CONTENT_TYPE, ENVELOPE_PARTS };
+
+bool spec_is_protobuf(struct bytes body)
+{
+    return body.size_bytes >= sizeof(magic) && memcmp(body.data, magic, sizeof(magic)) == 0;
+}
+
+/* Reads `raw` into `document`, which has apiVersion and kind. */
+static int read_kind(struct reading *reading, struct bytes raw, json_t *document)
+{
+    const char *api_version = spec_json_text(document, "apiVersion");
+    const char *kind = spec_json_text(document, "kind");
+    for (uint16_t i = 0; i < spec_protobuf_messages_count; i++) {
+        const struct protobuf_message *message = &spec_protobuf_messages[i];
+        /* Clients send DeleteOptions with the API version of the object that they delete. */
+        bool any_version = strcmp(message->api_version, "meta.k8s.io/v1") == 0;
+        if (message->api_version[0] != '\0' && strcmp(message->name, kind) == 0 &&
+            (any_version || strcmp(message->api_version, api_version) == 0))
+            return read_message(reading, i, raw, document);
+    }
+    return error_set(reading->error, ERROR_INVALID,
+                     "%.80s (%.80s) is not supported in protobuf; send it as JSON", kind,
+                     api_version);
+}
 
 int spec_protobuf_read(struct bytes body, json_t **ret_document, struct error *error)
 {
     struct reading reading = {.error = error};
+    struct protobuf_record envelope[ENVELOPE_PARTS], type[2];
     if (!spec_is_protobuf(body))
         return fail(&reading, "it does not begin with \"k8s\"");
+    body = (struct bytes){body.data + sizeof(magic), body.size_bytes - sizeof(magic)};
+    if (!spec_protobuf_split(body, "bbbb", envelope) ||
+        !spec_protobuf_split(envelope[ENVELOPE_TYPE].bytes, "bb", type))
+        return fail(&reading, "it is truncated or malformed");
+    if (envelope[ENVELOPE_ENCODING].bytes.size_bytes > 0)
+        return fail(&reading, "contentEncoding is not supported");
     spec_json_prepare();
-    body.data += sizeof(magic);
-    body.size_bytes -= sizeof(magic);
-    const struct bytes type = find_item(body, UNKNOWN_TYPE_META).bytes;
-    json_t *api_version = plain_text(find_item(type, 1).bytes);
-    json_t *kind = plain_text(find_item(type, 2).bytes);
-    const struct spec_schema_object *schema =
-        api_version != NULL && kind != NULL
-            ? spec_message_schema(json_string_value(api_version), json_string_value(kind))
-            : NULL;
-    json_t *document = json_object();
+    json_t *document = spec_json_made(json_object());
     int result = 0;
-    if (schema == NULL)
-        result = error_set(error, ERROR_INVALID, "%.80s (%.80s) is not offered yet",
-                           kind != NULL ? json_string_value(kind) : "?",
-                           api_version != NULL ? json_string_value(api_version) : "?");
+    if (json_object_set_new(document, "apiVersion", string_value(type[0].bytes)) != 0 ||
+        json_object_set_new(document, "kind", string_value(type[1].bytes)) != 0)
+        result = fail(&reading, "its apiVersion or kind is not UTF-8");
     else
-        result = read_object(&reading, schema, find_item(body, UNKNOWN_RAW).bytes, 0, document);
-    if (result == 0) {
-        spec_json_put(document, "apiVersion", json_incref(api_version));
-        spec_json_put(document, "kind", json_incref(kind));
+        result = read_kind(&reading, envelope[ENVELOPE_RAW].bytes, document);
+    if (result == 0)
         *ret_document = json_incref(document);
-    }
     json_decref(document);
-    json_decref(api_version);
-    json_decref(kind);
     return result;
 }

@@ -30,3 +30,6 @@ foreach name, suite : {
   test('spec/' + name, executable('test_spec_' + name, 'test_' + name + '.c', dependencies: spec_test_dep),
     suite: suite, timeout: 120)
 endforeach
+# Debian's interpreter, because python3-protobuf is installed for it.
+test('spec/protobuf-differential', find_program('/usr/bin/python3'), suite: 'property', timeout: 120,
+  args: ['-B', files('protobuf_differential.py'), executable('decode_bodies', 'decode_bodies.c', dependencies: spec_test_dep)])

@@ -81,26 +81,42 @@ static const struct {
         body_, sizeof(body_) - 1, result_                                                          \
     }
     CASE("{}", "!does not begin"),
-    CASE("k8s\0", "!is not offered yet"),
-    CASE("k8s\0\x0a\x0f\x0a\x02v1\x12\x09Unicorns\x12", "!Unicorn"),
+    CASE("k8s\0", "!is not supported in protobuf"),
+    CASE("k8s\0\x0a\x0e\x0a\x02v1\x12\x08Unicorns", "!Unicorns (v1)"),
+    CASE("k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x05\x0a", "!truncated"),
+    CASE(POD("", "\x00") "\x1a\x04gzip", "!contentEncoding"),
     CASE(POD("", "\x00"), "{\"apiVersion\":\"v1\",\"kind\":\"Pod\"}"),
     CASE(POD("\x0a\x03\x0a\x01x", "\x05"),
          "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"x\"}}"),
     /* A name of bytes that are no text, of a number, and a field from the future. */
     CASE(POD("\x0a\x03\x0a\x01\xff", "\x05"), "!name is not UTF-8"),
     CASE(POD("\x0a\x03\x0a\x01\x00", "\x05"), "!name is not UTF-8"),
-    CASE(POD("\x0a\x02\x08\x01", "\x04"), "!name has another type"),
+    CASE(POD("\x0a\x02\x08\x01", "\x04"), "!name has the wrong wire type"),
     CASE(POD("\xf8\x01\x01", "\x03"), "!field 31 of Pod"),
     CASE(POD("\xf8\x01\x00", "\x03"), "{\"apiVersion\":\"v1\",\"kind\":\"Pod\"}"),
     /* Volumes: the source is a message of its own, which JSON does not show; emptyDir is empty. */
     CASE(POD_SPEC("\x0a\x07\x0a\x01v\x12\x02\x12\x00", "\x0b", "\x09"),
          "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"spec\":{\"volumes\":[{\"emptyDir\":{},\"name\":"
          "\"v\"}]}}"),
-    /* What nobody looks into is there, so that it can be refused: resources. */
-    CASE(POD_SPEC("\xc2\x02\x02\x08\x01", "\x07", "\x05"),
-         "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"spec\":{\"resources\":true}}"),
-    CASE(POD_SPEC("\xc2\x02\x02\x08\x00", "\x07", "\x05"),
-         "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"spec\":{}}"),
+    /* The bytes of "mysql" are also a valid message. An unknown field is not searched for one. */
+    CASE(POD("\x0a\x07\x0a\x05mysql", "\x09"),
+         "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"mysql\"}}"),
+    CASE(POD("\xfa\x01\x02\x08\x00", "\x05"), "!field 31 of Pod"),
+    /* Zero means "not set" for hostNetwork, but not for the pointer activeDeadlineSeconds. */
+    CASE(POD_SPEC("\x58\x00\x28\x00", "\x06", "\x04"),
+         "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"spec\":{\"activeDeadlineSeconds\":0}}"),
+    /* Two occurrences of a message are merged. */
+    CASE(POD("\x0a\x03\x0a\x01x\x0a\x03\x1a\x01y", "\x0a"),
+         "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"x\",\"namespace\":\"y\"}"
+         "}"),
+    /* Packed numbers: securityContext.supplementalGroups. */
+    CASE(POD_SPEC("\x72\x04\x22\x02\x00\x07", "\x08", "\x06"),
+         "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"spec\":{\"securityContext\":{"
+         "\"supplementalGroups\":[0,7]}}}"),
+    /* A label whose value is a number, and a time after the year 9999. */
+    CASE(POD("\x0a\x07\x5a\x05\x0a\x01k\x10\x01", "\x09"), "!labels has a malformed entry"),
+    CASE(POD("\x0a\x09\x42\x07\x08\xff\xff\xff\xff\xff\x7f", "\x0b"),
+         "!creationTimestamp has an invalid value"),
 };
 
 START_TEST(fields_are_found_by_number)
@@ -120,12 +136,27 @@ START_TEST(fields_are_found_by_number)
 }
 END_TEST
 
+START_TEST(the_number_of_values_is_limited)
+{
+    struct error error = ERROR_INIT;
+    struct buf body = BUF_INIT;
+    const char head[] = POD("", "\x80\x80\x20"); /* 2^19 bytes follow */
+    buf_append(&body, head, sizeof(head) - 1);
+    for (size_t i = 0; i < 1 << 18; i++)
+        buf_append(&body, "\x0a\x00", 2);
+    ck_assert_ptr_null(read(body.data, body.size_bytes, &error));
+    ck_assert_ptr_nonnull(strstr(error.message, "too many values"));
+    buf_fini(&body);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("spec/protobuf");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, kubectl_creates_a_deployment);
     tcase_add_test(tcase, a_body_that_breaks_off_is_refused);
+    tcase_add_test(tcase, the_number_of_values_is_limited);
     tcase_add_loop_test(tcase, fields_are_found_by_number, 0, sizeof(cases) / sizeof(cases[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -1,7 +1,7 @@
 /*
- * Documents in Kubernetes' protobuf form, which clients written in Go send: "k8s\0", a message with
- * the type, and in it the object, whose fields have the numbers of the schema tables. Pure; bounded
- * in depth, size and values.
+ * Decodes the protobuf form of Kubernetes objects, which clients written in Go send: "k8s\0", then
+ * an envelope with the type and the object. The type of every field comes from
+ * proto/kubernetes.schema. Pure, linear in the input, and bounded by SPEC_LIMITS_DEFAULT.
  */
 #ifndef SHOAL_SPEC_PROTOBUF_H
 #define SHOAL_SPEC_PROTOBUF_H
@@ -14,9 +14,9 @@
 
 bool spec_is_protobuf(struct bytes body);
 
-/* The same document as it would be in JSON, not yet checked; new reference. What the tables do not
- * look into stands there as `true`, so that the check refuses or drops it. ERROR_INVALID: it does
- * not decode, or is of a kind that is not known. */
+/* Returns, as a new reference, the document that the client would have sent as JSON. It is not yet
+ * validated, and includes fields that Shoal does not support. Fails with ERROR_INVALID if the body
+ * is malformed, exceeds a limit, or has a kind or a nonzero field that the schema lacks. */
 int spec_protobuf_read(struct bytes body, json_t **ret_document, struct error *error);
 
 #endif

@@ -1,0 +1,56 @@
+/*
+ * The tables that scripts/generate-protobuf builds from proto/kubernetes.schema, which explains the
+ * forms and types. They contain no pointers, so a position-independent executable does not have to
+ * relocate them and they take no memory until they are read.
+ */
+#ifndef SHOAL_SPEC_PROTOBUF_SCHEMA_H
+#define SHOAL_SPEC_PROTOBUF_SCHEMA_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define PROTOBUF_NAME_BYTES_MAX 52 /* the generated file asserts that every name fits */
+
+enum protobuf_form {
+    PROTOBUF_POINTER,
+    PROTOBUF_OMITEMPTY,
+    PROTOBUF_ALWAYS,
+    PROTOBUF_INLINE,
+    PROTOBUF_LIST,
+    PROTOBUF_MAP,
+};
+
+enum protobuf_type {
+    PROTOBUF_STRING,
+    PROTOBUF_BYTES,
+    PROTOBUF_BOOL,
+    PROTOBUF_INT32,
+    PROTOBUF_INT64,
+    PROTOBUF_QUANTITY,
+    PROTOBUF_INT_OR_STRING,
+    PROTOBUF_TIME,
+    PROTOBUF_MICRO_TIME,
+    PROTOBUF_RAW_JSON,
+    PROTOBUF_STRINGS,
+    PROTOBUF_MESSAGE,
+};
+
+struct protobuf_field {
+    char name[PROTOBUF_NAME_BYTES_MAX]; /* in JSON */
+    uint16_t number;
+    enum protobuf_form form;
+    enum protobuf_type type;
+    uint16_t message_index; /* only for PROTOBUF_MESSAGE */
+};
+
+struct protobuf_message {
+    char name[PROTOBUF_NAME_BYTES_MAX];
+    char api_version[PROTOBUF_NAME_BYTES_MAX]; /* empty unless the message is a kind */
+    uint16_t first_field_index, fields_count;
+};
+
+extern const struct protobuf_field spec_protobuf_fields[];
+extern const struct protobuf_message spec_protobuf_messages[];
+extern const size_t spec_protobuf_messages_count;
+
+#endif
