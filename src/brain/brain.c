@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "brain_internal.h"
 
 /* Decoded lists of one received message, far above any that passes the limits of proto/gossip.toml.
@@ -171,16 +172,10 @@ static struct wire_claim claim_of_pod(const struct brain_pod *pod)
     struct wire_claim claim = {
         .state = pod->state,
         .ready = pod->ready,
-        .reason = {(const uint8_t *)(pod->reason ? pod->reason : ""),
-                   pod->reason ? strlen(pod->reason) : 0},
-        .message = {(const uint8_t *)(pod->message ? pod->message : ""),
-                    pod->message ? strlen(pod->message) : 0},
+        .reason = utf8_prefix(pod->reason ? pod->reason : "", WIRE_CLAIM_REASON_BYTES_MAX),
+        .message = utf8_prefix(pod->message ? pod->message : "", WIRE_CLAIM_MESSAGE_BYTES_MAX),
         .containers_count = pod->containers_count,
     };
-    if (claim.reason.size_bytes > WIRE_CLAIM_REASON_BYTES_MAX)
-        claim.reason.size_bytes = WIRE_CLAIM_REASON_BYTES_MAX;
-    if (claim.message.size_bytes > WIRE_CLAIM_MESSAGE_BYTES_MAX)
-        claim.message.size_bytes = WIRE_CLAIM_MESSAGE_BYTES_MAX;
     memcpy(claim.pod_uid, pod->pod_uid, sizeof(claim.pod_uid));
     if (memcmp(pod->ip, none, sizeof(none)) != 0)
         claim.ip = (struct bytes){pod->ip, sizeof(pod->ip)};

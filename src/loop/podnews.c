@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/utf8.h"
 
 static int digit_of(char character)
 {
@@ -19,48 +20,40 @@ void pod_id_parse(const char *id, uint8_t ret_uid[static 16])
         ret_uid[i] = (uint8_t)(digit_of(id[2 * i]) << 4 | digit_of(id[2 * i + 1]));
 }
 
-static struct bytes limited(const char *text, size_t size_bytes_max)
-{
-    size_t size_bytes = strlen(text);
-    while (size_bytes > size_bytes_max ||
-           (size_bytes < strlen(text) && ((uint8_t)text[size_bytes] & 0xc0) == 0x80))
-        size_bytes--;
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = size_bytes};
-}
-
 static void container_status(const struct runtime_container_status *from,
                              struct wire_container_status *to)
 {
     *to = (struct wire_container_status){
-        .name = limited(from->name, WIRE_CONTAINER_STATUS_NAME_BYTES_MAX),
+        .name = utf8_prefix(from->name, WIRE_CONTAINER_STATUS_NAME_BYTES_MAX),
         .init = from->init_container,
-        .ephemeral = limited(from->ephemeral != NULL ? from->ephemeral : "",
-                             WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX),
+        .ephemeral = utf8_prefix(from->ephemeral != NULL ? from->ephemeral : "",
+                                 WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX),
         .ready = from->ready,
         .restarts = from->restart_count,
         .started_wall_ms = from->started_wall_ms,
     };
     if (from->state == RUNTIME_CONTAINER_WAITING) {
         to->state = WIRE_CONTAINER_STATE_WAITING;
-        to->reason = limited(from->reason, WIRE_CONTAINER_STATUS_REASON_BYTES_MAX);
-        to->message = limited(from->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        to->reason = utf8_prefix(from->reason, WIRE_CONTAINER_STATUS_REASON_BYTES_MAX);
+        to->message = utf8_prefix(from->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
     } else if (from->state == RUNTIME_CONTAINER_RUNNING) {
         to->state = WIRE_CONTAINER_STATE_RUNNING;
-        to->message = limited(from->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        to->message = utf8_prefix(from->message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
     } else {
         to->state = WIRE_CONTAINER_STATE_TERMINATED;
-        to->reason = limited(from->last.reason, WIRE_CONTAINER_STATUS_REASON_BYTES_MAX);
+        to->reason = utf8_prefix(from->last.reason, WIRE_CONTAINER_STATUS_REASON_BYTES_MAX);
         const char *message = from->said[0] != '\0' ? from->said : from->last.message;
-        to->message = limited(message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        to->message = utf8_prefix(message, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
         if (from->said[0] != '\0')
-            to->message_rest = limited(message + to->message.size_bytes,
-                                       WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
+            to->message_rest = utf8_prefix(message + to->message.size_bytes,
+                                           WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
         to->exit_code = from->last.exit_code;
         to->started_wall_ms = from->last.started_wall_ms;
         to->finished_wall_ms = from->last.finished_wall_ms;
     }
     if (from->has_terminated && from->state != RUNTIME_CONTAINER_TERMINATED) {
-        to->last_reason = limited(from->last.reason, WIRE_CONTAINER_STATUS_LAST_REASON_BYTES_MAX);
+        to->last_reason =
+            utf8_prefix(from->last.reason, WIRE_CONTAINER_STATUS_LAST_REASON_BYTES_MAX);
         to->last_exit_code = from->last.exit_code;
         to->finished_wall_ms = from->last.finished_wall_ms;
     }
@@ -167,9 +160,9 @@ void podnews_say_first(struct podnews *told, const struct brain_pod *pod, const 
                        (int)container->message.size_bytes, (const char *)container->message.data,
                        (int)container->message_rest.size_bytes,
                        (const char *)container->message_rest.data);
-        container->message = limited(told->said, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
-        container->message_rest = limited(told->said + container->message.size_bytes,
-                                          WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
+        container->message = utf8_prefix(told->said, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+        container->message_rest = utf8_prefix(told->said + container->message.size_bytes,
+                                              WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX);
         return;
     }
 }
@@ -206,11 +199,11 @@ void podnews_of(struct agent *agent, const struct runtime_status *status, struct
         explain(&status->containers[i], told->messages[i], sizeof(told->messages[i]));
         if (status->containers[i].state == RUNTIME_CONTAINER_WAITING)
             told->containers[i].message =
-                limited(told->messages[i], WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+                utf8_prefix(told->messages[i], WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
         pin_name(uid, i, name);
         if (find_manifest(agent, name, told->image_ids[i]))
             told->containers[i].image_id =
-                limited(told->image_ids[i], WIRE_CONTAINER_STATUS_IMAGE_ID_BYTES_MAX);
+                utf8_prefix(told->image_ids[i], WIRE_CONTAINER_STATUS_IMAGE_ID_BYTES_MAX);
     }
     *ret_pod = (struct brain_pod){
         .state = state_of(status),

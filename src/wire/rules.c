@@ -2,40 +2,12 @@
 
 #include <string.h>
 
+#include "base/utf8.h"
 #include "reader.h"
-
-/* The length of the valid sequence at text[at], 0 if there is none. RFC 3629 4, "Syntax of UTF-8
- * Byte Sequences". */
-static size_t sequence_bytes(struct bytes text, size_t at)
-{
-    const uint8_t *data = text.data + at;
-    size_t left_bytes = text.size_bytes - at;
-    uint8_t lead = data[0];
-    if (lead < 0x80)
-        return lead != 0;
-    size_t size_bytes = lead < 0xc2 ? 0 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : lead < 0xf5 ? 4 : 0;
-    if (size_bytes == 0 || size_bytes > left_bytes)
-        return 0;
-    for (size_t i = 1; i < size_bytes; i++) {
-        if ((data[i] & 0xc0) != 0x80)
-            return 0;
-    }
-    bool overlong = (lead == 0xe0 && data[1] < 0xa0) || (lead == 0xf0 && data[1] < 0x90);
-    bool surrogate = lead == 0xed && data[1] >= 0xa0;
-    bool beyond = lead == 0xf4 && data[1] >= 0x90;
-    return overlong || surrogate || beyond ? 0 : size_bytes;
-}
 
 bool wire_is_text(struct bytes text)
 {
-    size_t at = 0;
-    while (at < text.size_bytes) {
-        size_t size_bytes = sequence_bytes(text, at);
-        if (size_bytes == 0)
-            return false;
-        at += size_bytes;
-    }
-    return true;
+    return utf8_valid_bytes(text) == text.size_bytes;
 }
 
 bool wire_is_zero(const uint8_t *data, size_t size_bytes)

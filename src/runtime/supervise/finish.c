@@ -7,6 +7,7 @@
 #include "../pod/ended.h"
 #include "../pod/shelf.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "log_files.h"
 #include "runtime_internal.h"
 #include "volumes.h"
@@ -30,6 +31,7 @@ static void read_last_line(struct finish_job *job)
                    job->attempt);
     pod_life_path(job->container->pod, path, rest);
     log_files_last_line(path, job->last_line);
+    utf8_repair(job->last_line);
 }
 
 /* What the container itself says of its end, fit for a terminal. */
@@ -45,6 +47,7 @@ static void read_said(const struct container_life *container,
     for (char *c = text; *c != '\0'; c++)
         if (((unsigned char)*c < ' ' && *c != '\n' && *c != '\t') || *c == 0x7f)
             *c = '?';
+    utf8_repair(text);
 }
 
 static void keep_said(struct container_life *container, const char *text)

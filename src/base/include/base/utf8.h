@@ -1,0 +1,14 @@
+/* UTF-8 as in RFC 3629: shortest forms, no surrogates, at most U+10FFFF. NUL counts as invalid. */
+#ifndef SHOAL_BASE_UTF8_H
+#define SHOAL_BASE_UTF8_H
+
+#include "base/buf.h"
+
+/* Returns the length of the longest prefix of `text` that is valid. O(n). */
+size_t utf8_valid_bytes(struct bytes text);
+/* Returns the longest valid prefix of `text` that has at most `size_bytes_max` bytes (borrowed). */
+struct bytes utf8_prefix(const char *text, size_t size_bytes_max);
+/* Replaces every byte that is not part of a valid sequence with '?'. O(n). */
+void utf8_repair(char *text);
+
+#endif
