@@ -131,10 +131,10 @@ static bool copy_contents(struct copy *copy, int from_fd, int to_fd, off_t size_
 static bool copy_file(struct copy *copy, int dir_fd, const char *name)
 {
     struct stat status;
-    int from_fd = open_beneath(dir_fd, name, O_NOCTTY);
+    int from_fd = open_file_or_directory(dir_fd, name, &status);
     if (from_fd < 0)
         return errno == ENOENT || errno == EXDEV || errno == ELOOP || fail(copy);
-    int to_fd = fstat(from_fd, &status) < 0 || !S_ISREG(status.st_mode)
+    int to_fd = !S_ISREG(status.st_mode)
                     ? -1
                     : openat(copy->to_fd, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     bool copied = to_fd < 0 ? !S_ISREG(status.st_mode) || fail(copy)

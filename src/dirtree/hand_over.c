@@ -25,14 +25,15 @@ static bool hand_over(void *context, int dir_fd, const char *name, const struct 
 {
     struct heir *heir = context;
     if (!S_ISREG(status->st_mode) && !S_ISDIR(status->st_mode))
-        return true; /* to open a device or a pipe could do something */
-    int fd = open_beneath(dir_fd, name, 0);
+        return true;    /* to open a device or a pipe could do something */
+    struct stat opened; /* of the file that has the name now */
+    int fd = open_file_or_directory(dir_fd, name, &opened);
     if (fd < 0) {
         if (errno != ENOENT && errno != EXDEV && heir->errnum == 0)
             heir->errnum = errno;
         return true;
     }
-    if (give(fd, heir->group, status) < 0 && heir->errnum == 0)
+    if (give(fd, heir->group, &opened) < 0 && heir->errnum == 0)
         heir->errnum = errno;
     (void)close(fd);
     return true;

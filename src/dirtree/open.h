@@ -2,20 +2,48 @@
 #ifndef SHOAL_DIRTREE_OPEN_H
 #define SHOAL_DIRTREE_OPEN_H
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#define RESOLVE_FLAGS                                                                              \
+    (RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV)
 
 /* For reading, `name` being one name in `dir_fd`: not through a link, not across a mount. */
 static inline int open_beneath(int dir_fd, const char *name, int flags)
 {
     struct open_how how = {
         .flags = (uint64_t)(unsigned)(flags | O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK),
-        .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV,
+        .resolve = RESOLVE_FLAGS,
     };
     return (int)syscall(SYS_openat2, dir_fd, name, &how, sizeof(how));
+}
+
+/* Opens a regular file or a directory for reading and fills `ret_status`. A container may replace
+ * the name with a device at any time, and opening a device can act on the host, so this checks the
+ * type first. Fails with ENOENT if `name` is of another type. */
+static inline int open_file_or_directory(int dir_fd, const char *name, struct stat *ret_status)
+{
+    char path[32];
+    const struct open_how how = {.flags = O_PATH | O_CLOEXEC | O_NOFOLLOW,
+                                 .resolve = RESOLVE_FLAGS};
+    int path_fd = (int)syscall(SYS_openat2, dir_fd, name, &how, sizeof(how));
+    if (path_fd < 0)
+        return -1;
+    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", path_fd);
+    bool is_safe = fstat(path_fd, ret_status) == 0 &&
+                   (S_ISREG(ret_status->st_mode) || S_ISDIR(ret_status->st_mode));
+    int fd = is_safe ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+    int errnum = is_safe ? errno : ENOENT;
+    (void)close(path_fd);
+    errno = errnum;
+    return fd;
 }
 
 #endif

@@ -77,10 +77,7 @@ static int open_directory(int dir_fd, const char *name)
 static void clear_flags_of(int dir_fd, const char *name)
 {
     struct stat status;
-    if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0 ||
-        (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode)))
-        return;
-    int fd = open_beneath(dir_fd, name, 0);
+    int fd = open_file_or_directory(dir_fd, name, &status);
     if (fd < 0)
         return;
     clear_flags(fd);
