@@ -39,6 +39,9 @@ int stepfiles_add(struct agent *agent, const struct agent_pod *pod, struct podsp
 
 /* struct runtime_config.keep_volumes */
 void stepfiles_keep(void *user, const char *pod_id, const char *folder);
+/* Checks the files in the directory `name` against the limits of a step (ERROR_LIMIT) and resets
+ * their times. Blocks. */
+int stepfiles_prepare(int dir_fd, const char *name, struct error *error);
 #define STEPFILES_FOLDER "files"
 #define STEPFILES_VOLUME "shoal-step-files"
 /* Changes the news of a pod that has succeeded and leaves files: it runs until they are kept, then

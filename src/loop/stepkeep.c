@@ -1,7 +1,7 @@
 /* What becomes of the files that a pod leaves (stepfiles.h). */
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -65,25 +65,21 @@ static void write_text(int dir_fd, const char *name, const char *text)
 
 /* ---- from a folder to an image, in a job */
 
-/* The same files have the same digest, whenever they were written. */
-static int forget_time(const char *path, const struct stat *status, int type, struct FTW *at)
-{
-    static const struct timespec times[2] = {{.tv_sec = 0}, {.tv_sec = 0}};
-    (void)status;
-    (void)type;
-    (void)at;
-    (void)utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW);
-    return 0;
-}
-
-static int measure(const struct keeping *keeping, struct error *error)
+int stepfiles_prepare(int dir_fd, const char *name, struct error *error)
 {
     struct dirtree_size size = {.bytes = 0};
-    dirtree_measure(keeping->fd, "data", UINT32_MAX, &size);
-    return size.bytes > SPEC_FILES_BYTES_MAX
-               ? error_set(error, ERROR_LIMIT, "%llu MB of files; a step may hand on %llu MB",
-                           (unsigned long long)(size.bytes >> 20),
-                           (unsigned long long)(SPEC_FILES_BYTES_MAX >> 20))
+    dirtree_measure(dir_fd, name, UINT32_MAX, &size);
+    /* Holes take no space here, but they are read and packed like data. */
+    uint64_t size_bytes = size.bytes > size.apparent_bytes ? size.bytes : size.apparent_bytes;
+    if (size.is_incomplete)
+        return error_set(error, ERROR_LIMIT, "its directories are nested too deeply");
+    if (size_bytes > SPEC_FILES_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, "%llu MB of files; a step may hand on %llu MB",
+                         (unsigned long long)(size_bytes >> 20),
+                         (unsigned long long)(SPEC_FILES_BYTES_MAX >> 20));
+    /* The same files have the same digest, whenever they were written. */
+    return dirtree_reset_times(dir_fd, name) < 0
+               ? error_set_errno(error, errno, "reset the times of its files")
                : 0;
 }
 
@@ -113,7 +109,7 @@ static int make_image(struct keeping *keeping, struct error *error)
     struct image_load_result loaded = {.references = {.items = NULL}};
     char folder[64];
     (void)snprintf(folder, sizeof(folder), "/proc/self/fd/%d/data", keeping->fd);
-    (void)nftw(folder, forget_time, 16, FTW_PHYS);
+
     int result = image_archive_open(&archive, keeping->fd, error);
     if (result == 0)
         result = add_image(keeping, &archive, folder, error);
@@ -132,7 +128,8 @@ static int make_image(struct keeping *keeping, struct error *error)
 static void run_keep(void *context)
 {
     struct keeping *keeping = context;
-    if (measure(keeping, &keeping->error) < 0 || make_image(keeping, &keeping->error) < 0)
+    if (stepfiles_prepare(keeping->fd, "data", &keeping->error) < 0 ||
+        make_image(keeping, &keeping->error) < 0)
         write_text(keeping->fd, "trouble", keeping->error.message);
     else
         write_text(keeping->fd, "digest", keeping->digest);

@@ -27,9 +27,10 @@ int dirtree_remove_contents(int dir_fd, uint32_t time_ms_max);
 
 /* What a tree takes of its disk. */
 struct dirtree_size {
-    uint64_t bytes;       /* of blocks, so holes count nothing; a file with two links counts once */
-    uint64_t files_count; /* inodes */
-    bool is_incomplete;   /* more is there: the time was up, or it is too deep or moved meanwhile */
+    uint64_t bytes; /* of blocks, so holes count nothing; a file with two links counts once */
+    uint64_t apparent_bytes; /* the lengths of its regular files, holes included; saturates */
+    uint64_t files_count;    /* inodes */
+    bool is_incomplete; /* more is there: the time was up, or it is too deep or moved meanwhile */
 };
 
 /*
@@ -45,6 +46,10 @@ void dirtree_measure(int dir_fd, const char *name, uint32_t time_ms_max, struct 
  * links are left alone. -1 with errno: something could not be changed.
  */
 int dirtree_hand_over(int dir_fd, gid_t group);
+
+/* Sets the access and modification times of the directory `name` in `dir_fd`, and of everything
+ * below it, to the epoch. Returns 0, or -1 with errno. */
+int dirtree_reset_times(int dir_fd, const char *name);
 
 struct dirtree_copying {
     int from_fd;  /* a directory; others may write to it meanwhile */

@@ -1,0 +1,29 @@
+#include <errno.h>
+
+#include "dirtree/dirtree.h"
+#include "open.h"
+#include "walk.h"
+
+static bool reset(void *context, int dir_fd, const char *name, const struct stat *status)
+{
+    static const struct timespec epoch[2] = {{.tv_sec = 0}, {.tv_sec = 0}};
+    int *errnum = context;
+    (void)status;
+    if (utimensat(dir_fd, name, epoch, AT_SYMLINK_NOFOLLOW) == 0)
+        return true;
+    *errnum = errno;
+    return false;
+}
+
+int dirtree_reset_times(int dir_fd, const char *name)
+{
+    int errnum = ELOOP; /* if the walk stops by itself, the tree is too deep */
+    const struct tree_visitor visitor = {.visit = reset, .context = &errnum};
+    int fd = open_beneath(dir_fd, name, O_DIRECTORY);
+    if (fd < 0)
+        return -1;
+    if (tree_walk(fd, UINT64_MAX, &visitor) && reset(&errnum, dir_fd, name, NULL))
+        return 0;
+    errno = errnum;
+    return -1;
+}
