@@ -77,7 +77,7 @@ static void take(struct finder *finder)
     close_fd(fd);
 }
 
-/* Recursion: as deep as the pattern, whose length is bounded. */
+/* Recursion: one level for each component of the pattern, at most FOLDERS_DEPTH_MAX. */
 static int find_below(struct finder *finder, const char *rest, struct error *error)
 {
     char component[NAME_MAX + 1];
@@ -120,8 +120,12 @@ int source_find(const struct source *source, const char *pattern, struct image_t
                 struct error *error)
 {
     struct finder finder = {.source = source, .paths = paths};
-    return strlen(pattern) < PATH_MAX ? find_below(&finder, pattern, error)
-                                      : error_set(error, ERROR_LIMIT, "a path is too long");
+    size_t depth = 0;
+    for (const char *c = pattern; *c != '\0'; c++)
+        depth += *c == '/';
+    return strlen(pattern) < PATH_MAX && depth < FOLDERS_DEPTH_MAX
+               ? find_below(&finder, pattern, error)
+               : error_set(error, ERROR_LIMIT, "a path is too long");
 }
 
 /* ---- walking */

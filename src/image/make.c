@@ -22,6 +22,10 @@
 /* As deep as image_store_load() takes it. */
 #define DEPTH_MAX            256
 #define ATTRIBUTES_BYTES_MAX ((size_t)64 << 10) /* of names, or of one value (xattr(7)) */
+/* Limits the memory for sorted directory listings and for the paths of hard links: enough for a
+ * million files with names of usual length. */
+#define NAMES_BYTES_MAX     ((size_t)128 << 20)
+#define NAME_OVERHEAD_BYTES 64 /* for its pointer or tree node, and the allocator */
 
 /* A file with several names: the first one that came. */
 struct linked {
@@ -41,13 +45,32 @@ static int compare_linked(const struct linked *a, const struct linked *b)
 RB_HEAD(linked_tree, linked);
 TREE_GENERATE(linked_tree, linked, by_inode, compare_linked)
 
+/* A directory whose members are being written. */
+struct level {
+    int fd;
+    struct image_texts names; /* sorted */
+    size_t next;              /* index of the next name to write */
+    size_t path_bytes;        /* length of its own path */
+};
+
 struct maker {
     struct tar_writer *writer;
     struct buf records; /* attributes of what is written next */
     struct linked_tree linked;
     char path[PATH_MAX]; /* of what is being written; "" is the top */
-    unsigned int depth;
+    struct level levels[DEPTH_MAX];
+    size_t depth;
+    size_t names_bytes; /* of all names so far, at most NAMES_BYTES_MAX */
+    char value[ATTRIBUTES_BYTES_MAX];
 };
+
+static int count_name(struct maker *maker, const char *name, struct error *error)
+{
+    maker->names_bytes += strlen(name) + NAME_OVERHEAD_BYTES;
+    return maker->names_bytes > NAMES_BYTES_MAX
+               ? error_set(error, ERROR_LIMIT, "there are too many files for one layer")
+               : 0;
+}
 
 /* ---- one entry */
 
@@ -56,7 +79,6 @@ static int add_attributes(struct maker *maker, const char *path, struct error *e
 {
     char keyword[XATTR_NAME_MAX + sizeof("SCHILY.xattr.")];
     char names[4096];
-    char value[ATTRIBUTES_BYTES_MAX];
     ssize_t names_bytes = listxattr(path, names, sizeof(names));
     if (names_bytes < 0)
         return errno == ENOTSUP ? 0 : error_set_errno(error, errno, "list attributes");
@@ -68,11 +90,11 @@ static int add_attributes(struct maker *maker, const char *path, struct error *e
                              "/sys/module/overlay/parameters");
         if (!layer_meta_is_kept(name))
             continue;
-        ssize_t value_bytes = getxattr(path, name, value, sizeof(value));
+        ssize_t value_bytes = getxattr(path, name, maker->value, sizeof(maker->value));
         if (value_bytes < 0)
             return error_set_errno(error, errno, "read the attribute %s", name);
         (void)snprintf(keyword, sizeof(keyword), "SCHILY.xattr.%s", name);
-        tar_add_record(&maker->records, keyword, value, (size_t)value_bytes);
+        tar_add_record(&maker->records, keyword, maker->value, (size_t)value_bytes);
     }
     return 0;
 }
@@ -141,6 +163,8 @@ static int add_file(struct maker *maker, int dir_fd, const char *name, const str
         entry.link = linked;
         return add(maker, &entry, -1, error);
     }
+    if (status->st_nlink > 1 && count_name(maker, maker->path, error) < 0)
+        return -1;
     int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0);
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
     int result =
@@ -166,7 +190,64 @@ static int add_symlink(struct maker *maker, int dir_fd, const char *name, const 
 
 /* ---- a directory */
 
-static int add_directory(struct maker *maker, int fd, struct error *error);
+/* The names of a directory, sorted. */
+static int list_names(struct maker *maker, int fd, struct image_texts *names, struct error *error)
+{
+    int copy = files_open_beneath(fd, ".", O_RDONLY | O_DIRECTORY, 0);
+    DIR *dir = copy < 0 ? NULL : fdopendir(copy);
+    const struct dirent *entry = NULL;
+    int result = 0;
+    if (dir == NULL) {
+        files_close(copy);
+        return error_set_errno(error, errno, "open");
+    }
+    while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+            continue;
+        image_texts_add(names, entry->d_name);
+        result = count_name(maker, entry->d_name, error);
+    }
+    if (result == 0 && errno != 0)
+        result = error_set_errno(error, errno, "read");
+    (void)closedir(dir);
+    image_texts_sort(names);
+    return result;
+}
+
+static bool is_opaque(int fd)
+{
+    char value = '\0';
+    return fgetxattr(fd, "trusted.overlay.opaque", &value, 1) == 1 && value == 'y';
+}
+
+/* Writes the directory's own entry and makes its members the next ones to write. */
+static int enter_directory(struct maker *maker, int dir_fd, const char *name, struct error *error)
+{
+    char path[64];
+    struct stat status;
+    if (maker->depth == DEPTH_MAX)
+        return error_set(error, ERROR_LIMIT, "folders are nested deeper than %d", DEPTH_MAX);
+    int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
+    struct level *level = &maker->levels[maker->depth++];
+    *level = (struct level){.fd = fd, .path_bytes = strlen(maker->path)};
+    if (fd < 0 || fstat(fd, &status) < 0)
+        return error_set_errno(error, errno, "open");
+    const struct image_tar_entry entry =
+        entry_of('5', maker->path[0] != '\0' ? maker->path : "./", &status);
+    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    if (add_attributes(maker, path, error) < 0 || add(maker, &entry, -1, error) < 0)
+        return -1;
+    if (is_opaque(fd) && add_whiteout(maker, maker->path, level->path_bytes, ".wh..opq", error) < 0)
+        return -1;
+    return list_names(maker, fd, &level->names, error);
+}
+
+static void leave_directory(struct maker *maker)
+{
+    struct level *level = &maker->levels[--maker->depth];
+    files_close(level->fd);
+    image_texts_fini(&level->names);
+}
 
 static int add_one(struct maker *maker, int dir_fd, const char *name, struct error *error)
 {
@@ -185,100 +266,49 @@ static int add_one(struct maker *maker, int dir_fd, const char *name, struct err
         const struct image_tar_entry entry = entry_of('6', maker->path, &status);
         return add(maker, &entry, -1, error);
     }
-    if (!S_ISDIR(status.st_mode))
-        return 0;
-    int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
-    if (fd < 0)
-        return error_set_errno(error, errno, "open");
-    int result = add_directory(maker, fd, error);
-    files_close(fd);
-    return result;
+    return S_ISDIR(status.st_mode) ? enter_directory(maker, dir_fd, name, error) : 0;
 }
 
-/* The names of a directory, sorted. */
-static int list_names(int fd, struct image_texts *names, struct error *error)
+/* After a failure, `maker->path` names the entry that failed. */
+static int add_tree(struct maker *maker, int dir_fd, struct error *error)
 {
-    int copy = files_open_beneath(fd, ".", O_RDONLY | O_DIRECTORY, 0);
-    DIR *dir = copy < 0 ? NULL : fdopendir(copy);
-    const struct dirent *entry = NULL;
-    if (dir == NULL) {
-        files_close(copy);
-        return error_set_errno(error, errno, "open");
-    }
-    while ((errno = 0, entry = readdir(dir)) != NULL)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            image_texts_add(names, entry->d_name);
-    int result = errno != 0 ? error_set_errno(error, errno, "read") : 0;
-    (void)closedir(dir);
-    image_texts_sort(names);
-    return result;
-}
-
-static int add_members(struct maker *maker, int fd, struct error *error)
-{
-    struct image_texts names = {.items = NULL};
-    size_t path_bytes = strlen(maker->path);
-    int result = list_names(fd, &names, error);
-    for (size_t i = 0; result == 0 && i < names.count; i++) {
-        size_t room_bytes = sizeof(maker->path) - path_bytes;
-        int added = snprintf(maker->path + path_bytes, room_bytes, "%s%s",
-                             path_bytes > 0 ? "/" : "", names.items[i]);
+    int result = enter_directory(maker, dir_fd, ".", error);
+    while (maker->depth > 0) {
+        struct level *level = &maker->levels[maker->depth - 1];
+        if (result < 0 || level->next == level->names.count) {
+            leave_directory(maker);
+            continue;
+        }
+        const char *name = level->names.items[level->next++];
+        size_t room_bytes = sizeof(maker->path) - level->path_bytes;
+        int added = snprintf(maker->path + level->path_bytes, room_bytes, "%s%s",
+                             level->path_bytes > 0 ? "/" : "", name);
         result = (size_t)added >= room_bytes ? error_set(error, ERROR_LIMIT, "its path is too long")
-                                             : add_one(maker, fd, names.items[i], error);
-        if (result == 0) /* after a failure it says where */
-            maker->path[path_bytes] = '\0';
+                                             : add_one(maker, level->fd, name, error);
     }
-    image_texts_fini(&names);
-    return result;
-}
-
-static bool is_opaque(int fd)
-{
-    char value = '\0';
-    return fgetxattr(fd, "trusted.overlay.opaque", &value, 1) == 1 && value == 'y';
-}
-
-/* Recursion: at most DEPTH_MAX deep. */
-static int add_directory(struct maker *maker, int fd, struct error *error)
-{
-    char path[64];
-    struct stat status;
-    if (maker->depth == DEPTH_MAX)
-        return error_set(error, ERROR_LIMIT, "folders are nested deeper than %d", DEPTH_MAX);
-    if (fstat(fd, &status) < 0)
-        return error_set_errno(error, errno, "stat");
-    const struct image_tar_entry entry =
-        entry_of('5', maker->path[0] != '\0' ? maker->path : "./", &status);
-    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-    if (add_attributes(maker, path, error) < 0 || add(maker, &entry, -1, error) < 0)
-        return -1;
-    if (is_opaque(fd) &&
-        add_whiteout(maker, maker->path, strlen(maker->path), ".wh..opq", error) < 0)
-        return -1;
-    maker->depth++;
-    int result = add_members(maker, fd, error);
-    maker->depth--;
     return result;
 }
 
 int image_make_layer(int dir_fd, int out_fd, struct image_made_layer *ret_layer,
                      struct error *error)
 {
-    struct maker maker = {.writer = tar_writer_new(out_fd), .linked = RB_INITIALIZER(&maker)};
     char quoted[QUOTED_BYTES_MAX];
-    int result = add_directory(&maker, dir_fd, error);
+    struct maker *maker = MEM_NEW(struct maker);
+    maker->writer = tar_writer_new(out_fd);
+    int result = add_tree(maker, dir_fd, error);
     if (result < 0)
-        (void)error_prefix(error, "/%s", text_quote(maker.path, quoted));
+        (void)error_prefix(error, "/%s", text_quote(maker->path, quoted));
     else
-        result = tar_writer_finish(maker.writer, ret_layer, error);
+        result = tar_writer_finish(maker->writer, ret_layer, error);
     struct linked *linked = NULL;
-    while ((linked = RB_ROOT(&maker.linked)) != NULL) {
-        (void)RB_REMOVE(linked_tree, &maker.linked, linked);
+    while ((linked = RB_ROOT(&maker->linked)) != NULL) {
+        (void)RB_REMOVE(linked_tree, &maker->linked, linked);
         mem_free(linked->path);
         mem_free(linked);
     }
-    buf_fini(&maker.records);
-    tar_writer_free(maker.writer);
+    buf_fini(&maker->records);
+    tar_writer_free(maker->writer);
+    mem_free(maker);
     return result;
 }
 

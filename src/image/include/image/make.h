@@ -24,7 +24,8 @@ struct image_made_layer {
  * Writes what overlayfs left in an upperdir as a layer (OCI image-spec 1.1 layer.md): whiteouts,
  * opaque directories, hard links, owners, file capabilities. Names in order and times in whole
  * seconds, so that the same tree gives the same layer. Sockets and devices are left out. Nothing
- * may write to the tree meanwhile. ERROR_LIMIT: a path longer than PATH_MAX.
+ * may write to the tree meanwhile. ERROR_LIMIT: a path longer than PATH_MAX, more than 256 levels,
+ * or more than about a million files.
  */
 int image_make_layer(int dir_fd, int out_fd, struct image_made_layer *ret_layer,
                      struct error *error);
