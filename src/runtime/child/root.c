@@ -78,12 +78,27 @@ static int way_follow(struct way *way, int parent_fd, size_t start, size_t end)
     return 0;
 }
 
-/* Whatever the umask. */
+static void close_keeping_errno(int fd)
+{
+    int errnum = errno;
+    close(fd);
+    errno = errnum;
+}
+
+/* Creates a directory with `mode`, whatever the umask. Another container of the pod may replace it
+ * with a symbolic link at once, so the mode is set through a descriptor. */
 static int make_dir(int parent_fd, const char *name, mode_t mode)
 {
     if (mkdirat(parent_fd, name, mode) < 0)
         return -1;
-    return mode == 0755 ? 0 : fchmodat(parent_fd, name, mode, 0);
+    if (mode == 0755)
+        return 0;
+    int fd = openat(parent_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return -1;
+    int result = fchmod(fd, mode);
+    close_keeping_errno(fd);
+    return result;
 }
 
 /* Opens the way up to byte `end`, making its last component when missing. `parent_fd` is the
@@ -101,13 +116,6 @@ static int step_into(int root_fd, int parent_fd, struct way *way, size_t start, 
         fd = open_dir(root_fd, path, no_links);
     path[end] = saved;
     return fd;
-}
-
-static void close_keeping_errno(int fd)
-{
-    int errnum = errno;
-    close(fd);
-    errno = errnum;
 }
 
 /* Along the way from the root; `way` is what it has become then. */
