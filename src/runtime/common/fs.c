@@ -36,7 +36,8 @@ int fs_make_dirs(const char *path, mode_t mode)
 
 ssize_t fs_read_text(const char *path, char *text, size_t size_bytes)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    /* O_NONBLOCK: a container that holds a lease on the file must not make us wait. */
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
         return -1;
     ssize_t count = read(fd, text, size_bytes - 1);
@@ -66,8 +67,8 @@ int fs_put_text(const char *path, const char *text)
 
 int fs_write_text(const char *path, const char *text, mode_t mode)
 {
-    return write_once(open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, mode),
-                      text);
+    return write_once(
+        open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, mode), text);
 }
 
 int fs_read_all(const char *path, size_t limit_bytes, struct buf *out, struct error *error)

@@ -23,6 +23,8 @@
 /* All pods together; each has its share of it. */
 #define WALK_MS_MAX 10000
 #define WALK_MS_MIN 100
+/* Up to this size, the files in a pod's etc directory are taken to be the ones that we wrote. */
+#define ETC_BYTES_FREE ((uint64_t)1 << 20)
 /* Looks that must find enough room before the node takes pods again. */
 #define ENOUGH_COUNT 3
 
@@ -90,14 +92,30 @@ static void measure_pod(const struct eviction_job *job, struct evict_pod *pod, u
     }
 }
 
+/* Containers can write to /etc/hosts and the files beside it (CVE-2020-8557). They are shared, and
+ * count toward the first container. */
+static void measure_etc(const struct eviction_job *job, struct evict_pod *pod)
+{
+    char path[RUNTIME_PATH_BYTES_MAX];
+    snprintf(path, sizeof(path), "%s/pods/%s", job->runtime->data_dir, pod->id);
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    uint64_t size_bytes = size_of(fd, "etc", WALK_MS_MIN).bytes;
+    pod->parts[0].used_bytes += size_bytes > ETC_BYTES_FREE ? size_bytes : 0;
+    close(fd);
+}
+
 static void run_measure(struct worker_job *worker_job)
 {
     struct eviction_job *job = WORKER_JOB_OWNER(worker_job, struct eviction_job);
     uint32_t each_ms = job->pods_count == 0 ? WALK_MS_MAX : WALK_MS_MAX / (uint32_t)job->pods_count;
     if (each_ms < WALK_MS_MIN)
         each_ms = WALK_MS_MIN;
-    for (size_t i = 0; i < job->pods_count; i++)
+    for (size_t i = 0; i < job->pods_count; i++) {
         measure_pod(job, &job->pods[i], each_ms);
+        measure_etc(job, &job->pods[i]);
+    }
     int fd = open(job->runtime->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd >= 0) {
         struct dirtree_size trash = size_of(fd, "trash", WALK_MS_MAX / 10);

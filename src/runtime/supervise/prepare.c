@@ -235,6 +235,7 @@ static int make_message_file(const struct pod_life *pod, const char *name, struc
     char path[RUNTIME_PATH_BYTES_MAX];
     snprintf(text, sizeof(text), "logs/%s/message", name);
     pod_life_path(pod, path, text);
+    (void)unlink(path); /* an earlier attempt may have left a lease or attributes on it */
     if (fs_write_text(path, "", 0666) < 0 || chmod(path, 0666) < 0)
         return error_set_errno(error, errno, "%s", path);
     return 0;
