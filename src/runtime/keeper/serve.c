@@ -90,7 +90,9 @@ static void list_instance(struct encoder *encoder, const struct instance *instan
         encode_bool(encoder, KEEPER_ENDED, true);
         encode_u64(encoder, KEEPER_STATUS, (uint64_t)process->wait_status);
         encode_u64(encoder, KEEPER_END_WALL, process->ended_wall_ms);
-        keeper_explain_start(process, encoder);
+        /* The list must fit one frame even if every container failed with a long message. */
+        if (encoder->out->size_bytes < KEEPER_FRAME_BYTES_MAX / 4)
+            keeper_explain_start(process, encoder);
     }
     encode_end(encoder);
 }

@@ -44,8 +44,17 @@ void call_start_pod(struct pod_life *pod)
     encode_map_key_begin(&call.encoder, KEEPER_BODY);
     launch_pod_encode(&launch, &call.encoder);
     encode_end(&call.encoder);
-    keeper_call_send(pod->runtime->client, &call, on_pod_reply, pod);
     arena_fini(&arena);
+    if (call.frame.overflowed) {
+        struct error error;
+        buf_fini(&call.frame);
+        error_set(
+            &error, ERROR_LIMIT,
+            "the pod's volumes have too many layers or options; use fewer image or NFS volumes");
+        pod_life_on_accepted(pod, 0, &error);
+        return;
+    }
+    keeper_call_send(pod->runtime->client, &call, on_pod_reply, pod);
     if (pod->until_boot_ms != 0)
         call_limit_pod(pod);
 }

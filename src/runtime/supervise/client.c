@@ -270,7 +270,7 @@ uint64_t keeper_call_send_with(struct keeper_client *client, struct keeper_call 
 {
     struct pending *pending = MEM_NEW(struct pending);
     encode_end(&call->encoder);
-    ASSERT(!call->frame.overflowed); /* a pod's size is limited long before */
+    ASSERT(!call->frame.overflowed); /* callers check what depends on a pod's size */
     *pending = (struct pending){.id = call->id, .on_reply = on_reply, .user = user};
     LIST_INSERT_HEAD(&client->pending, pending, next);
     send_frame(client, call, fd);

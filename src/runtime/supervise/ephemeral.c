@@ -56,17 +56,40 @@ static int copy(struct arena *arena, const struct runtime_container *from,
     return result;
 }
 
+/* Checks the pod as it would be with the container. This comes before the copy, because memory in
+ * the pod's arena is not freed until the pod is gone. */
+static int check_extended(const struct runtime_pod *pod, const struct runtime_container *container,
+                          struct error *error)
+{
+    struct runtime_pod next = *pod;
+    struct runtime_container *list =
+        MEM_NEW_ARRAY(struct runtime_container, pod->containers_count + 1);
+    struct buf bytes;
+    memcpy(list, pod->containers, pod->containers_count * sizeof(*list));
+    list[next.containers_count++] = *container;
+    next.containers = list;
+    buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
+    int result = runtime_pod_validate(&next, error);
+    if (result == 0)
+        pod_encode(&next, &bytes);
+    if (bytes.overflowed)
+        result = error_set(error, ERROR_LIMIT, "pod %s would be larger than %zu bytes", pod->name,
+                           RUNTIME_POD_BYTES_MAX);
+    buf_fini(&bytes);
+    mem_free(list);
+    return result;
+}
+
 int runtime_add_container(struct runtime *runtime, const char *pod_id,
                           const struct runtime_container *container, struct error *error)
 {
     struct pod_life *pod = runtime_find(runtime, pod_id);
     if (pod == NULL)
         return error_set(error, ERROR_NOT_FOUND, "the pod is not here");
-    if (check(pod, container, error) < 0)
+    if (check(pod, container, error) < 0 || check_extended(&pod->spec, container, error) < 0)
         return -1;
     /* The old list stays as it is: the worker may be reading it. */
     size_t count = pod->spec.containers_count;
-    struct runtime_pod next = pod->spec;
     struct runtime_container *list =
         ARENA_NEW_ARRAY(&pod->arena, struct runtime_container, count + 1);
     memcpy(list, pod->spec.containers, count * sizeof(*list));
@@ -74,10 +97,6 @@ int runtime_add_container(struct runtime *runtime, const char *pod_id,
         return -1;
     /* Like a sidecar, it ends after the main containers. */
     list[count].sidecar = true;
-    next.containers = list;
-    next.containers_count = count + 1;
-    if (runtime_pod_validate(&next, error) < 0)
-        return -1;
     pod->spec.containers = list;
     pod->spec.containers_count = pod->record.containers_count = count + 1;
     memset(&pod->record.containers[count], 0, sizeof(pod->record.containers[count]));

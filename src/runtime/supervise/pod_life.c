@@ -34,7 +34,7 @@ struct pod_life *pod_life_new(struct runtime *runtime, const struct runtime_pod 
     struct buf bytes;
     struct error error;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
-    arena_init(&life->arena, 0);
+    arena_init(&life->arena, SIZE_MAX); /* bounded by the size of the encoding */
     pod_encode(pod, &bytes);
     int result = bytes.overflowed
                      ? -1
