@@ -13,6 +13,10 @@
 #define FLAG_UNCHECKED     0x0010 /* RFC 4035 3.2.2: copied to the reply */
 #define OPCODE(flags)      ((flags) >> 11 & 15)
 
+/* In one name, which has at most this many labels. Without a limit, every record of a packet could
+ * lead through the same chain of thousands. */
+#define POINTERS_MAX 127
+
 static uint16_t read_u16(const uint8_t *data)
 {
     return (uint16_t)(data[0] << 8 | data[1]);
@@ -38,6 +42,7 @@ static size_t read_name(struct bytes packet, size_t at, bool compressed, struct 
     size_t taken_bytes = 0;
     size_t size_bytes = 0;
     size_t bound = at;
+    size_t pointers_count = 0;
     for (;;) {
         if (at >= packet.size_bytes)
             return 0;
@@ -46,7 +51,7 @@ static size_t read_name(struct bytes packet, size_t at, bool compressed, struct 
             if (!compressed || at + 2 > packet.size_bytes)
                 return 0;
             size_t target = read_u16(packet.data + at) & 0x3fffu;
-            if (target >= bound)
+            if (target >= bound || ++pointers_count > POINTERS_MAX)
                 return 0;
             if (taken_bytes == 0)
                 taken_bytes = at + 2;

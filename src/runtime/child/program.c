@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <stdlib.h>
 #include <sys/mman.h>
 
 #include "base/memory.h"
@@ -35,23 +36,41 @@ static const char *value_of(const struct runtime_container *container, const cha
     return NULL;
 }
 
-/* The last of two variables of one name wins, as it does in a shell's `env`. */
-static bool is_shadowed(const struct runtime_container *container, size_t index)
+/* Orders by name, then by position. */
+static int compare_variables(const void *a, const void *b)
 {
-    for (size_t i = index + 1; i < container->env_count; i++)
-        if (strcmp(container->env[i].name, container->env[index].name) == 0)
-            return true;
-    return false;
+    const struct runtime_env *left = *(const struct runtime_env *const *)a;
+    const struct runtime_env *right = *(const struct runtime_env *const *)b;
+    int order = strcmp(left->name, right->name);
+    return order != 0 ? order : (left > right) - (left < right);
+}
+
+/* Returns, for each variable, whether a later one has the same name. The last one wins, as it does
+ * in a shell's `env`. */
+static bool *find_shadowed(const struct runtime_container *container)
+{
+    size_t count = container->env_count;
+    bool *shadowed = MEM_NEW_ARRAY(bool, count + 1);
+    const struct runtime_env **sorted = MEM_NEW_ARRAY(const struct runtime_env *, count + 1);
+    for (size_t i = 0; i < count; i++)
+        sorted[i] = &container->env[i];
+    qsort(sorted, count, sizeof(*sorted), compare_variables);
+    for (size_t i = 0; i + 1 < count; i++)
+        shadowed[sorted[i] - container->env] = strcmp(sorted[i]->name, sorted[i + 1]->name) == 0;
+    mem_free(sorted);
+    return shadowed;
 }
 
 static char **build_environment(const struct runtime_container *container, const char *hostname,
                                 const char *home)
 {
     char **environment = MEM_NEW_ARRAY(char *, container->env_count + 4);
+    bool *shadowed = find_shadowed(container);
     size_t count = 0;
     for (size_t i = 0; i < container->env_count; i++)
-        if (!is_shadowed(container, i))
+        if (!shadowed[i])
             environment[count++] = joined(container->env[i].name, container->env[i].value);
+    mem_free(shadowed);
     if (value_of(container, "PATH") == NULL)
         environment[count++] = joined("PATH", PATH_DEFAULT);
     if (value_of(container, "HOME") == NULL)

@@ -22,8 +22,7 @@
 #define POD_SYSCTLS_MAX            16   /* more than there are safe ones */
 /* Secrets for registries. Their names travel in one request between members. */
 #define POD_PULL_SECRETS_MAX 16
-/* Of a container, in its manifest; those of the image come on top. Duplicates of a variable are
- * looked for one by one when it starts. */
+/* Of a container, in its manifest; those of the image come on top. */
 #define POD_ENV_MAX       10000
 #define POD_ARGUMENTS_MAX 30000 /* in command, and in args */
 /* More than any image has. */
