@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/jsontext.h"
 #include "pulls.h"
 #include "spec/field.h"
 #include "spec/pipeline.h"
@@ -18,11 +19,36 @@ int stepfiles_open(struct agent *agent, struct error *error)
     return mkdir(path, 0700) < 0 && errno != EEXIST ? error_set_errno(error, errno, "%s", path) : 0;
 }
 
-/* What the pod gets and leaves; a new reference; NULL: nothing. */
-static json_t *wanted_by(const struct spec_pod *spec)
+static bool is_well_formed(const json_t *wanted)
+{
+    json_t *to = json_object_get(wanted, "to"), *from = json_object_get(wanted, "from"),
+           *digest = NULL;
+    const char *step = NULL;
+    if (!json_is_object(wanted) || (to != NULL && !podrules_is_label(json_text(to))) ||
+        (from != NULL && !json_is_object(from)) || json_object_size(from) > SPEC_STEPS_MAX)
+        return false;
+    json_object_foreach(from, step, digest)
+    {
+        if (!podrules_is_label(step) || !image_digest_is_valid(json_text(digest)))
+            return false;
+    }
+    return true;
+}
+
+/* Parses the annotation that says which files the pod gets and leaves. `ret_wanted` is a new
+ * reference, or NULL if there is no annotation. An older build accepted any string in it. */
+static int read_wanted(const struct spec_pod *spec, json_t **ret_wanted, struct error *error)
 {
     const char *text = spec_pairs_get(&spec->annotations, SPEC_ANNOTATION_FILES);
-    return text != NULL ? json_loads(text, 0, NULL) : NULL;
+    json_t *wanted = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    if (text != NULL && !is_well_formed(wanted)) {
+        json_decref(wanted);
+        return error_set(error, ERROR_INVALID,
+                         "annotation " SPEC_ANNOTATION_FILES
+                         " is invalid; pipelines set it, so remove it from the pod template");
+    }
+    *ret_wanted = wanted;
+    return 0;
 }
 
 /* ---- are they here? */
@@ -53,13 +79,18 @@ static bool is_here(struct agent *agent, struct agent_pod *pod, const char *name
 bool stepfiles_are_there(struct agent *agent, struct agent_pod *pod, const struct spec_pod *spec,
                          struct pulls_wait *wait)
 {
-    json_t *wanted = wanted_by(spec), *digest = NULL;
+    struct error error = ERROR_INIT;
+    json_t *wanted = NULL, *digest = NULL;
     const char *step = NULL;
-    bool all = true;
+    bool all = read_wanted(spec, &wanted, &error) == 0;
+    if (!all) {
+        (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
+        (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
+    }
     json_object_foreach(json_object_get(wanted, "from"), step, digest)
     {
         char name[SPEC_FILES_IMAGE_BYTES_MAX];
-        spec_files_image(spec->namespace_name, json_string_value(digest), name);
+        spec_files_image(spec->namespace_name, json_text(digest), name);
         all = is_here(agent, pod, name, wait) && all;
     }
     json_decref(wanted);
@@ -168,12 +199,12 @@ static int expect_files(const struct agent *agent, const struct agent_pod *pod,
 int stepfiles_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
                   struct error *error)
 {
-    json_t *wanted = wanted_by(&podspec->spec), *digest = NULL;
+    json_t *wanted = NULL, *digest = NULL;
+    int result = read_wanted(&podspec->spec, &wanted, error);
     const char *step = NULL, *to = field_text(wanted, "to");
     size_t place = podspec->images_count;
-    int result = 0;
     json_object_foreach(json_object_get(wanted, "from"), step, digest) if (result == 0) result =
-        add_from(agent, pod, podspec, place++, step, json_string_value(digest), error);
+        add_from(agent, pod, podspec, place++, step, json_text(digest), error);
     if (result == 0 && to[0] != '\0')
         result = expect_files(agent, pod, podspec->spec.namespace_name, error);
     if (result == 0 && to[0] != '\0')

@@ -49,7 +49,7 @@ static int read_description(struct runtime *runtime, const char *pod_id, struct 
     struct arena arena;
     struct runtime_pod spec;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
-    arena_init(&arena, 0);
+    arena_init(&arena, SIZE_MAX); /* bounded by the size of the file */
     int result = shelf_read(runtime->data_dir, pod_id, "pod", &bytes, error);
     if (result == 0)
         open_description(runtime, pod_id, &bytes);
