@@ -94,6 +94,45 @@ static int add_to_hash(void *context, const struct spec_file *file, struct error
     return 0;
 }
 
+/* ---- limits of a pod */
+
+struct totals {
+    size_t entries_count, size_bytes;
+};
+
+static int count_file(void *context, const struct spec_file *file, struct error *error)
+{
+    struct totals *totals = context;
+    for (const char *part = file->path; *part != '\0'; part += strspn(part, "/")) {
+        size_t length = strcspn(part, "/");
+        if (length == 2 && memcmp(part, "..", 2) == 0)
+            return error_set(error, ERROR_INVALID, "path \"%.100s\" leaves the volume", file->path);
+        totals->entries_count++;
+        part += length;
+    }
+    totals->size_bytes += file->data.size_bytes;
+    if (totals->entries_count <= CONFIGFILES_ENTRIES_MAX &&
+        totals->size_bytes <= CONFIGFILES_BYTES_MAX)
+        return 0;
+    return error_set(error, ERROR_LIMIT,
+                     "the configMap, secret, downwardAPI and projected volumes of a pod may have "
+                     "%d files and directories and %zu MiB together; select keys with items",
+                     CONFIGFILES_ENTRIES_MAX, CONFIGFILES_BYTES_MAX >> 20);
+}
+
+int configfiles_check(const struct spec_pod *pod, const struct spec_pod_facts *facts,
+                      struct error *error)
+{
+    struct totals totals = {.entries_count = 0};
+    for (size_t i = 0; i < pod->volumes_count; i++) {
+        const struct spec_volume *volume = &pod->volumes[i];
+        if (volume->kind == SPEC_VOLUME_FILES &&
+            spec_config_each_file(volume, pod, facts, count_file, &totals, error) < 0)
+            return error_prefix(error, "volume %s", volume->name);
+    }
+    return 0;
+}
+
 /* ---- one volume: the layout of kubelet's AtomicWriter. The container sees links NAME ->
  * ..data/NAME;
  * ..data is a link to the folder with all files and changes at once. */

@@ -22,6 +22,9 @@
 #define FOLLOW_PAUSE_MS 20
 /* From a change to its files, so that many changes at once cost one look. */
 #define FOLLOW_DELAY_MS 200
+/* For one pod. Objects are parsed and tokens are signed on the event loop. */
+#define OBJECTS_BYTES_MAX ((size_t)8 << 20)
+#define TOKENS_MAX        16
 
 /* ---- what the cluster has */
 
@@ -42,29 +45,54 @@ json_t *configs_object(struct agent *agent, const char *key, struct error *error
     return NULL;
 }
 
-json_t *configs_read(struct agent *agent, const struct spec_pod *spec,
-                     const struct podspec_place *place)
+/* Adds one ConfigMap or Secret to `configs`, if it exists, and its size to `*size_bytes`. */
+static int read_object(struct agent *agent, const struct spec_pod *spec, const char *name,
+                       json_t *configs, size_t *size_bytes, struct error *error)
 {
-    json_t *names = spec_config_names(spec);
-    json_t *configs = json_object();
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    struct brain_object object;
+    struct error unreadable = ERROR_INIT;
+    if (!spec_config_object(spec, name, &key) ||
+        !brain_object(agent->brain, spec_key_format(&key, text), &object))
+        return 0;
+    *size_bytes += object.body.size_bytes;
+    if (*size_bytes > OBJECTS_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT,
+                         "the ConfigMaps and Secrets of a pod may have %zu MiB together; put large "
+                         "files in an image or a persistent volume",
+                         OBJECTS_BYTES_MAX >> 20);
+    json_t *json = configs_object(agent, text, &unreadable);
+    if (json != NULL)
+        spec_config_put(configs, name, json);
+    else
+        spec_config_put_broken(configs, name, unreadable.message);
+    json_decref(json);
+    return 0;
+}
+
+int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
+                 struct error *error)
+{
+    const struct spec_pod *spec = &podspec->spec;
+    json_t *names = spec_config_names(spec), *none = NULL;
     const char *name = NULL;
-    json_t *none = NULL;
+    size_t size_bytes = 0, tokens_count = 0;
+    int result = 0;
+    podspec->configs = json_object();
     json_object_foreach(names, name, none)
     {
-        char text[SPEC_KEY_TEXT_BYTES_MAX];
-        if (podaccess_read(agent, spec, place, name, configs))
-            continue;
-        const struct spec_key key = spec_config_object(spec, name);
-        struct error error = ERROR_INIT;
-        json_t *json = configs_object(agent, spec_key_format(&key, text), &error);
-        if (json != NULL)
-            spec_config_put(configs, name, json);
-        else if (error.code != ERROR_NOT_FOUND)
-            spec_config_put_broken(configs, name, error.message);
-        json_decref(json);
+        tokens_count += strncmp(name, SPEC_CONFIG_TOKENS, strlen(SPEC_CONFIG_TOKENS)) == 0;
+        if (tokens_count > TOKENS_MAX)
+            result = error_set(error, ERROR_LIMIT,
+                               "a pod may have %d different service account tokens", TOKENS_MAX);
+        else if (!podaccess_read(agent, spec, place, name, podspec->configs))
+            result = read_object(agent, spec, name, podspec->configs, &size_bytes, error);
+        if (result < 0)
+            break;
     }
     json_decref(names);
-    return configs;
+    return result;
 }
 
 /* ---- where the files are */
@@ -112,6 +140,8 @@ static int write_volumes(const struct agent *agent, int pod_fd, const struct pod
                          struct error *error)
 {
     const struct spec_pod *spec = &podspec->spec;
+    if (configfiles_check(spec, &podspec->facts, error) < 0)
+        return -1;
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == SPEC_VOLUME_FILES &&
             write_volume(agent, pod_fd, podspec, &spec->volumes[i], error) < 0)
@@ -204,8 +234,9 @@ static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struc
     char host_ip[ADDRESS_TEXT_BYTES_MAX];
     podspec_place_here(agent, uid, (const char *)text->data, host_ip, &place);
     podaccess_add(agent, podspec);
-    podspec->configs = configs_read(agent, &podspec->spec, &place);
-    int result = podspec_choose_users(agent, podspec, &place, error);
+    int result = configs_read(agent, podspec, &place, error);
+    if (result == 0)
+        result = podspec_choose_users(agent, podspec, &place, error);
     podspec_settle(podspec, &place);
     if (result == 0)
         result = write_volumes(agent, pod_fd, podspec, error);

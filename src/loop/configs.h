@@ -16,10 +16,10 @@
 /* An object of the cluster, a Secret opened; a new reference. NULL: ERROR_NOT_FOUND, or its values
  * do not open. */
 json_t *configs_object(struct agent *agent, const char *key, struct error *error);
-/* The objects that the pod names, and the tokens that it wants, as spec/config.h takes them; a new
- * reference. */
-json_t *configs_read(struct agent *agent, const struct spec_pod *spec,
-                     const struct podspec_place *place);
+/* Fills `podspec->configs` with the objects that the pod names and the tokens that it wants.
+ * ERROR_LIMIT: they are too large or too many for one pod. */
+int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
+                 struct error *error);
 /* Makes the files of the pod's volumes. */
 int configs_write(struct agent *agent, const struct agent_pod *pod, const struct podspec *podspec,
                   struct error *error);

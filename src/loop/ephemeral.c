@@ -59,8 +59,8 @@ static int start(const struct addition *addition, struct error *error)
     struct podspec_place place;
     podspec_place_here(agent, addition->pod_uid, addition->key, host_ip, &place);
     podaccess_add(agent, podspec);
-    podspec->configs = configs_read(agent, &podspec->spec, &place);
-    if (spec_config_check(&podspec->spec, podspec->configs, error) < 0 ||
+    if (configs_read(agent, podspec, &place, error) < 0 ||
+        spec_config_check(&podspec->spec, podspec->configs, error) < 0 ||
         claims_read(agent, podspec, error) < 0 || hold_image(addition, error) < 0 ||
         podspec_translate(podspec, &place, error) < 0)
         return -1;

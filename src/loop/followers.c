@@ -55,9 +55,10 @@ static struct wire_version newest_config(const struct agent *agent, struct bytes
     json_object_foreach(names, name, none)
     {
         char text[SPEC_KEY_TEXT_BYTES_MAX];
-        const struct spec_key key = spec_config_object(&pod, name);
+        struct spec_key key;
         struct brain_object object;
-        if (brain_object(agent->brain, spec_key_format(&key, text), &object) &&
+        if (spec_config_object(&pod, name, &key) &&
+            brain_object(agent->brain, spec_key_format(&key, text), &object) &&
             object.version.hlc > newest.hlc)
             newest = object.version;
     }

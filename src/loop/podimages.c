@@ -199,10 +199,11 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         return -1;
     servicelinks_add(agent, podspec);
     podaccess_add(agent, podspec);
-    podspec->configs = configs_read(agent, &podspec->spec, &place);
     bool complete = all_are_there(agent, pod, podspec, wait);
-    int result = complete ? spec_config_check(&podspec->spec, podspec->configs, error)
+    int result = complete ? configs_read(agent, podspec, &place, error)
                           : error_set(error, ERROR_UNAVAILABLE, "%s", wait->message);
+    if (result == 0)
+        result = spec_config_check(&podspec->spec, podspec->configs, error);
     if (complete)
         (void)snprintf(wait->reason, sizeof(wait->reason), "CreateContainerConfigError");
     if (result == 0 &&

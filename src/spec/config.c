@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/base64.h"
+#include "base/podrules.h"
 #include "json.h"
 #include "spec/kind.h"
 
@@ -53,12 +54,10 @@ static const struct spec_kind_info *kind_of(const char *name)
                                                               : &spec_kind_configmap;
 }
 
-struct spec_key spec_config_object(const struct spec_pod *pod, const char *name)
+bool spec_config_object(const struct spec_pod *pod, const char *name, struct spec_key *ret_key)
 {
-    struct spec_key key;
-    bool fits = spec_key_set(&key, kind_of(name)->kind, pod->namespace_name, strchr(name, '/') + 1);
-    ASSERT(fits); /* canonical documents hold names of objects only */
-    return key;
+    return !is_token(name) &&
+           spec_key_set(ret_key, kind_of(name)->kind, pod->namespace_name, strchr(name, '/') + 1);
 }
 
 /* ---- what they have */
@@ -161,6 +160,7 @@ static int check_variable(const json_t *configs, const struct spec_value *value,
     if (!value->optional && need(configs, value->object, value->text, false, error) < 0)
         return -1;
     if (spec_config_key(configs, value->object, value->text, false, &bytes) &&
+        bytes.size_bytes < POD_ARGUMENT_BYTES_MAX && /* longer ones fail in spec_process_build */
         memchr(bytes.data, 0, bytes.size_bytes) != NULL)
         return error_set(error, ERROR_INVALID,
                          "key \"%s\" of %s has a NUL byte and cannot be a variable; mount it",

@@ -13,8 +13,9 @@
 
 /* The names of all objects that the pod refers to: a new JSON object with null for each. */
 json_t *spec_config_names(const struct spec_pod *pod);
-/* Which object a name means, in the pod's namespace; it is not that of a token. */
-struct spec_key spec_config_object(const struct spec_pod *pod, const char *name);
+/* Finds the key of the object that a name means, in the pod's namespace. Returns false if it means
+ * none, as for a token. */
+bool spec_config_object(const struct spec_pod *pod, const char *name, struct spec_key *ret_key);
 
 /* Adds an object as its kind has it, a Secret opened, to what the others take. */
 void spec_config_put(json_t *configs, const char *name, const json_t *object);
