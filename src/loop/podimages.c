@@ -138,9 +138,6 @@ static int hold_images(struct agent *agent, struct podspec *podspec, const struc
 {
     const struct spec_pod *spec = &podspec->spec;
     size_t count = spec->init_containers_count + spec->containers_count;
-    if (count > RUNTIME_CONTAINERS_MAX)
-        return error_set(error, ERROR_LIMIT, "a pod has at most %d containers, this one has %zu",
-                         RUNTIME_CONTAINERS_MAX, count);
     for (size_t i = 0; i < count; i++)
         if (hold_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0)
             return -1;

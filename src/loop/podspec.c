@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 
 #include "base/assert.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "edge_entries.h"
 #include "resolver.h"
@@ -14,6 +15,9 @@
 #include "spec/field.h"
 #include "spec/kind.h"
 #include "spec/process.h"
+
+/* Leaves room for the tables around the largest pod that the runtime takes. */
+#define EXPANDED_BYTES_MAX (4 * RUNTIME_POD_BYTES_MAX)
 
 const char *podspec_keep(struct podspec *podspec, const char *text)
 {
@@ -33,6 +37,17 @@ static void format_id(const uint8_t uid[static 16], char id[static RUNTIME_POD_I
 {
     for (int i = 0; i < 16; i++)
         (void)snprintf(id + 2 * i, 3, "%02x", uid[i]);
+}
+
+/* Images, ConfigMaps and $(NAME) make a small pod large. One container or volume adds a bounded
+ * amount, so the total is checked after each of them. */
+static int check_size(const struct podspec *podspec, struct error *error)
+{
+    return podspec->arena.used_bytes > EXPANDED_BYTES_MAX
+               ? error_set(error, ERROR_LIMIT,
+                           "the pod is too large once its variables, arguments and volumes are "
+                           "expanded; use fewer of them")
+               : 0;
 }
 
 /* ---- a container */
@@ -302,7 +317,7 @@ static void build_claim(struct podspec *podspec, const char *claim, struct runti
         return;
     }
     volume->kind = RUNTIME_VOLUME_HOST_PATH;
-    volume->host_path = podspec_keep(podspec, json_string_value(data));
+    volume->host_path = podspec_keep(podspec, json_text(data));
     volume->host_path_kind = RUNTIME_HOST_PATH_DIRECTORY;
     volume->persistent = true;
 }
@@ -315,7 +330,8 @@ static void build_image(const struct image *image, struct runtime_volume *volume
     volume->layers_count = image != NULL ? image->lowerdirs.count : 0;
 }
 
-static void build_volumes(struct podspec *podspec, const struct podspec_place *place)
+static int build_volumes(struct podspec *podspec, const struct podspec_place *place,
+                         struct error *error)
 {
     const struct spec_pod *spec = &podspec->spec;
     struct runtime_volume *volumes =
@@ -348,9 +364,12 @@ static void build_volumes(struct podspec *podspec, const struct podspec_place *p
         } else {
             volumes[i].kind = volume->memory ? RUNTIME_VOLUME_MEMORY : RUNTIME_VOLUME_EMPTY_DIR;
         }
+        if (check_size(podspec, error) < 0)
+            return -1;
     }
     podspec->pod.volumes = volumes;
     podspec->pod.volumes_count = spec->volumes_count;
+    return 0;
 }
 
 /* "db.shop.svc.cluster.local", of the pods of the headless Service "db". */
@@ -442,11 +461,23 @@ const struct spec_container *podspec_container(const struct podspec *podspec, si
                : &spec->containers[index - spec->init_containers_count];
 }
 
+/* The arrays of a podspec have room for this many. The API's limit on volumes does not cover those
+ * that volumeClaimTemplates add. */
+static int check_counts(const struct spec_pod *spec, struct error *error)
+{
+    if (spec->init_containers_count + spec->containers_count > POD_CONTAINERS_MAX ||
+        spec->volumes_count > POD_VOLUMES_MAX)
+        return error_set(error, ERROR_LIMIT, "a pod may have %d containers and %d volumes",
+                         POD_CONTAINERS_MAX, POD_VOLUMES_MAX);
+    return 0;
+}
+
 struct podspec *podspec_new(struct bytes canonical, struct error *error)
 {
     struct podspec *podspec = MEM_NEW(struct podspec);
-    arena_init(&podspec->arena, SPEC_PROCESS_ARENA_BYTES);
-    if (spec_pod_decode(canonical, &podspec->spec, error) == 0)
+    arena_init(&podspec->arena, SIZE_MAX); /* see check_size */
+    if (spec_pod_decode(canonical, &podspec->spec, error) == 0 &&
+        check_counts(&podspec->spec, error) == 0)
         return podspec;
     podspec_free(podspec);
     return NULL;
@@ -479,12 +510,12 @@ int podspec_translate(struct podspec *podspec, const struct podspec_place *place
     ASSERT(count == podspec->spec.init_containers_count + podspec->spec.containers_count);
     podspec_settle(podspec, place);
     build_pod(podspec, place);
-    build_volumes(podspec, place);
-    if (build_ports(podspec, error) < 0)
+    if (build_volumes(podspec, place, error) < 0 || build_ports(podspec, error) < 0)
         return -1;
     struct runtime_container *containers = arena_alloc(&podspec->arena, count, sizeof(*containers));
     for (size_t i = 0; i < count; i++)
-        if (build_container(podspec, place, i, &containers[i], error) < 0)
+        if (build_container(podspec, place, i, &containers[i], error) < 0 ||
+            check_size(podspec, error) < 0)
             return -1;
     podspec->pod.containers = containers;
     podspec->pod.containers_count = count;

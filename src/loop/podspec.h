@@ -66,7 +66,8 @@ struct podspec_place {
     uint64_t pods_memory_bytes;
 };
 
-/* NULL: the bytes are no pod and no template of one (ERROR_CORRUPT). */
+/* NULL: the bytes are no pod and no template of one (ERROR_CORRUPT), or it has too many containers
+ * or volumes (ERROR_LIMIT). */
 struct podspec *podspec_new(struct bytes canonical, struct error *error);
 void podspec_free(struct podspec *podspec); /* NULL is fine */
 /* By its place, init containers first. */

@@ -6,13 +6,15 @@
 
 void spec_expand(const char *text, spec_expand_lookup *lookup, void *context, struct buf *expanded)
 {
-    while (*text != '\0') {
+    const char *last_end = strrchr(text, ')'); /* searching for each "$(" would be quadratic */
+    while (*text != '\0' && !expanded->overflowed) {
         size_t plain = strcspn(text, "$");
         buf_append(expanded, text, plain);
         text += plain;
         if (*text == '\0')
             return;
-        const char *end = text[1] == '(' ? strchr(text + 2, ')') : NULL;
+        bool is_closed = text[1] == '(' && last_end != NULL && last_end > text;
+        const char *end = is_closed ? strchr(text + 2, ')') : NULL;
         if (text[1] == '$') {
             buf_append_byte(expanded, '$');
             text += 2;

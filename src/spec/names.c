@@ -1,6 +1,7 @@
 #include "names.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "base/address.h"
 #include "base/assert.h"
@@ -197,12 +198,12 @@ static const char *const capability_names[] = {
 
 static bool is_capability(const char *text)
 {
+    if (strncasecmp(text, "CAP_", 4) == 0)
+        text += 4;
     for (size_t i = 0; i < CAPABILITIES_COUNT; i++)
-        if (spec_edit_distance(text, capability_names[i]) == 0)
+        if (strcasecmp(text, capability_names[i]) == 0)
             return true;
-    bool prefixed = (text[0] == 'C' || text[0] == 'c') && (text[1] == 'A' || text[1] == 'a') &&
-                    (text[2] == 'P' || text[2] == 'p') && text[3] == '_';
-    return prefixed && is_capability(text + 4);
+    return false;
 }
 
 const char *spec_capability_suggest(const char *typed)

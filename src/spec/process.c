@@ -8,6 +8,8 @@
 #include "spec/expand.h"
 
 #define SUB_PATH_BYTES_MAX 4095 /* PATH_MAX without its NUL */
+/* Keys that envFrom may offer one container. Those that are skipped or repeated count too. */
+#define ENV_FROM_KEYS_MAX (2 * POD_ENV_MAX)
 
 /* A variable by its name. Those of the image are set but cannot be named: Kubernetes leaves $(PATH)
  * as it stands. */
@@ -165,10 +167,15 @@ static int build_value(struct builder *builder, const struct spec_container *con
 static int build_env(struct builder *builder, const struct spec_container *container,
                      const struct spec_texts *image_env)
 {
-    builder->env = arena_alloc(builder->arena,
-                               image_env->count + container->env_count +
-                                   count_env_from(builder, container) + 1,
-                               sizeof(*builder->env));
+    size_t keys_count = count_env_from(builder, container);
+    if (keys_count > ENV_FROM_KEYS_MAX) {
+        *builder->fault = (struct spec_process_fault){.field = "envFrom", .index = SIZE_MAX};
+        return error_set(builder->error, ERROR_LIMIT, "its sources have %zu keys; at most %d",
+                         keys_count, ENV_FROM_KEYS_MAX);
+    }
+    builder->env =
+        arena_alloc(builder->arena, image_env->count + container->env_count + keys_count + 1,
+                    sizeof(*builder->env));
     for (size_t i = 0; i < image_env->count; i++) {
         const char *equals = strchr(image_env->items[i], '=');
         if (equals != NULL && equals != image_env->items[i])
