@@ -173,6 +173,8 @@ int config_parse(const char *text, size_t size_bytes, struct image_config *ret_c
     struct image_config config = {.user = NULL};
     struct image_texts diff_ids = {.items = NULL};
     json_t *root = NULL;
+    if (json_check_values(text, size_bytes, error) < 0)
+        return error_prefix(error, "image configuration");
     if (json_object_parse(text, size_bytes, "the image configuration", &root, error) < 0)
         return -1;
     int result = copy_text(root, "architecture", &config.architecture, error);

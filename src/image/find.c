@@ -36,8 +36,7 @@ static void copy_names(const struct image_texts *from, struct image_texts *to)
 }
 
 static int read_config(const struct image_store *store, const struct index_image *entry,
-                       struct image_config *ret_config, struct image_texts *ret_diff_ids,
-                       struct error *error)
+                       struct image *image, struct image_texts *ret_diff_ids, struct error *error)
 {
     char digest[IMAGE_DIGEST_BYTES_MAX];
     struct buf text = BUF_INIT;
@@ -49,7 +48,9 @@ static int read_config(const struct image_store *store, const struct index_image
             result = error_set(error, ERROR_CORRUPT, "configuration %s is damaged", entry->id);
     }
     if (result == 0)
-        result = config_parse(buf_text(&text), text.size_bytes, ret_config, ret_diff_ids, error);
+        result =
+            config_parse(buf_text(&text), text.size_bytes, &image->config, ret_diff_ids, error);
+    image->config_bytes = text.size_bytes;
     buf_fini(&text);
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         error->code = ERROR_CORRUPT; /* the image is there, its file is not */
@@ -92,7 +93,7 @@ static int make_image(const struct image_store *store, const struct index_image 
 {
     struct image *image = MEM_NEW(struct image);
     struct image_texts diff_ids = {.items = NULL};
-    int result = read_config(store, entry, &image->config, &diff_ids, error);
+    int result = read_config(store, entry, image, &diff_ids, error);
     if (result == 0 && diff_ids.count != entry->layers_count)
         result = error_set(error, ERROR_CORRUPT, "index.json and configuration %s do not agree",
                            entry->id);

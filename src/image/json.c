@@ -4,6 +4,23 @@
 
 #include "text.h"
 
+int json_check_values(const char *text, size_t size_bytes, struct error *error)
+{
+    size_t count = 0;
+    bool in_string = false;
+    for (size_t i = 0; i < size_bytes; i++) {
+        if (in_string && text[i] == '\\')
+            i++;
+        else if (text[i] == '"')
+            in_string = !in_string;
+        else if (!in_string)
+            count += text[i] == ',' || text[i] == '[' || text[i] == '{';
+    }
+    return count > JSON_VALUES_MAX
+               ? error_set(error, ERROR_LIMIT, "it has more than %d values", JSON_VALUES_MAX)
+               : 0;
+}
+
 int json_object_parse(const char *text, size_t size_bytes, const char *what, json_t **ret_object,
                       struct error *error)
 {

@@ -12,6 +12,11 @@
 
 /* Members of lists such as `Env` or `layers`; the document's own size is bounded elsewhere. */
 #define JSON_LIST_MAX 16384
+/* In a manifest or configuration. Parsed, a value of 3 bytes can take 200. */
+#define JSON_VALUES_MAX 65536
+
+/* Counts the values of a document without parsing it. ERROR_LIMIT: more than JSON_VALUES_MAX. */
+int json_check_values(const char *text, size_t size_bytes, struct error *error);
 
 /* Parses one object; the caller frees with json_decref. `what` starts the message. */
 int json_object_parse(const char *text, size_t size_bytes, const char *what, json_t **ret_object,

@@ -133,8 +133,10 @@ static int apply_directory(struct unpack *unpack, int dir_fd, const struct layer
         return -1;
     char *real = join(unpack->parent_real, path->base);
     unpack->directories_bytes += sizeof(struct layer_directory) + strlen(real) + 1;
-    if (unpack->directories_bytes > LAYER_DIRECTORIES_BYTES_MAX)
+    if (unpack->directories_bytes > LAYER_DIRECTORIES_BYTES_MAX) {
+        mem_free(real);
         return error_set(error, ERROR_LIMIT, "the layer has too many directories");
+    }
     MEM_GROW(unpack->directories, unpack->directories_count, unpack->directories_capacity);
     unpack->directories[unpack->directories_count++] =
         (struct layer_directory){.path = real, .modified = layer_meta_modified(entry)};

@@ -187,7 +187,8 @@ int manifest_parse(const char *text, size_t size_bytes, const char *media_type,
 {
     struct manifest manifest = {.is_index = false};
     json_t *root = NULL;
-    if (json_object_parse(text, size_bytes, "it", &root, error) < 0)
+    if (json_check_values(text, size_bytes, error) < 0 ||
+        json_object_parse(text, size_bytes, "it", &root, error) < 0)
         return -1;
     int result = tell_apart(root, media_type, &manifest, error);
     if (result == 0)

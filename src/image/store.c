@@ -16,6 +16,7 @@
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"
+#include "json.h"
 #include "store_internal.h"
 #include "text.h"
 
@@ -296,13 +297,22 @@ static int install_index(struct image_store *store, const char *text, bool *ret_
     return 0;
 }
 
+/* Returns false if image_index_parse() would reject the index at the next start. */
+static bool has_readable_lists(const struct index *index)
+{
+    for (size_t i = 0; i < index->count; i++)
+        if (index->items[i].references.count > JSON_LIST_MAX)
+            return false;
+    return index->count <= JSON_LIST_MAX;
+}
+
 int store_replace_index(struct image_store *store, struct index *index, bool *ret_installed,
                         struct error *error)
 {
     bool installed = false;
     char *text = image_index_write(index);
-    int result = strlen(text) >= INDEX_BYTES_MAX
-                     ? error_set(error, ERROR_LIMIT, "the image store has too many images")
+    int result = strlen(text) >= INDEX_BYTES_MAX || !has_readable_lists(index)
+                     ? error_set(error, ERROR_LIMIT, "the image store has too many images or names")
                      : install_index(store, text, &installed, error);
     mem_free(text);
     if (installed) {

@@ -16,6 +16,10 @@
 #include "stepfiles.h"
 #include "twin.h"
 
+/* The image configurations of one pod. They are parsed on the event loop, once for each container
+ * and volume; a usual one has 10 KB. */
+#define CONFIGS_BYTES_MAX ((size_t)4 << 20)
+
 /* ---- are they here? */
 
 struct wanted_image {
@@ -133,16 +137,31 @@ static int hold_volume(struct agent *agent, struct podspec *podspec, const struc
     return image_store_pin(agent->images, name, (*image)->id, error);
 }
 
+/* Adds the size of the image's configuration to `*size_bytes`. `image` may be NULL. */
+static int count_config(const struct image *image, size_t *size_bytes, struct error *error)
+{
+    *size_bytes += image != NULL ? image->config_bytes : 0;
+    return *size_bytes > CONFIGS_BYTES_MAX
+               ? error_set(error, ERROR_LIMIT,
+                           "the configurations of a pod's images may have %zu MiB together, "
+                           "counting each use; remove large labels from the images",
+                           CONFIGS_BYTES_MAX >> 20)
+               : 0;
+}
+
 static int hold_images(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
                        struct error *error)
 {
     const struct spec_pod *spec = &podspec->spec;
     size_t count = spec->init_containers_count + spec->containers_count;
+    size_t size_bytes = 0;
     for (size_t i = 0; i < count; i++)
-        if (hold_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0)
+        if (hold_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0 ||
+            count_config(podspec->images[i], &size_bytes, error) < 0)
             return -1;
     for (size_t i = 0; i < spec->volumes_count; i++)
-        if (hold_volume(agent, podspec, pod, i, error) < 0)
+        if (hold_volume(agent, podspec, pod, i, error) < 0 ||
+            count_config(podspec->volume_images[i], &size_bytes, error) < 0)
             return -1;
     return 0;
 }

@@ -54,6 +54,7 @@ struct image {
     char *manifest_digest;         /* "sha256:...": what a registry calls this image */
     struct image_texts references; /* normalised; empty for an image that has no name (any more) */
     struct image_config config;
+    size_t config_bytes; /* of the document that `config` was parsed from */
     /* Absolute directories, top first, as overlay's `lowerdir=` wants them; each occurs once. At
      * least one: an image without layers gets an empty directory. Read-only for everybody. */
     struct image_texts lowerdirs;
