@@ -3,15 +3,21 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/podrules.h"
 #include "configs.h"
 #include "jobs.h"
+#include "spec/field.h"
 #include "spec/kind.h"
+
+/* Of one Docker configuration: enough for 50 registries with the longest tokens. */
+#define CONFIG_BYTES_MAX ((size_t)256 << 10)
 
 /* ---- which */
 
 static void append(const char *namespace_name, const char *name, struct buf *secrets)
 {
-    if (name != NULL && name[0] != '\0')
+    /* Other characters could add entries to the list, or lines to a request that carries it. */
+    if (name[0] != '\0' && name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-")] == '\0')
         buf_printf(secrets, "%s%s/%s", secrets->size_bytes > 0 ? "," : "", namespace_name, name);
 }
 
@@ -27,9 +33,8 @@ void logins_name(struct agent *agent, const struct spec_pod *pod, struct buf *se
                    pod->service_account);
     json_t *account = configs_object(agent, key, &ignored);
     const json_t *list = json_object_get(account, "imagePullSecrets");
-    for (size_t i = 0; i < json_array_size(list); i++)
-        append(pod->namespace_name,
-               json_string_value(json_object_get(json_array_get(list, i), "name")), secrets);
+    for (size_t i = 0; i < json_array_size(list) && i < POD_PULL_SECRETS_MAX; i++)
+        append(pod->namespace_name, field_text(json_array_get(list, i), "name"), secrets);
     json_decref(account);
 }
 
@@ -42,7 +47,9 @@ static json_t *load_key(const json_t *secret, const char *key)
     const char *encoded = json_string_value(json_object_get(json_object_get(secret, "data"), key));
     if (encoded != NULL)
         base64_decode(encoded, &text);
-    json_t *json = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
+    json_t *json = text.size_bytes <= CONFIG_BYTES_MAX
+                       ? json_loadb(buf_text(&text), text.size_bytes, 0, NULL)
+                       : NULL;
     buf_fini(&text);
     return json;
 }
@@ -60,14 +67,17 @@ static void read_one(struct agent *agent, const char *name, json_t *logins, stru
     if (secret == NULL)
         buf_printf(missing, "; imagePullSecrets: %s", error.message);
     else if (config == NULL)
-        buf_printf(missing, "; imagePullSecrets: secret \"%s\" has no .dockerconfigjson", name);
+        buf_printf(
+            missing,
+            "; imagePullSecrets: secret \"%s\" has no valid .dockerconfigjson of at most %zu KiB",
+            name, CONFIG_BYTES_MAX >> 10);
     else
         (void)json_array_append_new(logins, config);
     json_decref(secret);
 }
 
 struct question {
-    const char *secrets;
+    char name[SPEC_KEY_TEXT_BYTES_MAX]; /* "namespace/name" */
     json_t *logins;
     struct buf *missing;
 };
@@ -75,20 +85,18 @@ struct question {
 static void answer(void *owner, void *context)
 {
     const struct question *question = context;
-    const char *name = question->secrets;
-    while (name[0] != '\0') {
-        char text[SPEC_KEY_TEXT_BYTES_MAX];
-        size_t size_bytes = strcspn(name, ",");
-        (void)snprintf(text, sizeof(text), "%.*s", (int)size_bytes, name);
-        read_one(owner, text, question->logins, question->missing);
-        name += size_bytes + (name[size_bytes] == ',');
-    }
+    read_one(owner, question->name, question->logins, question->missing);
 }
 
 json_t *logins_read(struct agent *agent, const char *secrets, struct buf *missing)
 {
-    struct question question = {.secrets = secrets, .logins = json_array(), .missing = missing};
-    if (secrets[0] != '\0')
+    struct question question = {.logins = json_array(), .missing = missing};
+    /* One Secret in each turn of the event loop: each may have a megabyte. */
+    for (size_t i = 0; i < POD_PULL_SECRETS_MAX && secrets[0] != '\0'; i++) {
+        size_t size_bytes = strcspn(secrets, ",");
+        (void)snprintf(question.name, sizeof(question.name), "%.*s", (int)size_bytes, secrets);
         jobs_ask(agent->jobs, answer, &question);
+        secrets += size_bytes + (secrets[size_bytes] == ',');
+    }
     return question.logins;
 }
