@@ -233,7 +233,7 @@ static void init_handles(struct agent *agent)
     uv_timer_t *const timers[] = {
         &agent->commit_retry,  &agent->commit_gather, &agent->resolve_timer, &agent->image_timer,
         &agent->configs_timer, &agent->brain_timer,   &agent->api_timer,     &agent->secrets_timer,
-        &agent->usage_timer,   &agent->left_timer,    &agent->clones_timer};
+        &agent->usage_timer,   &agent->left_timer,    &agent->start_timer,   &agent->clones_timer};
     uv_signal_t *const signals[] = {&agent->sigterm, &agent->sigint};
     for (size_t i = 0; i < sizeof(timers) / sizeof(timers[0]); i++) {
         ASSERT(uv_timer_init(agent->loop, timers[i]) == 0);
@@ -329,9 +329,9 @@ static void close_all(struct agent *agent)
         (uv_handle_t *)&agent->configs_timer, (uv_handle_t *)&agent->brain_timer,
         (uv_handle_t *)&agent->api_timer,     (uv_handle_t *)&agent->secrets_timer,
         (uv_handle_t *)&agent->usage_timer,   (uv_handle_t *)&agent->left_timer,
-        (uv_handle_t *)&agent->clones_timer,  (uv_handle_t *)&agent->sigterm,
-        (uv_handle_t *)&agent->sigint,        (uv_handle_t *)&agent->socket,
-        (uv_handle_t *)&agent->turns.prepare};
+        (uv_handle_t *)&agent->clones_timer,  (uv_handle_t *)&agent->start_timer,
+        (uv_handle_t *)&agent->sigterm,       (uv_handle_t *)&agent->sigint,
+        (uv_handle_t *)&agent->socket,        (uv_handle_t *)&agent->turns.prepare};
     for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++)
         close_handle(handles[i]);
     (void)uv_run(agent->loop, UV_RUN_DEFAULT);

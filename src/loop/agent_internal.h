@@ -2,6 +2,7 @@
 #ifndef SHOAL_LOOP_AGENT_INTERNAL_H
 #define SHOAL_LOOP_AGENT_INTERNAL_H
 
+#include <bsd/sys/queue.h>
 #include <uv.h>
 
 #include "api/api.h"
@@ -28,6 +29,10 @@
 #define REFUSED_RETRY_MS     10000
 #define REFUSED_RETRY_MS_MAX 300000
 #define RETREAT_MS_MAX       3000 /* for the end of keeper and cgroup; they take milliseconds */
+/* The CPU time after which a turn of the loop starts no more pods. A usual pod takes 1 ms. */
+#define STARTS_CPU_US_MAX 20000
+/* A pod whose failed start took this much CPU time is retried with backoff. */
+#define START_COSTLY_US 100000
 /* Seeds given by name are looked up again this often: machines move. */
 #define SEEDS_RESOLVE_MS 30000
 /* A name that cannot be looked up is told again only after so long. */
@@ -50,6 +55,8 @@
 /* A pod that the brain asked for and that is not gone. */
 struct agent_pod {
     RB_ENTRY(agent_pod) by_uid;
+    TAILQ_ENTRY(agent_pod) in_queue; /* agent.start_queue, if is_queued */
+    bool is_queued;
     uint8_t uid[16];
     bool in_runtime; /* runtime knows it; else it waits for an image */
     bool stop_asked;
@@ -148,6 +155,9 @@ struct agent {
     struct policy_feed *policies;
     struct runtime *runtime;
     struct agent_pods pods;
+    TAILQ_HEAD(, agent_pod) start_queue; /* pods to try to start, oldest first */
+    uint64_t starts_cpu_us;              /* spent on that since start_timer last ran */
+    uv_timer_t start_timer;
     struct devices *devices;
     struct jobs *jobs;
     struct pulls *pulls;

@@ -53,8 +53,23 @@ static struct agent_pod *add(struct agent *agent, const uint8_t uid[static 16])
     return pod;
 }
 
+static void enqueue(struct agent *agent, struct agent_pod *pod)
+{
+    if (!pod->is_queued)
+        TAILQ_INSERT_TAIL(&agent->start_queue, pod, in_queue);
+    pod->is_queued = true;
+}
+
+static void dequeue(struct agent *agent, struct agent_pod *pod)
+{
+    if (pod->is_queued)
+        TAILQ_REMOVE(&agent->start_queue, pod, in_queue);
+    pod->is_queued = false;
+}
+
 static void drop(struct agent *agent, struct agent_pod *pod)
 {
+    dequeue(agent, pod);
     RB_REMOVE(agent_pods, &agent->pods, pod);
     pulls_leave(pod);
     buf_fini(&pod->tag);
@@ -180,6 +195,43 @@ static void try_start(struct agent *agent, struct agent_pod *pod)
     podspec_free(podspec);
 }
 
+static void start_queued(struct agent *agent);
+
+static void on_start_timer(uv_timer_t *timer)
+{
+    struct agent *agent = timer->data;
+    if (agent->closing)
+        return;
+    agent->starts_cpu_us = 0;
+    start_queued(agent);
+    flush(agent);
+}
+
+/* Tries the queued pods in order until this turn of the loop has spent its share on them. A pod
+ * that is expensive and cannot start backs off, so that its retries do not keep the loop busy. */
+static void start_queued(struct agent *agent)
+{
+    struct agent_pod *pod = NULL;
+    while (agent->starts_cpu_us < STARTS_CPU_US_MAX &&
+           (pod = TAILQ_FIRST(&agent->start_queue)) != NULL) {
+        uint64_t began_us = turns_cpu_us();
+        dequeue(agent, pod);
+        if (!pod->in_runtime)
+            try_start(agent, pod);
+        uint64_t spent_us = turns_cpu_us() - began_us;
+        agent->starts_cpu_us += spent_us;
+        if (!pod->in_runtime && spent_us >= START_COSTLY_US &&
+            pod->retry_boot_ms <= agent_now().boot_ms)
+            try_later(pod);
+    }
+    /* Not 0 ms: libuv would run the timer again before it polls for I/O. */
+    if (agent->starts_cpu_us > 0 && !agent->closing &&
+        !uv_is_active((uv_handle_t *)&agent->start_timer)) {
+        uv_update_time(agent->loop);
+        (void)uv_timer_start(&agent->start_timer, on_start_timer, 1, 0);
+    }
+}
+
 void pods_start(struct agent *agent, const struct effect *effect)
 {
     struct agent_pod *pod = agent_pod_find(agent, effect->pod_uid);
@@ -195,7 +247,8 @@ void pods_start(struct agent *agent, const struct effect *effect)
     if (pod->remains)
         pod->start_when_gone = true;
     else
-        try_start(agent, pod);
+        enqueue(agent, pod);
+    start_queued(agent);
 }
 
 void pods_stop(struct agent *agent, const struct effect *effect)
@@ -241,7 +294,8 @@ void pods_try_waiting(struct agent *agent)
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     RB_FOREACH (pod, agent_pods, &agent->pods)
         if (!pod->in_runtime && pod->body.size_bytes > 0 && pod->retry_boot_ms <= now_boot_ms)
-            try_start(agent, pod);
+            enqueue(agent, pod);
+    start_queued(agent);
     flush(agent);
 }
 
@@ -427,6 +481,7 @@ int pods_open(struct agent *agent, struct error *error)
         .keep_volumes = stepfiles_keep,
         .keep_volumes_user = agent,
     };
+    TAILQ_INIT(&agent->start_queue);
     if (stepfiles_open(agent, error) < 0)
         return -1;
     agent->jobs = jobs_new(agent->loop, agent);

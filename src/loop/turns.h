@@ -20,6 +20,8 @@ struct turns {
 
 /* Before the loop runs. `prepare` is closed by the caller. */
 void turns_open(struct turns *turns, uv_loop_t *loop);
+/* Returns the CPU time that the calling thread has used. */
+uint64_t turns_cpu_us(void);
 /* Of the last 30 to 60 seconds. */
 uint64_t turns_longest_us(const struct turns *turns);
 uint64_t turns_longest_cpu_us(const struct turns *turns);
