@@ -58,8 +58,10 @@ static void keep_note(void *user, const char *text)
 static void *unpack(void *context)
 {
     struct unpacking *unpacking = context;
-    const struct tarball_target target = {
-        .path = unpacking->path, .all_links = true, .exact = true};
+    const struct tarball_target target = {.path = unpacking->path,
+                                          .all_links = true,
+                                          .exact = true,
+                                          .free_percent_min = VOLUME_FREE_PERCENT_MIN};
     const struct tarball_notes notes = {.user = unpacking, .say = keep_note};
     unpacking->result = tarball_unpack(unpacking->in_fd, &target, &notes, &unpacking->error);
     (void)close(unpacking->in_fd);

@@ -5,11 +5,17 @@
 #include <unistd.h>
 
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "base/memory.h"
 #include "place.h"
 
 #define COPY_BYTES ((size_t)64 << 10)
+/* Free space is checked after this many bytes of the stream. */
+#define CHECK_BYTES ((uint64_t)16 << 20)
+/* Holes arrive as zeros. With this factor a stream of them ends in the time that it takes to fill
+ * the disk a few times. */
+#define DISKS_MAX 8
 
 /* A directory that more may go into: its mode and time come last. */
 struct unfinished {
@@ -32,6 +38,7 @@ struct unpacker {
     struct tar_entry entry;
     char records[TAR_RECORDS_BYTES_MAX];
     size_t records_bytes;
+    uint64_t read_bytes, check_at_bytes; /* of the stream so far; when check_room looks next */
     char bytes[COPY_BYTES];
 };
 
@@ -58,6 +65,7 @@ static int cut_short(struct unpacker *unpacker)
 static int get(struct unpacker *unpacker, void *data, size_t size_bytes)
 {
     char *at = data;
+    unpacker->read_bytes += size_bytes;
     while (size_bytes > 0) {
         ssize_t count = read(unpacker->in_fd, at, size_bytes);
         if (count == 0)
@@ -96,12 +104,32 @@ static int put(struct unpacker *unpacker, int fd, size_t size_bytes)
     return 0;
 }
 
+/* Enforces tarball_target.free_percent_min. `left_bytes` of the current file are still to come. */
+static int check_room(struct unpacker *unpacker, uint64_t left_bytes)
+{
+    struct statvfs disk;
+    uint32_t percent = unpacker->target->free_percent_min;
+    if (percent == 0 || unpacker->read_bytes < unpacker->check_at_bytes ||
+        fstatvfs(unpacker->place.parent_fd, &disk) < 0)
+        return 0;
+    unpacker->check_at_bytes = unpacker->read_bytes + CHECK_BYTES;
+    if (disk.f_bavail < disk.f_blocks / 100 * percent)
+        return error_set(unpacker->error, ERROR_NO_SPACE,
+                         "it would leave less than %u%% of the disk free", percent);
+    if (disk.f_blocks > 0 &&
+        (unpacker->read_bytes + left_bytes) / DISKS_MAX > disk.f_blocks * disk.f_frsize)
+        return error_set(unpacker->error, ERROR_NO_SPACE,
+                         "its files, holes included, are more than %d times as large as the disk",
+                         DISKS_MAX);
+    return 0;
+}
+
 /* `fd` -1: nobody wants it. */
 static int copy(struct unpacker *unpacker, int fd)
 {
     for (uint64_t left = unpacker->entry.size_bytes; left > 0;) {
         size_t size_bytes = left < COPY_BYTES ? (size_t)left : COPY_BYTES;
-        if (get(unpacker, unpacker->bytes, size_bytes) < 0)
+        if (check_room(unpacker, left) < 0 || get(unpacker, unpacker->bytes, size_bytes) < 0)
             return -1;
         if (fd >= 0 && put(unpacker, fd, size_bytes) < 0)
             return error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);

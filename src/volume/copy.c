@@ -8,9 +8,6 @@
 #include "dirtree/dirtree.h"
 #include "volume/volume.h"
 
-/* With less than 10% free, a node ends pods (runtime/policy/evict.h). */
-#define FREE_PERCENT_MIN 12
-
 static int make_folder(const char *path)
 {
     return mkdir(path, 0700) < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -18,10 +15,10 @@ static int make_folder(const char *path)
 
 static int explain(int errnum, const char *name, struct error *error)
 {
-    return errnum == ENOSPC
-               ? error_set(error, ERROR_NO_SPACE,
-                           "its copy would leave less than %d%% of the disk free", FREE_PERCENT_MIN)
-               : error_set_errno(error, errnum, "copy to volume %s", name);
+    return errnum == ENOSPC ? error_set(error, ERROR_NO_SPACE,
+                                        "its copy would leave less than %d%% of the disk free",
+                                        VOLUME_FREE_PERCENT_MIN)
+                            : error_set_errno(error, errnum, "copy to volume %s", name);
 }
 
 static int copy(const char *from, const char *to, const char *name, const atomic_bool *cancelled,
@@ -32,7 +29,7 @@ static int copy(const char *from, const char *to, const char *name, const atomic
     struct dirtree_copying copying = {.from_fd = open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
                                       .to_fd = make_folder(to),
                                       .links_fd = make_folder(buf_text(&links)),
-                                      .free_percent_min = FREE_PERCENT_MIN,
+                                      .free_percent_min = VOLUME_FREE_PERCENT_MIN,
                                       .cancelled = cancelled};
     bool copied = copying.from_fd >= 0 && copying.to_fd >= 0 && copying.links_fd >= 0 &&
                   dirtree_copy(&copying) == 0;

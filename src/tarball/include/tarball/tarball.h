@@ -36,6 +36,10 @@ struct tarball_target {
     bool all_links;
     /* With owners, all mode bits and holes, for root: whatever cannot have them is a failure. */
     bool exact;
+    /* If not 0, unpacking stops with ERROR_NO_SPACE before less than this share of the disk is
+     * free. Hard links arrive as copies, so a small tree can become a huge one. It also stops if
+     * the files, holes included, are many times as long as the whole disk. */
+    uint32_t free_percent_min;
 };
 
 /* Reads a stream as tarball_pack() writes it. Nothing outside of the target is touched, whatever

@@ -27,6 +27,9 @@
 #define VOLUME_NAME_BYTES_MAX  256
 #define VOLUME_ABOUT_BYTES_MAX 4096
 #define VOLUME_TRASH_SECONDS   86400
+/* A copy or a move must leave this share of the disk free. Below 10%, a node evicts pods
+ * (runtime/policy/evict.h). */
+#define VOLUME_FREE_PERCENT_MIN 12
 
 /* Appends the path of the volume's data. False, and nothing appended: it is not there. Cheap. */
 bool volume_find(const char *data_dir, const char *name, struct buf *path);
