@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "build_internal.h"
 
@@ -43,7 +44,7 @@ static void add_image(struct cache *cache, const json_t *config, const json_t *m
             continue;
         if (comment != NULL && strncmp(comment, COMMENT, strlen(COMMENT)) == 0)
             add(cache, comment, entry, json_array_get(layers, layer),
-                json_string_value(json_array_get(diff_ids, layer)));
+                json_text(json_array_get(diff_ids, layer)));
         layer++;
     }
 }

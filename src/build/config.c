@@ -2,6 +2,7 @@
 
 #include "base/architecture.h"
 #include "base/buf.h"
+#include "base/jsontext.h"
 #include "build_internal.h"
 
 json_t *config_of_scratch(void)
@@ -55,8 +56,7 @@ const char *config_env(json_t *document, const char *name)
 {
     const json_t *env = json_object_get(config_of(document), "Env");
     long index = find_env(env, name);
-    return index < 0 ? NULL
-                     : json_string_value(json_array_get(env, (size_t)index)) + strlen(name) + 1;
+    return index < 0 ? NULL : json_text(json_array_get(env, (size_t)index)) + strlen(name) + 1;
 }
 
 void config_set_env(json_t *document, const char *name, const char *value)

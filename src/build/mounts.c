@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "apply.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "mounts.h"
@@ -92,7 +93,7 @@ static int open_cache(const struct build *build, const json_t *mount, char path[
                       struct error *error)
 {
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    const char *id = json_string_value(json_object_get(mount, "id"));
+    const char *id = json_text(json_object_get(mount, "id"));
     digest_of(id, strlen(id), digest);
     (void)snprintf(path, PATH_MAX, "%s/cache", build->work_dir);
     if (mkdir(path, 0700) < 0 && errno != EEXIST)
@@ -155,7 +156,7 @@ int mounts_make(const struct build *build, const json_t *wanted, struct mounts *
         char name[32];
         char path[PATH_MAX] = "";
         const json_t *mount = json_array_get(wanted, i);
-        bool is_cache = strcmp(json_string_value(json_object_get(mount, "type")), "cache") == 0;
+        bool is_cache = strcmp(json_text(json_object_get(mount, "type")), "cache") == 0;
         if (is_cache && open_cache(build, mount, path, error) < 0)
             return -1;
         (void)snprintf(name, sizeof(name), "mount-%zu", i);
@@ -168,9 +169,8 @@ int mounts_make(const struct build *build, const json_t *wanted, struct mounts *
             .host_path = is_cache ? mounts->paths[i] : NULL,
             .host_path_kind = RUNTIME_HOST_PATH_DIRECTORY,
         };
-        mounts->mounts[i] =
-            (struct runtime_mount){.volume = mounts->names[i],
-                                   .target = json_string_value(json_object_get(mount, "target"))};
+        mounts->mounts[i] = (struct runtime_mount){
+            .volume = mounts->names[i], .target = json_text(json_object_get(mount, "target"))};
     }
     return 0;
 }

@@ -1,6 +1,7 @@
 /* The whole file is understood, and what it needs is looked for, before anything runs. */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "build_internal.h"
 
@@ -81,7 +82,7 @@ static int check_platform(const struct scope *scope, const struct dockerfile_ins
         return 0;
     if (scope_expand(scope, flag, &platform, error) < 0)
         return -1;
-    const char *known = json_string_value(json_object_get(scope->arguments, "TARGETPLATFORM"));
+    const char *known = json_text(json_object_get(scope->arguments, "TARGETPLATFORM"));
     bool fits = strncmp(platform, known, strlen(known)) == 0;
     int result =
         fits ? 0

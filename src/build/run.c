@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #include "base/assert.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "build_internal.h"
 #include "mounts.h"
@@ -191,7 +192,7 @@ static void add_env(struct texts *texts, const json_t *env)
         json_t *name = json_stringn(text, (size_t)(equals - text));
         (void)json_array_append_new(texts->names, name);
         texts->env[texts->env_count++] =
-            (struct runtime_env){.name = json_string_value(name), .value = equals + 1};
+            (struct runtime_env){.name = json_text(name), .value = equals + 1};
     }
 }
 
@@ -207,7 +208,7 @@ static void make_texts(const struct step *step, const struct image_texts *folder
         .names = json_array(),
     };
     for (size_t i = 0; i < argv_count; i++)
-        texts->argv[i] = json_string_value(json_array_get(step->argv, i));
+        texts->argv[i] = json_text(json_array_get(step->argv, i));
     for (size_t i = 0; i < folders->count; i++)
         texts->layers[i] = folders->items[folders->count - 1 - i];
     add_env(texts, proxies);

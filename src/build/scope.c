@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "base/architecture.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "build_internal.h"
 #include "dockerfile/expand.h"
@@ -95,7 +96,7 @@ json_t *scope_env(const struct scope *scope)
     const char *name = NULL;
     json_t *value = NULL;
     json_t *env = json_array();
-    json_object_foreach(scope->arguments, name, value) add_env(env, name, json_string_value(value));
+    json_object_foreach(scope->arguments, name, value) add_env(env, name, json_text(value));
     (void)json_array_extend(env, json_object_get(config_of(scope->config), "Env"));
     return env;
 }
@@ -106,7 +107,7 @@ json_t *scope_proxies(const struct build *build)
     for (size_t i = 0; i < sizeof(proxies) / sizeof(proxies[0]); i++) {
         const json_t *value = json_object_get(build->arguments, proxies[i]);
         if (value != NULL)
-            add_env(env, proxies[i], json_string_value(value));
+            add_env(env, proxies[i], json_text(value));
     }
     return env;
 }

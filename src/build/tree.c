@@ -2,6 +2,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "build_internal.h"
 
@@ -55,7 +56,7 @@ void tree_begin_from_image(struct tree *tree, const struct base *base)
     tree->diff_ids = json_copy((json_t *)(uintptr_t)diff_ids);
     tree->history = history_of(base->config, json_array_size(diff_ids));
     for (size_t i = 0; i < json_array_size(diff_ids); i++)
-        extend_chain(tree, json_string_value(json_array_get(diff_ids, i)));
+        extend_chain(tree, json_text(json_array_get(diff_ids, i)));
     set_created(tree, json_object_get(base->config, "created"));
 }
 

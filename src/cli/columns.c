@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "resource.h"
 #include "spec/column.h"
 #include "spec/field.h"
@@ -45,7 +46,7 @@ static void add_labels(const struct columns *columns, const json_t *object, stru
     json_t *value = NULL;
     json_object_foreach(labels, name, value)
     {
-        buf_printf(&all, "%s%s=%s", all.size_bytes > 0 ? "," : "", name, json_string_value(value));
+        buf_printf(&all, "%s%s=%s", all.size_bytes > 0 ? "," : "", name, json_text(value));
     }
     table_cell(table, TONE_NONE, "%s", all.size_bytes > 0 ? buf_text(&all) : "<none>");
     buf_fini(&all);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "describe.h"
 #include "resource.h"
 #include "spec/field.h"
@@ -71,8 +72,7 @@ static void certificates(const struct describe *describe, const json_t *ingress)
         const json_t *item = json_array_get(list, i), *hosts = json_object_get(item, "hosts");
         struct buf text = BUF_INIT;
         for (size_t j = 0; j < json_array_size(hosts); j++)
-            buf_printf(&text, "%s%s", j > 0 ? ", " : "",
-                       json_string_value(json_array_get(hosts, j)));
+            buf_printf(&text, "%s%s", j > 0 ? ", " : "", json_text(json_array_get(hosts, j)));
         describe_format(&deeper, field_text(item, "secretName"), "%s",
                         text.size_bytes > 0 ? buf_text(&text) : "all hosts of the rules");
         buf_fini(&text);
@@ -83,7 +83,7 @@ static void problems(const struct describe *describe, const json_t *ingress)
 {
     const json_t *list = field_at(ingress, "status.shoal.problems");
     for (size_t i = 0; i < json_array_size(list); i++)
-        describe_line(describe, "Problem", json_string_value(json_array_get(list, i)));
+        describe_line(describe, "Problem", json_text(json_array_get(list, i)));
 }
 
 /* ---- versions: an Ingress and its canaries */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/jsontext.h"
 #include "describe.h"
 #include "resource.h"
 #include "spec/amount.h"
@@ -35,7 +36,7 @@ static void replicas(const struct describe *describe, const json_t *deployment)
 static void bound(const json_t *json, struct buf *text)
 {
     if (json_is_string(json))
-        buf_append_text(text, json_string_value(json));
+        buf_append_text(text, json_text(json));
     else
         buf_printf(text, "%lld", (long long)json_integer_value(json));
 }
@@ -289,7 +290,7 @@ int describe_secret(const struct describe *describe, const json_t *object, struc
     json_object_foreach(field_at(object, "data"), key, value)
     {
         struct buf data = BUF_INIT;
-        base64_decode(json_string_value(value), &data);
+        base64_decode(json_text(value), &data);
         describe_format(&deeper, key, "%zu bytes", data.size_bytes);
         buf_fini(&data);
     }

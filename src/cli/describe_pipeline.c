@@ -1,6 +1,7 @@
 /* describe pipelinerun */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "describe.h"
 #include "pipeline.h"
 #include "spec/column.h"
@@ -31,8 +32,8 @@ static void put_outputs(json_t *outputs, struct buf *text)
 {
     const char *name = NULL;
     json_t *value = NULL;
-    json_object_foreach(outputs, name, value) buf_printf(
-        text, "%s%s=%s", text->size_bytes > 0 ? " " : "", name, json_string_value(value));
+    json_object_foreach(outputs, name, value)
+        buf_printf(text, "%s%s=%s", text->size_bytes > 0 ? " " : "", name, json_text(value));
 }
 
 /* What it wrote, or why it did not succeed. */

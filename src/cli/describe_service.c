@@ -1,6 +1,7 @@
 /* describe service */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "describe.h"
 #include "resource.h"
 #include "spec/field.h"
@@ -31,7 +32,7 @@ static void ports(const struct describe *describe, const json_t *service)
         buf_printf(&text, "%s%s%lld/%s to port ", name, name[0] != '\0' ? ": " : "",
                    (long long)field_number(port, "port", 0), field_text(port, "protocol"));
         if (json_is_string(to))
-            buf_printf(&text, "%s of the pods", json_string_value(to));
+            buf_printf(&text, "%s of the pods", json_text(to));
         else
             buf_printf(&text, "%lld of the pods", (long long)json_integer_value(to));
         if (node_port != 0)

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/jsontext.h"
 #include "client.h"
 #include "images.h"
 #include "spec/amount.h"
@@ -75,7 +76,7 @@ static void say_loaded(struct upload *upload, const struct client_response *resp
     struct buf text = BUF_INIT;
     for (size_t i = 0; i < json_array_size(references); i++) {
         buf_append_text(&text, i > 0 ? ", " : "");
-        output_plain(&text, json_string_value(json_array_get(references, i)));
+        output_plain(&text, json_text(json_array_get(references, i)));
     }
     (void)fprintf(upload->cli->io.out, "%s: loaded %s on ", upload->name,
                   text.size_bytes > 0 ? buf_text(&text) : "an image without a name");

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "cli_internal.h"
 #include "client.h"
 #include "images.h"
@@ -104,7 +105,7 @@ static int remove_images(struct cli *cli, struct client *client, const char *ima
         const json_t *names = field_at(json, "references");
         int64_t freed_bytes = field_number(json, "freedBytes", 0);
         for (size_t i = 0; i < json_array_size(names); i++)
-            (void)fprintf(cli->io.out, "%s removed\n", json_string_value(json_array_get(names, i)));
+            (void)fprintf(cli->io.out, "%s removed\n", json_text(json_array_get(names, i)));
         (void)fprintf(cli->io.out, "%s freed on %s\n",
                       spec_amount_bytes(freed_bytes > 0 ? (uint64_t)freed_bytes : 0, freed),
                       field_text(json, "node"));

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/jsontext.h"
 #include "jsonpath_internal.h"
 
 /* ---- steps: each appends what it finds in `value` */
@@ -45,7 +46,7 @@ static void add_anywhere(json_t *value, json_t *found)
 static int compare(const json_t *a, const json_t *b)
 {
     if (json_is_string(a) && json_is_string(b))
-        return strcmp(json_string_value(a), json_string_value(b));
+        return strcmp(json_text(a), json_text(b));
     double left = json_number_value(a), right = json_number_value(b);
     return (left > right) - (left < right);
 }
@@ -146,7 +147,7 @@ json_t *jsonpath_find(const struct jsonpath *path, json_t *document)
 void jsonpath_print_value(const json_t *value, struct buf *out)
 {
     if (json_is_string(value)) {
-        buf_append_text(out, json_string_value(value));
+        buf_append_text(out, json_text(value));
         return;
     }
     char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS);

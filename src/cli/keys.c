@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "client.h"
 #include "output.h"
 #include "spec/field.h"
@@ -318,7 +319,7 @@ static void add_names(struct table *table, enum tone tone, const json_t *names)
     struct buf text = BUF_INIT;
     size_t count = json_array_size(names);
     for (size_t i = 0; i < count && i < 5; i++)
-        buf_printf(&text, "%s%s", i > 0 ? "," : "", json_string_value(json_array_get(names, i)));
+        buf_printf(&text, "%s%s", i > 0 ? "," : "", json_text(json_array_get(names, i)));
     if (count > 5)
         buf_printf(&text, ",+%zu", count - 5);
     table_cell(table, tone, "%s", count > 0 ? buf_text(&text) : "-");

@@ -1,6 +1,7 @@
 /* shoal lease list, shoal lease show, shoal lease reset: strong leases (proto/registers.md 5). */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "resource.h"
 #include "spec/field.h"
 #include "spec/when.h"
@@ -92,7 +93,7 @@ static void show_voters(struct cli *cli, const json_t *roster)
         return;
     for (size_t i = 0; i < count; i++) {
         buf_append_text(&text, i > 0 ? ", " : "");
-        output_plain(&text, json_string_value(json_array_get(voters, i)));
+        output_plain(&text, json_text(json_array_get(voters, i)));
     }
     (void)fprintf(cli->io.out, "\nVoters: %s (%zu of %zu must answer; epoch %lld%s)\n",
                   buf_text(&text), count / 2 + 1, count,

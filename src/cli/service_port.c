@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/jsontext.h"
 #include "spec/field.h"
 
 /* The number of the container port with this name; 0: there is none. */
@@ -44,10 +45,10 @@ int service_port_find(const json_t *service, const json_t *pod, uint16_t port, u
     /* Clients of a headless Service connect to its pods' addresses, and so to this very port. */
     if (target == NULL || strcmp(field_text(service, "spec.clusterIP"), "None") == 0)
         return 0;
-    *ret_port = json_is_string(target) ? find_named(pod, json_string_value(target))
+    *ret_port = json_is_string(target) ? find_named(pod, json_text(target))
                                        : (uint16_t)json_integer_value(target);
     if (*ret_port == 0)
         return error_set(error, ERROR_NOT_FOUND, "pod %s has no port called %s",
-                         field_text(pod, "metadata.name"), json_string_value(target));
+                         field_text(pod, "metadata.name"), json_text(target));
     return 0;
 }

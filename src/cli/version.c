@@ -1,4 +1,5 @@
 /* shoal version */
+#include "base/jsontext.h"
 #include "client.h"
 #include "output.h"
 
@@ -21,7 +22,7 @@ static int run_version(struct cli *cli, const struct cli_arguments *arguments)
         return CLI_OK;
     }
     struct buf version = BUF_INIT;
-    output_plain(&version, json_string_value(json_object_get(json, "shoalVersion")));
+    output_plain(&version, json_text(json_object_get(json, "shoalVersion")));
     (void)fprintf(cli->io.out, "agent: shoal %s\n", buf_text(&version));
     buf_fini(&version);
     json_decref(json);

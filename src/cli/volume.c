@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "output.h"
 #include "resource.h"
 #include "spec/amount.h"
@@ -157,7 +158,7 @@ static void put_users(struct table *table, const json_t *users)
 {
     struct buf text = BUF_INIT;
     for (size_t i = 0; i < json_array_size(users); i++)
-        buf_printf(&text, "%s%s", i > 0 ? "," : "", json_string_value(json_array_get(users, i)));
+        buf_printf(&text, "%s%s", i > 0 ? "," : "", json_text(json_array_get(users, i)));
     table_cell(table, TONE_NONE, "%s", text.size_bytes > 0 ? buf_text(&text) : "-");
     buf_fini(&text);
 }

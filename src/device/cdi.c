@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "base/podrules.h"
 #include "internal.h"
@@ -63,7 +64,7 @@ static bool has_option(const json_t *json, const char *wanted)
     json_t *option = NULL;
     json_array_foreach(json_object_get(json, "options"), index, option)
     {
-        if (json_is_string(option) && strcmp(json_string_value(option), wanted) == 0)
+        if (strcmp(json_text(option), wanted) == 0)
             return true;
     }
     return false;
@@ -99,7 +100,7 @@ static int add_mount(struct device_table *table, struct device_edits *edits, con
 static int add_variable(struct device_table *table, struct device_edits *edits, const json_t *json,
                         struct error *error)
 {
-    const char *text = json_is_string(json) ? json_string_value(json) : "";
+    const char *text = json_text(json);
     const char *equals = strchr(text, '=');
     if (equals == NULL || equals == text)
         return error_set(error, ERROR_INVALID, "the variable \"%s\" is not NAME=VALUE", text);

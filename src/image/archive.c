@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/jsontext.h"
 #include "image/digest.h"
 #include "image/make.h"
 
@@ -114,7 +115,7 @@ int image_archive_add_image(struct image_archive *archive, const json_t *config,
                      error) < 0)
         return -1;
     (void)snprintf(ret_id, IMAGE_DIGEST_BYTES_MAX, "%s",
-                   json_string_value(json_object_get(descriptor, "digest")));
+                   json_text(json_object_get(descriptor, "digest")));
     json_t *manifest = json_pack("{s:i, s:s, s:o, s:O}", "schemaVersion", 2, "mediaType",
                                  "application/vnd.oci.image.manifest.v1+json", "config", descriptor,
                                  "layers", layers);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "image/reference.h"
 #include "json.h"
@@ -121,8 +122,8 @@ static int parse_labels(const json_t *settings, struct image_config *config, str
         if (!json_is_string(value))
             return error_set(error, ERROR_CORRUPT, "a label is not a string");
         MEM_GROW(config->labels, config->labels_count, capacity);
-        config->labels[config->labels_count++] = (struct image_label){
-            .key = mem_strdup(key), .value = mem_strdup(json_string_value(value))};
+        config->labels[config->labels_count++] =
+            (struct image_label){.key = mem_strdup(key), .value = mem_strdup(json_text(value))};
     }
     if (config->labels_count > 1)
         qsort(config->labels, config->labels_count, sizeof(config->labels[0]), compare_labels);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "text.h"
 
 int json_check_values(const char *text, size_t size_bytes, struct error *error)
@@ -54,7 +55,7 @@ int json_get_text(const json_t *object, const char *key, const char **ret_text, 
     const json_t *value = member(object, key);
     if (value != NULL && !json_is_string(value))
         return wrong_type(key, "a string", error);
-    *ret_text = value == NULL ? "" : json_string_value(value);
+    *ret_text = json_text(value);
     return 0;
 }
 
@@ -98,7 +99,7 @@ int json_get_texts(const json_t *object, const char *key, struct image_texts *te
         const json_t *value = json_array_get(list, i);
         if (!json_is_string(value))
             return wrong_type(key, "a list of strings", error);
-        image_texts_add(texts, json_string_value(value));
+        image_texts_add(texts, json_text(value));
     }
     return 0;
 }

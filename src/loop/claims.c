@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "jobs.h"
 #include "spec/canonical.h"
@@ -32,7 +33,7 @@ static json_t *describe_nfs(const json_t *volume)
     struct buf options = BUF_INIT;
     buf_append_text(&options, field_true(volume, "spec.nfs.readOnly") ? "ro" : "rw");
     for (size_t i = 0; i < json_array_size(list); i++)
-        buf_printf(&options, ",%s", json_string_value(json_array_get(list, i)));
+        buf_printf(&options, ",%s", json_text(json_array_get(list, i)));
     json_t *json =
         json_pack("{s:O, s:O, s:s}", "server", field_at(volume, "spec.nfs.server"), "path",
                   field_at(volume, "spec.nfs.path"), "options", buf_text(&options));

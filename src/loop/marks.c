@@ -8,6 +8,7 @@
 
 #include "agent_internal.h"
 #include "base/architecture.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "devices.h"
 #include "spec/field.h"
@@ -67,7 +68,7 @@ static json_t *changed_labels(const struct agent *agent, const json_t *node)
     json_object_foreach(labels, name, value)
     {
         size_t at = find_label(first, count, name);
-        if (at == count || !is_text(first[at].value, json_string_value(value)))
+        if (at == count || !is_text(first[at].value, json_text(value)))
             (void)json_object_set(changes, name, value);
     }
     for (size_t i = 0; i < count; i++) {
@@ -92,8 +93,8 @@ void marks_fill(const struct agent *agent, struct marks *marks, struct wire_memb
         if (json_is_null(value) && at < count)
             marks->labels[at] = marks->labels[--count];
         else if (json_is_string(value) && at < WIRE_MEMBER_LABELS_COUNT_MAX) {
-            marks->labels[at] = (struct wire_pair){.name = text_bytes(name),
-                                                   .value = text_bytes(json_string_value(value))};
+            marks->labels[at] =
+                (struct wire_pair){.name = text_bytes(name), .value = text_bytes(json_text(value))};
             count += at == count;
         }
     }

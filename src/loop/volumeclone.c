@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "claims.h"
 #include "jobs.h"
@@ -228,7 +229,7 @@ static char *find_source(const struct agent *agent, const struct spec_key *claim
         binding.moving_to != 0)
         return NULL;
     json_t *data = claims_data(agent, &binding, error);
-    char *path = json_is_string(data) ? mem_strdup(json_string_value(data)) : NULL;
+    char *path = json_is_string(data) ? mem_strdup(json_text(data)) : NULL;
     json_decref(data);
     return path;
 }

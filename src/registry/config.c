@@ -232,14 +232,19 @@ void config_credentials(const struct config *config, const char *authority, cons
     credentials_add(ret_list, json_object_get(config->docker, "auths"), authority, repository);
 }
 
+static const char *file_or_null(const json_t *tls, const char *key)
+{
+    return json_string_value(json_object_get(tls, key));
+}
+
 struct http_tls_options config_tls(const struct config *config, const char *authority)
 {
     const json_t *entry = registry_find_host(json_object_get(config->root, "configs"), authority);
     const json_t *tls = json_object_get(entry, "tls");
     return (struct http_tls_options){
-        .ca_file = json_string_value(json_object_get(tls, "ca_file")),
-        .cert_file = json_string_value(json_object_get(tls, "cert_file")),
-        .key_file = json_string_value(json_object_get(tls, "key_file")),
+        .ca_file = file_or_null(tls, "ca_file"),
+        .cert_file = file_or_null(tls, "cert_file"),
+        .key_file = file_or_null(tls, "key_file"),
         .skip_verify = json_is_true(json_object_get(tls, "insecure_skip_verify")),
     };
 }

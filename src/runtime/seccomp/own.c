@@ -11,6 +11,7 @@
 #include <sys/utsname.h>
 
 #include "base/architecture.h"
+#include "base/jsontext.h"
 #include "program.h"
 
 #define ARGUMENTS_COUNT 6 /* of a system call */
@@ -72,7 +73,7 @@ static int check_texts(const struct compiler *compiler, const json_t *list, cons
 static bool has_text(const json_t *list, const char *text)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
-        if (strcmp(json_string_value(json_array_get(list, i)), text) == 0)
+        if (strcmp(json_text(json_array_get(list, i)), text) == 0)
             return true;
     return false;
 }
@@ -202,9 +203,9 @@ static int count_conditions(const struct compiler *compiler, json_t *object, con
     if (kernel != NULL && !json_is_string(kernel))
         return complain(compiler, "minKernel", "is not a text");
     for (size_t i = 0; i < json_array_size(caps); i++)
-        *ret_held += has_cap(compiler, json_string_value(json_array_get(caps, i)));
+        *ret_held += has_cap(compiler, json_text(json_array_get(caps, i)));
     *ret_held += json_array_size(arches) > 0 && has_text(arches, ARCHITECTURE);
-    *ret_held += kernel != NULL && is_newer(json_string_value(kernel));
+    *ret_held += kernel != NULL && is_newer(json_text(kernel));
     *ret_count = json_array_size(caps) + (json_array_size(arches) > 0) + (kernel != NULL);
     return 0;
 }
@@ -331,7 +332,7 @@ static int add_rule(struct compiler *compiler, json_t *object, const char *where
     if (has_name)
         return add_call(compiler, &rule, name, where);
     for (size_t i = 0; i < json_array_size(names); i++)
-        if (add_call(compiler, &rule, json_string_value(json_array_get(names, i)), where) < 0)
+        if (add_call(compiler, &rule, json_text(json_array_get(names, i)), where) < 0)
             return -1;
     return 0;
 }
@@ -360,7 +361,7 @@ static int check_flags(const struct compiler *compiler, const json_t *root)
     if (check_texts(compiler, flags, "flags") < 0)
         return -1;
     for (size_t i = 0; i < json_array_size(flags); i++) {
-        const char *flag = json_string_value(json_array_get(flags, i));
+        const char *flag = json_text(json_array_get(flags, i));
         if (strcmp(flag, "SECCOMP_FILTER_FLAG_TSYNC") != 0 &&
             strcmp(flag, "SECCOMP_FILTER_FLAG_SPEC_ALLOW") != 0)
             return error_set(compiler->error, ERROR_INVALID, "the flag \"%.60s\" is not offered",
