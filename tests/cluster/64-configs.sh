@@ -56,6 +56,7 @@ spec:
     metadata: {labels: {app: follower}}
     spec:
       terminationGracePeriodSeconds: 0
+      volumes: [{name: token, projected: {sources: [{serviceAccountToken: {path: token, audience: vault}}]}}] # not an object to follow
       containers:
       - name: main
         image: shoal.example/busybox:1

@@ -402,6 +402,27 @@ static const struct {
     {"\0\1\1\0\0\1\0\0\0\0\0\0\0\0\1\0\3", 17, DNS_CODE_REFUSED},           /* CHAOS */
 };
 
+/* The name of each record is a pointer to that of the one before. */
+START_TEST(follows_a_limited_chain_of_pointers)
+{
+    const uint8_t count = (uint8_t)(127 + _i),
+                  head[] = {0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, count, 0, 0, 1, 0, 1};
+    struct buf packet = BUF_INIT;
+    struct dns_query query;
+    bool answer;
+    buf_append(&packet, head, sizeof(head));
+    for (size_t i = 0, to = DNS_HEADER_BYTES; i < count; i++) {
+        const uint8_t record[12] = {(uint8_t)(0xc0 | to >> 8), (uint8_t)to};
+        to = packet.size_bytes;
+        buf_append(&packet, record, sizeof(record));
+    }
+    ck_assert_int_eq(
+        dns_query_read((struct bytes){packet.data, packet.size_bytes}, &query, &answer),
+        _i == 0 ? DNS_CODE_OK : DNS_CODE_MALFORMED);
+    buf_fini(&packet);
+}
+END_TEST
+
 START_TEST(refuses_what_is_no_question)
 {
     struct dns_query query;
@@ -428,6 +449,7 @@ int main(void)
     TCase *tcase = tcase_create("resolve");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, answers_from_the_zone, 0, COUNT(questions));
+    tcase_add_loop_test(tcase, follows_a_limited_chain_of_pointers, 0, 2);
     tcase_add_loop_test(tcase, follows_a_plan, 0, COUNT(followed));
     tcase_add_loop_test(tcase, refuses_what_is_no_question, 0, COUNT(malformed));
     tcase_add_test(tcase, an_alias_of_itself_ends);

@@ -226,6 +226,27 @@ START_TEST(wrong_documents_with_right_digests_are_refused)
 }
 END_TEST
 
+START_TEST(a_configuration_with_too_many_values_is_not_parsed)
+{
+    struct image_store *store = fixture_store();
+    struct parcel parcel = {.count = 0};
+    struct buf settings = BUF_INIT;
+    buf_append_text(&settings, "{\"unknown\":[{}");
+    for (int i = 0; i < 40000; i++)
+        buf_append_text(&settings, ",{}");
+    buf_append_text(&settings, "]}");
+    const struct recipe recipe = {
+        .settings = buf_text(&settings), .layers = &layer, .layers_count = 1};
+    (void)oci_layout(&parcel, &recipe);
+    struct buf tar = parcel_tar(&parcel);
+    expect_refused(store, &tar, ERROR_LIMIT, "more than 65536 values");
+    parcel_fini(&parcel);
+    buf_fini(&tar);
+    buf_fini(&settings);
+    image_store_close(store);
+}
+END_TEST
+
 START_TEST(a_layer_that_lies_about_its_diff_id_is_refused_also_when_stored)
 {
     /* The right blob digest, but the configuration belongs to another layer. */
@@ -410,6 +431,7 @@ int main(void)
     tcase_add_test(cases, wrong_documents_with_right_digests_are_refused);
     tcase_add_test(cases, a_layer_that_lies_about_its_diff_id_is_refused_also_when_stored);
     tcase_add_test(cases, hostile_names_in_the_outer_archive_stay_names);
+    tcase_add_test(cases, a_configuration_with_too_many_values_is_not_parsed);
     tcase_add_test(cases, links_in_a_circle_end);
     tcase_add_test(cases, nested_indexes_end);
     tcase_add_test(cases, limits_of_the_archive_hold);

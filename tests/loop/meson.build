@@ -7,3 +7,9 @@ test('loop/ranking', executable('test_loop_ranking', 'test_ranking.c',
   include_directories: loop_test_inc, dependencies: loop_test_deps), suite: 'unit', timeout: 60)
 test('loop/edge', executable('test_loop_edge', 'test_edge.c',
   include_directories: loop_test_inc, dependencies: [loop_test_deps, api_dep, edge_dep, dns_dep, service_values_dep]), suite: 'unit', timeout: 60)
+foreach name : ['limits', 'walkers']
+  test('loop/' + name, executable('test_loop_' + name, 'test_' + name + '.c', c_args: gnu_source,
+    include_directories: [loop_test_inc, include_directories('../../src/build')],
+    dependencies: [loop_test_deps, api_dep, build_dep, dirtree_dep, disk_dep, dockerfile_dep, net_dep, podnet_dep, seal_dep, tarball_dep]),
+    suite: 'unit', timeout: 120)
+endforeach

@@ -11,6 +11,7 @@
 
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "runtime/root.h"
@@ -129,6 +130,28 @@ START_TEST(no_link_is_followed_where_none_may_be)
 }
 END_TEST
 
+static const char *swap_for; /* NULL: new directories stay */
+
+/* Replaces the C library's, to act as a container that swaps a new directory for a link. */
+int mkdirat(int dir_fd, const char *name, mode_t mode)
+{
+    int result = (int)syscall(SYS_mkdirat, dir_fd, name, mode);
+    if (result == 0 && swap_for != NULL)
+        ck_assert(unlinkat(dir_fd, name, AT_REMOVEDIR) == 0 &&
+                  symlinkat(swap_for, dir_fd, name) == 0);
+    return result;
+}
+
+START_TEST(the_mode_of_a_new_directory_never_goes_through_a_link)
+{
+    struct stat status;
+    swap_for = dir; /* by its path on the host, with mode 0700 */
+    ck_assert_int_lt(root_make_dir(root_fd, "sub", 0777), 0);
+    ck_assert_int_eq(stat(dir, &status), 0);
+    ck_assert_int_eq(status.st_mode & 07777, 0700);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("runtime_root");
@@ -139,6 +162,7 @@ int main(void)
     tcase_add_loop_test(tcase, links_to_what_is_missing_are_followed, 0,
                         sizeof(ways) / sizeof(ways[0]));
     tcase_add_test(tcase, no_link_is_followed_where_none_may_be);
+    tcase_add_test(tcase, the_mode_of_a_new_directory_never_goes_through_a_link);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -127,6 +127,38 @@ START_TEST(a_folder_that_an_image_does_not_have_is_said)
 }
 END_TEST
 
+static bool has_no_sandbox(struct rig *the_rig, void *user)
+{
+    (void)user;
+    const struct rig_pod *pod = rig_pod(the_rig, 1);
+    return strstr(pod->status.message, "too many layers") != NULL;
+}
+
+/* The pod fits its file on the disk, but not one message to the keeper. */
+START_TEST(too_many_layers_in_all_volumes_fail_the_pod)
+{
+    static struct runtime_volume volumes[POD_VOLUMES_MAX];
+    static char names[POD_VOLUMES_MAX][16], layer[100];
+    const char *many[RUNTIME_LAYERS_MAX];
+    struct rig_spec spec;
+    snprintf(layer, sizeof(layer), "/%090d", 0);
+    for (size_t i = 0; i < RUNTIME_LAYERS_MAX; i++)
+        many[i] = layer;
+    for (size_t i = 0; i < POD_VOLUMES_MAX; i++) {
+        snprintf(names[i], sizeof(names[i]), "v%zu", i);
+        volumes[i] = (struct runtime_volume){.name = names[i],
+                                             .kind = RUNTIME_VOLUME_IMAGE,
+                                             .layers = many,
+                                             .layers_count = RUNTIME_LAYERS_MAX};
+    }
+    rig_script(&rig, &spec, 1, "true");
+    spec.pod.volumes = volumes;
+    spec.pod.volumes_count = POD_VOLUMES_MAX;
+    rig_start(&rig, &spec);
+    rig_wait(&rig, has_no_sandbox, NULL, "the failure");
+}
+END_TEST
+
 /* ---- mounts that others see */
 
 static char shared_dir[256];
@@ -341,6 +373,7 @@ static Suite *suite(void)
     tcase_add_loop_test(c, a_pod_sees_the_files_of_an_image, 0, 4);
     tcase_add_test(c, a_later_start_has_them_too);
     tcase_add_test(c, a_folder_that_an_image_does_not_have_is_said);
+    tcase_add_test(c, too_many_layers_in_all_volumes_fail_the_pod);
     tcase_add_test(c, the_node_sees_what_a_driver_mounts);
     tcase_add_test(c, a_volume_may_enclose_the_container);
     tcase_add_test(c, a_mount_that_is_not_shared_is_said);

@@ -1,0 +1,44 @@
+/* Cutting and repairing text that a container wrote. */
+#include <check.h>
+#include <stdio.h>
+
+#include "base/utf8.h"
+
+static const struct {
+    const char *text;
+    size_t size_bytes_max, prefix_bytes;
+    const char *repaired;
+} rows[] = {
+    {"", 4, 0, ""},
+    {"abcdef", 4, 4, "abcdef"},
+    {"a\xe2\x82\xac", 4, 4, "a\xe2\x82\xac"},
+    {"a\xe2\x82\xac", 3, 1, "a\xe2\x82\xac"}, /* never in the middle of a character */
+    {"\x80\x80\x80", 2, 0, "???"},
+    {"caf\xe9 \xc3\xa9", 9, 3, "caf? \xc3\xa9"}, /* Latin-1 */
+    {"a\xe2\x82", 9, 1, "a??"},
+    {"\xc0\xafx\xed\xa0\x80", 9, 0, "??x???"}, /* an overlong form and a surrogate */
+};
+
+START_TEST(text_is_cut_or_repaired)
+{
+    char text[16];
+    ck_assert_uint_eq(utf8_prefix(rows[_i].text, rows[_i].size_bytes_max).size_bytes,
+                      rows[_i].prefix_bytes);
+    (void)snprintf(text, sizeof(text), "%s", rows[_i].text);
+    utf8_repair(text);
+    ck_assert_str_eq(text, rows[_i].repaired);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("base/utf8");
+    TCase *tcase = tcase_create("utf8");
+    tcase_add_loop_test(tcase, text_is_cut_or_repaired, 0, sizeof(rows) / sizeof(rows[0]));
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
