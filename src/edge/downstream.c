@@ -189,6 +189,8 @@ void downstream_take_request(struct downstream *client)
         buf_consume(&client->input, 2);
     if (client->input.size_bytes == 0)
         return;
+    if (stream_is_full(client->stream))
+        return; /* the client has to read its responses first; on_drained continues */
     if (begins_h2(client)) {
         if (client->input.size_bytes >= H2_PREFACE_BYTES)
             h2_open(client);
@@ -201,6 +203,7 @@ void downstream_take_request(struct downstream *client)
     if (verdict != HTTP_COMPLETE)
         return;
     set_idle(client, false);
+    stream_note_progress(client->connection);
     struct buf normal = BUF_INIT;
     struct bytes target = routes_normalize(head.target, &normal);
     const struct route *route = routes_find(http->routes, http->found_count, head.host, target);
@@ -208,12 +211,21 @@ void downstream_take_request(struct downstream *client)
     buf_fini(&normal);
     struct buf input = client->input; /* the head points into it */
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
-    buf_append(&client->input, input.data + head.size_bytes, input.size_bytes - head.size_bytes);
+    if (input.size_bytes > head.size_bytes)
+        buf_append(&client->input, input.data + head.size_bytes,
+                   input.size_bytes - head.size_bytes);
     if (route != NULL)
         follow_route(client, route, &head);
     else
         downstream_answer(client, 404, "No Ingress has a route for this host and path.");
     buf_fini(&input);
+}
+
+void downstream_resume(struct downstream *client)
+{
+    if (!client->request_body.done || client->state == CLIENT_TUNNEL ||
+        client->input.size_bytes <= CLIENT_INPUT_BYTES_MAX / 2)
+        stream_resume(client->stream);
 }
 
 void downstream_next(struct downstream *client)
@@ -225,18 +237,26 @@ void downstream_next(struct downstream *client)
     client->state = CLIENT_HEAD;
     set_idle(client, true);
     client->deadline_ms = now_ms(client) + (client->input.size_bytes > 0 ? HEAD_MS : IDLE_MS);
-    stream_resume(client->stream);
+    buf_fini(&client->sent);
+    buf_fini(&client->response);
+    downstream_resume(client);
     if (client->input.size_bytes > 0)
         downstream_ready(client);
 }
 
 /* ---- the connection */
 
-static void keep(struct downstream *client, struct bytes data)
+/* Returns false if the client has sent too far ahead and was freed. */
+static bool keep(struct downstream *client, struct bytes data)
 {
     buf_append(&client->input, data.data, data.size_bytes);
+    if (client->input.overflowed) {
+        downstream_free(client);
+        return false;
+    }
     if (client->input.size_bytes > CLIENT_INPUT_BYTES_MAX / 2)
         stream_pause(client->stream);
+    return true;
 }
 
 static void on_received(void *user, struct bytes data)
@@ -246,16 +266,15 @@ static void on_received(void *user, struct bytes data)
     case CLIENT_HEAD:
         if (client->input.size_bytes == 0)
             client->deadline_ms = now_ms(client) + HEAD_MS;
-        buf_append(&client->input, data.data, data.size_bytes);
-        if (!client->is_ready)
+        if (keep(client, data) && !client->is_ready)
             downstream_take_request(client);
         return;
     case CLIENT_CONNECT:
-        keep(client, data);
+        (void)keep(client, data);
         return;
     case CLIENT_EXCHANGE:
         if (client->request_body.done)
-            keep(client, data);
+            (void)keep(client, data);
         else
             exchange_send(client, data);
         return;
@@ -267,7 +286,14 @@ static void on_received(void *user, struct bytes data)
 
 static void on_drained(void *user)
 {
-    exchange_drained(user);
+    struct downstream *client = user;
+    stream_note_progress(client->connection);
+    if (client->state != CLIENT_HEAD) {
+        exchange_drained(client);
+    } else if (client->input.size_bytes > 0) {
+        client->deadline_ms = now_ms(client) + HEAD_MS;
+        downstream_ready(client);
+    }
 }
 
 static void on_ended(void *user)
@@ -316,10 +342,12 @@ void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
     if (http->clients_count >= http->clients_max && TAILQ_EMPTY(&http->idle))
         h2_close_idle(http);
     struct downstream *client = downstream_begin(http, stream, secure, address);
-    if (client != NULL)
-        set_idle(client, true);
-    else
+    if (client == NULL) {
         stream_close(stream);
+        return;
+    }
+    client->connection = stream;
+    set_idle(client, true);
 }
 
 static bool is_late(const struct downstream *client, uint64_t time_ms)

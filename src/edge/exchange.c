@@ -21,6 +21,8 @@
 #define BODY_BYTES_PER_SECOND_MIN 500
 /* Of a request, to be sent to another pod. */
 #define SENT_BYTES_MAX ((size_t)64 << 10)
+/* An HTTP/2 client has many responses under way, so each is read one frame at a time. */
+#define H2_READ_BYTES ((size_t)16 << 10)
 
 static uint64_t now_ms(const struct downstream *client)
 {
@@ -109,16 +111,27 @@ static void send_input(struct downstream *client)
     buf_fini(&input);
 }
 
+/* Frees the copy of the request once it can be neither retried nor mirrored. */
+static void forget_sent(struct downstream *client)
+{
+    if (client->shadow != NULL || (client->safe && !client->responded))
+        return;
+    client->sent_is_whole = false;
+    buf_fini(&client->sent);
+}
+
 static void send_request(struct downstream *client)
 {
     static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
     client->state = CLIENT_EXCHANGE;
     renew_deadline(client);
     stream_write(client->upstream, (struct bytes){client->sent.data, client->sent.size_bytes});
+    forget_sent(client);
+    stream_limit_reads(client->upstream, client->stream != client->connection ? H2_READ_BYTES : 0);
     if (client->expects_continue)
         stream_write(client->stream, (struct bytes){(const uint8_t *)go_on, sizeof(go_on) - 1});
     client->expects_continue = false;
-    stream_resume(client->stream);
+    downstream_resume(client);
     if (!client->request_body.done && client->input.size_bytes > 0)
         send_input(client);
 }
@@ -202,8 +215,10 @@ void exchange_send(struct downstream *client, struct bytes data)
         renew_deadline(client);
         remember(client, (struct bytes){data.data, size_bytes});
         /* The client's next request. */
-        buf_append(&client->input, data.data + size_bytes, data.size_bytes - size_bytes);
+        if (data.size_bytes > size_bytes)
+            buf_append(&client->input, data.data + size_bytes, data.size_bytes - size_bytes);
     }
+    stream_note_progress(client->connection);
     stream_write(client->upstream, (struct bytes){data.data, size_bytes});
     if (stream_is_full(client->upstream))
         stream_pause(client->stream);
@@ -211,8 +226,7 @@ void exchange_send(struct downstream *client, struct bytes data)
 
 static void on_drained(void *user)
 {
-    struct downstream *client = user;
-    stream_resume(client->stream);
+    downstream_resume(user);
 }
 
 void exchange_drained(struct downstream *client)
@@ -228,6 +242,7 @@ void exchange_drained(struct downstream *client)
 
 static void pass_on(struct downstream *client, struct bytes data)
 {
+    stream_note_progress(client->connection);
     stream_write(client->stream, data);
     if (stream_is_full(client->stream))
         stream_pause(client->upstream);
@@ -289,6 +304,7 @@ static void take_response(struct downstream *client)
     if (!read_response(client, &head))
         return;
     client->responded = true;
+    forget_sent(client);
     client->status = head.status;
     client->pod_closes = head.closes;
     client->closes = client->closes || client->http->stopping || !client->request_body.done ||

@@ -12,13 +12,20 @@
 /* Of a request's body, before the pod has taken it. */
 #define WINDOW_BYTES 65535
 /* Of an answer, before the pod is told to wait. */
-#define OUT_BYTES_MAX ((size_t)64 << 10)
+#define OUT_BYTES_MAX ((size_t)8 << 10)
+/* The decoded heads of all open requests of a connection: 8 KiB each. More requests are refused,
+ * which tells the client to retry them (CVE-2016-6581). */
+#define HEADS_BYTES_MAX ((size_t)1 << 20)
+/* What nghttp2 allocates for a session, with full HPACK tables, and for a stream. */
+#define SESSION_BYTES ((size_t)48 << 10)
+#define STREAM_BYTES  512
+#define FRAME_BYTES   192 /* and for a frame that waits to be sent */
 /* Between requests, as in downstream.c. */
 #define IDLE_MS 75000
 /* A finished answer that the client does not take is dropped after this. */
 #define UNREAD_MS 30000
 /* Requests that a client may take back at once, and then a second: more is a rapid reset
- * (CVE-2023-44487). */
+ * (CVE-2023-44487). The same limit holds for resets that the client provokes (CVE-2025-8671). */
 #define RESETS_BURST      1000
 #define RESETS_PER_SECOND 33
 /* Frames over which a head may be spread (CVE-2024-28182). */
@@ -39,7 +46,8 @@ struct request {
     struct buf waiting; /* of the body */
 
     /* To it: */
-    struct buf answer; /* the head, until it is whole */
+    struct buf answer;   /* the head, until it is whole */
+    size_t answer_bytes; /* of the head, of which nghttp2 may hold a copy */
     struct http_framing body;
     bool answered, ended, was_full;
     struct buf out, trailers;
@@ -53,6 +61,7 @@ struct h2 {
     nghttp2_session *session;
     uv_timer_t later; /* to deliver what waits */
     struct request_list requests;
+    size_t heads_bytes, provoked_count;
     bool secure, receiving, sending;
     char address[46];
     uint64_t idle_since_ms;
@@ -75,10 +84,22 @@ static void request_free(struct request *request)
                                &request->answer,  &request->out,    &request->trailers};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         buf_fini(all[i]);
+    h2->heads_bytes -= request->head_bytes;
     LIST_REMOVE(request, entry);
     mem_free(request);
     if (LIST_EMPTY(&h2->requests))
         h2->idle_since_ms = now_ms(h2);
+}
+
+static size_t request_bytes(const struct request *request)
+{
+    const struct buf *const all[] = {&request->method,  &request->target, &request->host,
+                                     &request->cookies, &request->fields, &request->waiting,
+                                     &request->answer,  &request->out,    &request->trailers};
+    size_t size_bytes = sizeof(*request) + STREAM_BYTES + request->answer_bytes;
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+        size_bytes += all[i]->capacity_bytes;
+    return size_bytes;
 }
 
 static void on_timer_closed(uv_handle_t *handle)
@@ -150,6 +171,9 @@ static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, siz
     if (count > 0)
         memcpy(data, request->out.data, count);
     buf_consume(&request->out, count);
+    if (request->out.size_bytes == 0)
+        buf_fini(&request->out);
+    request->answer_bytes = 0;
     request->moved_ms = now_ms(request->h2);
     if (request->ended && request->out.size_bytes == 0) {
         *ret_flags |= NGHTTP2_DATA_FLAG_EOF;
@@ -176,6 +200,7 @@ static void submit(struct request *request, const struct http_head *head)
     h2_add_head(&fields, head);
     http_framing_init(&request->body, head);
     request->answered = true;
+    request->answer_bytes = head->size_bytes;
     request->ended = request->body.done;
     (void)nghttp2_submit_response(request->h2->session, request->id, fields.all, fields.count,
                                   request->ended ? NULL : &provider);
@@ -314,12 +339,14 @@ static void on_later(uv_timer_t *timer)
     struct request *request, *next;
     h2->receiving = true; /* one of them may end, but none is freed */
     LIST_FOREACH (request, &h2->requests, entry)
-        if (!request->paused)
+        if (!request->paused && !request->gone)
             deliver_waiting(request);
-    h2->receiving = false;
     LIST_FOREACH_SAFE(request, &h2->requests, entry, next)
-    if (request->gone && request->stream == NULL)
-        request_free(request);
+    {
+        if (request->gone && request->stream != NULL)
+            stream_part_ended(request->stream); /* frees the request */
+    }
+    h2->receiving = false;
     flush(h2);
 }
 
@@ -353,11 +380,18 @@ static void begin(struct request *request, bool has_body)
     struct buf head = BUF_INIT;
     request->all_came = !has_body;
     request->stream = stream_new_part(h2->http->loop, &part, request);
-    if (!downstream_begin(h2->http, request->stream, h2->secure, h2->address)) {
+    struct downstream *client =
+        downstream_begin(h2->http, request->stream, h2->secure, h2->address);
+    if (client == NULL) {
         stream_close(request->stream);
         return;
     }
+    client->connection = h2->stream;
     put_head(request, has_body, &head);
+    buf_fini(&request->target);
+    buf_fini(&request->host);
+    buf_fini(&request->cookies);
+    buf_fini(&request->fields);
     stream_part_received(request->stream, (struct bytes){head.data, head.size_bytes});
     buf_fini(&head);
 }
@@ -370,6 +404,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0;
     struct request *request = MEM_NEW(struct request);
+    stream_note_traffic(sizeof(*request) + STREAM_BYTES);
     request->h2 = h2;
     request->id = frame->hd.stream_id;
     LIST_INSERT_HEAD(&h2->requests, request, entry);
@@ -404,12 +439,18 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
                      void *user)
 {
     struct request *request = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+    struct h2 *h2 = user;
+    size_t field_bytes = name_bytes + value_bytes + 4;
     (void)flags;
-    (void)user;
     if (request == NULL || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0; /* trailers */
-    request->head_bytes += name_bytes + value_bytes + 4;
-    if (request->head_bytes > HTTP_HEAD_BYTES_MAX)
+    stream_note_traffic(field_bytes);
+    request->head_bytes += field_bytes;
+    h2->heads_bytes += field_bytes;
+    if (h2->heads_bytes > HEADS_BYTES_MAX)
+        (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, request->id,
+                                        NGHTTP2_REFUSED_STREAM);
+    if (request->head_bytes > HTTP_HEAD_BYTES_MAX || h2->heads_bytes > HEADS_BYTES_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     take_field(request, (struct bytes){name, name_bytes}, (struct bytes){value, value_bytes});
     return 0;
@@ -451,14 +492,17 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
 {
     struct h2 *h2 = user;
     struct request *request = nghttp2_session_get_stream_user_data(session, id);
-    (void)code;
     if (request == NULL)
         return 0;
     request->gone = true;
-    if (request->stream == NULL)
+    if (request->stream == NULL) {
         request_free(request);
-    else if (h2->receiving) /* the client has taken it back */
+    } else if (h2->receiving) { /* the client has taken it back */
         stream_part_ended(request->stream);
+    } else if (code != NGHTTP2_NO_ERROR) { /* nghttp2 has reset it for a fault of the client */
+        h2->provoked_count++;
+        (void)uv_timer_start(&h2->later, on_later, 0, 0);
+    }
     return 0; /* else downstream.c lets go of it in a moment */
 }
 
@@ -489,7 +533,7 @@ static void on_received(void *user, struct bytes data)
     h2->receiving = true;
     ssize_t taken_bytes = nghttp2_session_mem_recv(h2->session, data.data, data.size_bytes);
     h2->receiving = false;
-    if (taken_bytes < 0)
+    if (taken_bytes < 0 || h2->provoked_count > RESETS_BURST)
         end(h2);
     else
         (void)go_on(h2);
@@ -543,6 +587,7 @@ void h2_open(struct downstream *client)
     memcpy(h2->address, client->address, sizeof(h2->address));
     h2->idle_since_ms = now_ms(h2);
     h2->session = session_new(h2);
+    stream_note_traffic(SESSION_BYTES);
     ASSERT(uv_timer_init(h2->http->loop, &h2->later) == 0);
     h2->later.data = h2;
     LIST_INIT(&h2->requests);
@@ -568,6 +613,8 @@ static void stop(struct h2 *h2)
 static void check_time(struct h2 *h2, uint64_t time_ms)
 {
     struct request *request;
+    h2->provoked_count -=
+        h2->provoked_count < RESETS_PER_SECOND ? h2->provoked_count : RESETS_PER_SECOND;
     LIST_FOREACH (request, &h2->requests, entry)
         if (request->stream == NULL && !request->gone && time_ms > request->moved_ms + UNREAD_MS)
             (void)nghttp2_submit_rst_stream(h2->session, NGHTTP2_FLAG_NONE, request->id,
@@ -583,6 +630,19 @@ void h2_check_time(struct http *http)
     struct h2 *h2, *next;
     LIST_FOREACH_SAFE(h2, &http->h2s, entry, next)
     check_time(h2, uv_now(http->loop));
+}
+
+void h2_measure(struct http *http)
+{
+    const struct h2 *h2;
+    const struct request *request;
+    LIST_FOREACH (h2, &http->h2s, entry) {
+        size_t *bytes = stream_usage(h2->stream)->bytes;
+        bytes[BUDGET_STATE] += sizeof(*h2) + SESSION_BYTES;
+        bytes[BUDGET_BUFFERS] += nghttp2_session_get_outbound_queue_size(h2->session) * FRAME_BYTES;
+        LIST_FOREACH (request, &h2->requests, entry)
+            bytes[BUDGET_BUFFERS] += request_bytes(request);
+    }
 }
 
 void h2_close_idle(struct http *http)

@@ -19,6 +19,8 @@ void h2_check_time(struct http *http);
 /* Closes up to two connections without requests: room for a new one and its request.
  * O(connections). */
 void h2_close_idle(struct http *http);
+/* Adds what each connection holds to its stream_usage. */
+void h2_measure(struct http *http);
 /* New requests are to go elsewhere; those that are under way are answered. */
 void h2_stop(struct http *http);
 

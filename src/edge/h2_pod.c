@@ -12,7 +12,9 @@
 #include "proxy/framing.h"
 
 /* Of a request's body, before the client is told to wait. */
-#define OUT_BYTES_MAX ((size_t)64 << 10)
+#define OUT_BYTES_MAX ((size_t)16 << 10)
+/* Canceled calls whose frames the pod does not take. Beyond this its connection is closed. */
+#define CANCELED_BYTES_MAX ((size_t)1 << 20)
 
 struct call {
     LIST_ENTRY(call) entry;
@@ -24,6 +26,7 @@ struct call {
 
     /* To the pod: */
     struct buf head;
+    size_t head_bytes; /* of the copy that nghttp2 may hold */
     struct http_framing body;
     bool ended, was_full;
     struct buf out;
@@ -47,6 +50,7 @@ struct h2_pod {
 };
 
 static void on_later(uv_timer_t *timer);
+static void on_ended(void *user);
 
 static void soon(struct h2_pod *pod)
 {
@@ -96,6 +100,7 @@ static void close_pod(struct h2_pod *pod)
 {
     retire(pod);
     stream_close(pod->stream);
+    pod->stream = NULL;
     if (!uv_is_closing((uv_handle_t *)&pod->later))
         uv_close((uv_handle_t *)&pod->later, on_timer_closed);
 }
@@ -130,6 +135,8 @@ static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, siz
     if (count > 0)
         memcpy(data, call->out.data, count);
     buf_consume(&call->out, count);
+    if (call->out.size_bytes == 0)
+        buf_fini(&call->out);
     if (call->ended && call->out.size_bytes == 0)
         *ret_flags |= NGHTTP2_DATA_FLAG_EOF;
     if (call->was_full && call->out.size_bytes < OUT_BYTES_MAX / 2) {
@@ -152,6 +159,7 @@ static void submit(struct call *call, const struct http_head *head)
     h2_add_head(&fields, head);
     http_framing_init(&call->body, head);
     call->ended = call->body.done;
+    call->head_bytes = head->size_bytes;
     call->id = nghttp2_submit_request(call->pod->session, NULL, fields.all, fields.count,
                                       call->ended ? NULL : &provider, call);
     if (call->id < 0) { /* no more on this connection */
@@ -224,12 +232,29 @@ static void on_close(void *user)
     soon(pod); /* it may have been the last */
 }
 
+static size_t buffered_bytes(const void *user)
+{
+    const struct call *call = user;
+    return sizeof(*call) + call->head_bytes + call->head.capacity_bytes + call->out.capacity_bytes +
+           call->fields.capacity_bytes + call->waiting.capacity_bytes;
+}
+
+static size_t canceled_bytes(const struct h2_pod *pod)
+{
+    const struct call *call;
+    size_t size_bytes = 0;
+    LIST_FOREACH (call, &pod->calls, entry)
+        size_bytes += call->stream == NULL ? buffered_bytes(call) : 0;
+    return size_bytes;
+}
+
 static const struct stream_part part = {.write = on_write,
                                         .is_full = is_full,
                                         .pause = on_pause,
                                         .resume = on_resume,
                                         .finish = on_close,
-                                        .close = on_close};
+                                        .close = on_close,
+                                        .buffered_bytes = buffered_bytes};
 
 /* ---- from the pod */
 
@@ -274,7 +299,10 @@ static void on_later(uv_timer_t *timer)
         }
     }
     flush(pod);
-    close_if_unused(pod);
+    if (canceled_bytes(pod) > CANCELED_BYTES_MAX)
+        on_ended(pod);
+    else
+        close_if_unused(pod);
 }
 
 static struct call *call_of(nghttp2_session *session, int32_t id)
@@ -408,6 +436,8 @@ static void on_ended(void *user)
     struct call *call, *next;
     retire(pod);
     pod->connected = false;
+    stream_close(pod->stream); /* nghttp2 must not see the calls again that are freed here */
+    pod->stream = NULL;
     LIST_FOREACH_SAFE(call, &pod->calls, entry, next)
     {
         call->gone = true; /* on_later tells it */

@@ -10,7 +10,7 @@
 #define SWEEP_MS 1000
 /* Descriptors for everything else; each client may need a second one for its pod. */
 #define FILES_KEPT 256
-/* Limits memory where descriptors do not: a client can make the process hold some 100 KB. */
+/* Keeps the sweep short. Memory has its own budget (shed.c). */
 #define CLIENTS_MAX 32768
 
 /* ---- clients whose next request has come already */
@@ -53,6 +53,7 @@ static void on_sweep(uv_timer_t *timer)
     downstream_check_time(client, uv_now(http->loop));
     h2_check_time(http);
     backends_sweep(http->backends);
+    shed_connections(http);
 }
 
 /* ---- the doors */
@@ -112,6 +113,7 @@ void http_start(struct http *http)
     if (http->started)
         return;
     http->started = true;
+    shed_connections(http);
     if (http->has_plain)
         ASSERT(uv_listen((uv_stream_t *)&http->plain, BACKLOG, on_plain) == 0);
     if (http->has_secure)

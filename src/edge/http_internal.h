@@ -47,6 +47,7 @@ struct downstream {
     LIST_ENTRY(downstream) entry;
     struct http *http;
     struct stream *stream;
+    struct stream *connection; /* `stream`, or the one it is a part of; NULL: a mirrored request */
     enum client_state state;
     TAILQ_ENTRY(downstream) in_ready;
     bool is_ready;
@@ -97,7 +98,9 @@ struct http {
     struct certificates *certificates;
     struct clients clients;
     struct h2_list h2s; /* connections of HTTP/2; each of their requests is a client, too */
-    size_t clients_count, clients_max, mirrors_count;
+    size_t clients_count, clients_max, mirrors_count, mirrors_bytes;
+    size_t shed_count; /* connections closed since the last log line */
+    uint64_t next_log_ms;
     uint32_t requests_count;
     uint64_t seed, ids_count; /* of request ids */
     struct route_sets *sets;
@@ -118,6 +121,10 @@ void target_count(struct target *target, unsigned status, uint64_t duration_ms);
 void downstream_ready(struct downstream *client);
 void downstream_unready(struct downstream *client);
 
+/* shed.c: closes the connections that exceed the memory budget. `context` is the struct http. Call
+ * it only from the top of the loop. */
+void shed_connections(void *context);
+
 /* downstream.c */
 /* Takes a request off the input, if it is whole. */
 void downstream_take_request(struct downstream *client);
@@ -127,6 +134,8 @@ struct downstream *downstream_begin(struct http *http, struct stream *stream, bo
                                     const char *address);
 /* The next request's number; not 0, which is none (proxy/balance.h). */
 uint32_t downstream_number(struct http *http);
+/* Reads from the client again, unless it has sent too far ahead. */
+void downstream_resume(struct downstream *client);
 /* Ends what is too slow. */
 void downstream_check_time(struct downstream *client, uint64_t now_ms);
 /* An answer of our own to the request under way, which has none yet. */

@@ -1,9 +1,16 @@
 /* Copies of requests for a version whose answers nobody gets. Each is a client of its own, with a
  * stream that drops what is written to it. */
+#include "base/memory.h"
 #include "http_internal.h"
 
 /* At once, each with at most 64 KB: a version that is too slow for all copies gets fewer. */
-#define MIRRORS_MAX 256
+#define MIRRORS_MAX       256
+#define MIRRORS_BYTES_MAX ((size_t)4 << 20)
+
+struct mirror {
+    struct http *http;
+    size_t size_bytes; /* of the request */
+};
 
 static void drop(void *user, struct bytes data)
 {
@@ -24,8 +31,10 @@ static void ignore(void *user)
 
 static void on_end(void *user)
 {
-    struct http *http = user;
-    http->mirrors_count--;
+    struct mirror *mirror = user;
+    mirror->http->mirrors_count--;
+    mirror->http->mirrors_bytes -= mirror->size_bytes;
+    mem_free(mirror);
 }
 
 static const struct stream_part part = {.write = drop,
@@ -38,9 +47,13 @@ static const struct stream_part part = {.write = drop,
 void mirror_request(const struct downstream *client, struct target *version)
 {
     struct http *http = client->http;
-    if (http->mirrors_count >= MIRRORS_MAX || http->stopping)
+    if (http->mirrors_count >= MIRRORS_MAX || http->stopping ||
+        http->mirrors_bytes + client->sent.size_bytes > MIRRORS_BYTES_MAX)
         return;
-    struct stream *stream = stream_new_part(http->loop, &part, http);
+    struct mirror *mirror = MEM_NEW(struct mirror);
+    *mirror = (struct mirror){http, client->sent.size_bytes};
+    struct stream *stream = stream_new_part(http->loop, &part, mirror);
+    http->mirrors_bytes += mirror->size_bytes;
     http->mirrors_count++;
     struct downstream *copy = downstream_begin(http, stream, client->secure, client->address);
     if (copy == NULL) {

@@ -14,8 +14,11 @@
 #define IDLE_MS     10000
 /* Queries are small; whoever sends a larger one gets no answer. */
 #define QUERY_BYTES_MAX 4096
-/* Replies that a client does not read. */
-#define UNREAD_BYTES_MAX ((size_t)256 << 10)
+/* Replies that clients do not read: four of the largest for one client, and 8 MiB for all. */
+#define UNREAD_BYTES_MAX       ((size_t)256 << 10)
+#define TOTAL_UNREAD_BYTES_MAX ((size_t)8 << 20)
+/* What the kernel holds for each of them, instead of megabytes. */
+#define KERNEL_BYTES (32 << 10)
 
 struct names_client {
     TAILQ_ENTRY(names_client) entry; /* the last heard of last */
@@ -24,7 +27,7 @@ struct names_client {
     uint64_t heard_ms;
     size_t references; /* the connection, and queries that wait */
     bool closed;
-    size_t input_bytes;
+    size_t unread_bytes, input_bytes;
     uint8_t input[2 + QUERY_BYTES_MAX];
 };
 
@@ -35,13 +38,14 @@ struct names_tcp {
     uv_tcp_t listener;
     uv_timer_t sweep;
     struct client_queue clients;
-    size_t clients_count;
+    size_t clients_count, unread_bytes; /* of the open connections */
     names_query_fn *on_query;
     void *context;
 };
 
 struct write {
     uv_write_t request;
+    size_t size_bytes; /* of this allocation */
     uint8_t data[];
 };
 
@@ -68,31 +72,68 @@ static void close_client(struct names_client *client)
     client->closed = true;
     TAILQ_REMOVE(&client->tcp->clients, client, entry);
     client->tcp->clients_count--;
+    client->tcp->unread_bytes -= client->unread_bytes;
     uv_close((uv_handle_t *)&client->stream, on_closed);
 }
 
 static void on_written(uv_write_t *request, int status)
 {
+    struct names_client *client = request->handle->data;
+    struct write *write = request->data;
     (void)status; /* a broken connection shows when reading */
-    mem_free(request->data);
+    if (!client->closed) {
+        client->unread_bytes -= write->size_bytes;
+        client->tcp->unread_bytes -= write->size_bytes;
+    }
+    mem_free(write);
+}
+
+/* The reset makes the kernel drop its buffers too. */
+static void reset_client(struct names_client *client)
+{
+    static const struct linger reset = {.l_onoff = 1};
+    int fd;
+    if (uv_fileno((uv_handle_t *)&client->stream, &fd) == 0)
+        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+    close_client(client);
+}
+
+static void reset_slowest(struct names_tcp *tcp)
+{
+    struct names_client *client, *slowest = TAILQ_FIRST(&tcp->clients);
+    TAILQ_FOREACH (client, &tcp->clients, entry)
+        if (client->unread_bytes > slowest->unread_bytes)
+            slowest = client;
+    reset_client(slowest);
 }
 
 void names_tcp_reply(struct names_client *client, struct bytes packet)
 {
+    struct names_tcp *tcp = client->tcp;
+    uv_stream_t *stream = (uv_stream_t *)&client->stream;
+    if (client->unread_bytes > UNREAD_BYTES_MAX)
+        reset_client(client);
+    while (tcp->unread_bytes > TOTAL_UNREAD_BYTES_MAX)
+        reset_slowest(tcp);
     if (client->closed)
         return;
-    if (uv_stream_get_write_queue_size((uv_stream_t *)&client->stream) > UNREAD_BYTES_MAX) {
-        close_client(client);
-        return;
-    }
-    struct write *write = mem_alloc(1, sizeof(*write) + 2 + packet.size_bytes);
+    size_t size_bytes = 2 + packet.size_bytes;
+    struct write *write = mem_alloc(1, sizeof(*write) + size_bytes);
     write->request.data = write;
+    write->size_bytes = sizeof(*write) + size_bytes;
     write->data[0] = (uint8_t)(packet.size_bytes >> 8);
     write->data[1] = (uint8_t)packet.size_bytes;
     memcpy(write->data + 2, packet.data, packet.size_bytes);
-    uv_buf_t buffer = uv_buf_init((char *)write->data, (unsigned)(2 + packet.size_bytes));
-    if (uv_write(&write->request, (uv_stream_t *)&client->stream, &buffer, 1, on_written) < 0)
+    uv_buf_t buffer = uv_buf_init((char *)write->data, (unsigned)size_bytes);
+    int sent = uv_try_write(stream, &buffer, 1);
+    size_t sent_bytes = sent > 0 ? (size_t)sent : 0;
+    buffer = uv_buf_init((char *)write->data + sent_bytes, (unsigned)(size_bytes - sent_bytes));
+    if (buffer.len == 0 || uv_write(&write->request, stream, &buffer, 1, on_written) < 0) {
         mem_free(write);
+        return;
+    }
+    client->unread_bytes += write->size_bytes;
+    tcp->unread_bytes += write->size_bytes;
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
@@ -180,6 +221,8 @@ struct names_tcp *names_tcp_new(uv_loop_t *loop, int fd, names_query_fn *on_quer
     ASSERT(uv_tcp_init(loop, &tcp->listener) == 0 && uv_timer_init(loop, &tcp->sweep) == 0);
     tcp->listener.data = tcp->sweep.data = tcp;
     ASSERT(uv_tcp_open(&tcp->listener, fd) == 0);
+    int kernel_bytes = KERNEL_BYTES; /* connections inherit it */
+    (void)uv_send_buffer_size((uv_handle_t *)&tcp->listener, &kernel_bytes);
     ASSERT(uv_listen((uv_stream_t *)&tcp->listener, BACKLOG, on_connection) == 0);
     return tcp;
 }

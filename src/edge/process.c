@@ -14,6 +14,7 @@
 #include "sandbox.h"
 #include "stream.h"
 #include "table.h"
+#include "tls_memory.h"
 
 /* Where the keeper puts the sockets (src/runtime/keeper/edge.c); a file that is no socket stands
  * for one that is not there. */
@@ -175,6 +176,7 @@ int edge_main(void)
         (void)fprintf(stderr, "edge: %s\n", error.message);
         return 1;
     }
+    tls_memory_init();
     open_edge(&edge, files_max);
     (void)uv_run(&edge.loop, UV_RUN_DEFAULT);
     return 0;

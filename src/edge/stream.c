@@ -6,14 +6,25 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <bsd/sys/queue.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/memory.h"
+#include "tls_memory.h"
 
-#define READ_BYTES ((size_t)64 << 10)
-#define FULL_BYTES ((size_t)256 << 10)
+#define READ_BYTES         ((size_t)64 << 10)
+#define THRIFTY_READ_BYTES ((size_t)8 << 10)
+/* The kernel's buffer keeps the link busy, so the proxy needs next to none of its own. */
+#define FULL_BYTES ((size_t)4 << 10)
+/* Limits what the kernel holds beyond the bytes in flight (TCP_NOTSENT_LOWAT). */
+#define KERNEL_UNSENT_BYTES (256 << 10)
+/* An established TLS session takes less than this. Anything more counts as buffers. */
+#define TLS_STATE_BYTES ((size_t)20 << 10)
+/* A memory BIO never shrinks, so one that has carried more than this is replaced. */
+#define BIO_KEPT_BYTES 2048
 /* How long one that has been finished waits for the other end to close. */
 #define LINGER_MS 3000
 /* How long it waits before that for a slow reader to take what was written. Such streams no longer
@@ -33,8 +44,14 @@ struct stream {
     struct stream_events events;
     const struct stream_part *part; /* NULL: a connection; else `tcp` is not used */
     void *part_user;
-    SSL *ssl; /* NULL: none */
-    size_t unsent_bytes;
+    SSL *ssl;          /* NULL: none */
+    int64_t tls_bytes; /* that OpenSSL allocated for it */
+    size_t unsent_bytes, writes_count, read_bytes_max;
+    /* Of an accepted stream: */
+    bool accepted;
+    LIST_ENTRY(stream) entry;
+    uint64_t progress_ms, address_hash;
+    struct budget_usage *usage;
     bool was_full, paused, finishing, closed;
 };
 
@@ -49,6 +66,15 @@ struct write {
 static char read_bytes[READ_BYTES];
 
 static size_t sending_count; /* streams with unsent bytes */
+
+static LIST_HEAD(, stream) accepted;
+static size_t accepted_count;
+static bool is_thrifty;
+static struct {
+    size_t left_bytes;
+    void (*due)(void *context); /* NULL: nobody waits */
+    void *context;
+} traffic;
 
 size_t stream_sending_count(void)
 {
@@ -69,6 +95,10 @@ void stream_close(struct stream *stream)
     if (stream == NULL || stream->closed)
         return;
     stream->closed = true;
+    if (stream->accepted) {
+        LIST_REMOVE(stream, entry);
+        accepted_count--;
+    }
     uv_close((uv_handle_t *)&stream->linger, on_closed);
     if (stream->part != NULL)
         stream->part->close(stream->part_user);
@@ -83,6 +113,7 @@ static void on_written(uv_write_t *request, int status)
     struct write *write = request->data;
     struct stream *stream = write->stream;
     stream->unsent_bytes -= write->size_bytes;
+    stream->writes_count--;
     sending_count -= stream->unsent_bytes == 0;
     mem_free(write);
     if (stream->closed)
@@ -117,7 +148,25 @@ static void send_raw(struct stream *stream, const uint8_t *data, size_t size_byt
     }
     sending_count += stream->unsent_bytes == 0;
     stream->unsent_bytes += size_bytes;
+    stream->writes_count++;
+    stream_note_traffic(sizeof(*write) + size_bytes);
     stream->was_full = stream->was_full || stream_is_full(stream);
+}
+
+static BIO *bio_new(void)
+{
+    BIO *bio = BIO_new(BIO_s_mem());
+    ASSERT(bio != NULL);
+    return bio;
+}
+
+/* Charges the stream with what OpenSSL has allocated since it held `before_bytes`. */
+static void charge_tls(struct stream *stream, int64_t before_bytes)
+{
+    int64_t grown_bytes = tls_memory_bytes() - before_bytes;
+    stream->tls_bytes += grown_bytes;
+    if (grown_bytes > 0)
+        stream_note_traffic((size_t)grown_bytes);
 }
 
 /* What TLS has made of it. */
@@ -129,6 +178,8 @@ static void flush_tls(struct stream *stream)
     if (size_bytes > 0)
         send_raw(stream, (const uint8_t *)data, (size_t)size_bytes);
     (void)BIO_reset(out);
+    if (size_bytes > BIO_KEPT_BYTES)
+        SSL_set0_wbio(stream->ssl, bio_new());
 }
 
 void stream_write(struct stream *stream, struct bytes data)
@@ -144,9 +195,11 @@ void stream_write(struct stream *stream, struct bytes data)
         return;
     }
     size_t written_bytes;
+    int64_t before_bytes = tls_memory_bytes();
     ERR_clear_error();
     (void)SSL_write_ex(stream->ssl, data.data, data.size_bytes, &written_bytes);
     flush_tls(stream);
+    charge_tls(stream, before_bytes);
 }
 
 bool stream_is_full(const struct stream *stream)
@@ -165,9 +218,12 @@ static void on_linger(uv_timer_t *timer)
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
-    (void)handle;
+    const struct stream *stream = handle->data;
+    size_t size_bytes = stream->read_bytes_max > 0 ? stream->read_bytes_max : READ_BYTES;
     (void)suggested_bytes;
-    *ret_buffer = uv_buf_init(read_bytes, sizeof(read_bytes));
+    if (is_thrifty && size_bytes > THRIFTY_READ_BYTES)
+        size_bytes = THRIFTY_READ_BYTES;
+    *ret_buffer = uv_buf_init(read_bytes, (unsigned)size_bytes);
 }
 
 static void tell_end(struct stream *stream)
@@ -180,6 +236,7 @@ static void tell_end(struct stream *stream)
 
 static void tell_data(struct stream *stream, const void *data, size_t size_bytes)
 {
+    stream_note_traffic(size_bytes);
     if (stream->events.received != NULL)
         stream->events.received(stream->events.user, (struct bytes){data, size_bytes});
 }
@@ -188,16 +245,21 @@ static void receive_tls(struct stream *stream, const char *data, size_t size_byt
 {
     static uint8_t plain[16 << 10]; /* a record's worth (RFC 8446 5.1) */
     size_t plain_bytes = 0;
-    int result;
+    int64_t before_bytes = tls_memory_bytes();
     ERR_clear_error();
     (void)BIO_write(SSL_get_rbio(stream->ssl), data, (int)size_bytes);
-    while (!stream->closed &&
-           (result = SSL_read_ex(stream->ssl, plain, sizeof(plain), &plain_bytes)) == 1)
+    while (SSL_read_ex(stream->ssl, plain, sizeof(plain), &plain_bytes) == 1) {
+        charge_tls(stream, before_bytes);
         tell_data(stream, plain, plain_bytes);
-    if (stream->closed)
-        return;
+        if (stream->closed)
+            return;
+        before_bytes = tls_memory_bytes();
+    }
     int reason = SSL_get_error(stream->ssl, 0);
     flush_tls(stream); /* the handshake's words, or why it has failed */
+    if (size_bytes > BIO_KEPT_BYTES && BIO_ctrl_pending(SSL_get_rbio(stream->ssl)) == 0)
+        SSL_set0_rbio(stream->ssl, bio_new());
+    charge_tls(stream, before_bytes);
     if (reason != SSL_ERROR_WANT_READ && reason != SSL_ERROR_WANT_WRITE)
         tell_end(stream);
 }
@@ -214,6 +276,11 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
         receive_tls(stream, buffer->base, (size_t)count);
     } else {
         tell_data(stream, buffer->base, (size_t)count);
+    }
+    void (*due)(void *context) = traffic.due;
+    if (due != NULL && traffic.left_bytes == 0) {
+        traffic.due = NULL;
+        due(traffic.context);
     }
 }
 
@@ -291,13 +358,27 @@ static struct stream *stream_new(uv_loop_t *loop, SSL *ssl, const struct stream_
 static void set_options(struct stream *stream)
 {
     static const int interval_s = KEEPALIVE_INTERVAL_S, unheard_ms = UNHEARD_MS;
+    static const int unsent_bytes = KERNEL_UNSENT_BYTES;
     int fd;
     (void)uv_tcp_nodelay(&stream->tcp, 1);
     (void)uv_tcp_keepalive(&stream->tcp, 1, KEEPALIVE_S);
     if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unheard_ms, sizeof(unheard_ms));
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof(unsent_bytes));
     }
+}
+
+/* An IPv6 client has a whole /64 to itself. */
+static uint64_t hash_peer(const struct stream *stream)
+{
+    struct sockaddr_storage address = {0};
+    const struct in6_addr *v6 = &((struct sockaddr_in6 *)&address)->sin6_addr;
+    int size_bytes = sizeof(address);
+    (void)uv_tcp_getpeername(&stream->tcp, (struct sockaddr *)&address, &size_bytes);
+    if (address.ss_family == AF_INET6)
+        return hash64(v6, IN6_IS_ADDR_V4MAPPED(v6) ? 16 : 8, 0);
+    return hash64(&((struct sockaddr_in *)&address)->sin_addr, 4, 0);
 }
 
 struct stream *stream_accept(uv_stream_t *listener, SSL *ssl, const struct stream_events *events)
@@ -305,12 +386,18 @@ struct stream *stream_accept(uv_stream_t *listener, SSL *ssl, const struct strea
     struct stream *stream = stream_new(listener->loop, ssl, events);
     if (ssl != NULL) {
         SSL_set_accept_state(ssl);
-        SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+        SSL_set_bio(ssl, bio_new(), bio_new());
+        stream->tls_bytes = TLS_STATE_BYTES / 2; /* SSL_new has allocated about this much */
     }
     if (uv_accept(listener, (uv_stream_t *)&stream->tcp) < 0) {
         stream_close(stream);
         return NULL;
     }
+    stream->accepted = true;
+    stream->address_hash = hash_peer(stream);
+    stream_note_progress(stream);
+    LIST_INSERT_HEAD(&accepted, stream, entry);
+    accepted_count++;
     set_options(stream);
     ASSERT(uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) == 0);
     return stream;
@@ -385,6 +472,95 @@ void stream_part_ended(struct stream *stream)
 {
     if (!stream->closed)
         tell_end(stream);
+}
+
+/* ---- memory */
+
+static size_t tls_state_bytes(const struct stream *stream)
+{
+    size_t size_bytes = stream->tls_bytes > 0 ? (size_t)stream->tls_bytes : 0;
+    return size_bytes < TLS_STATE_BYTES ? size_bytes : TLS_STATE_BYTES;
+}
+
+size_t stream_buffered_bytes(const struct stream *stream)
+{
+    if (stream->part != NULL)
+        return !stream->closed && stream->part->buffered_bytes != NULL
+                   ? stream->part->buffered_bytes(stream->part_user)
+                   : 0;
+    size_t tls_bytes = stream->tls_bytes > 0 ? (size_t)stream->tls_bytes : 0;
+    return stream->unsent_bytes + stream->writes_count * sizeof(struct write) + tls_bytes -
+           tls_state_bytes(stream);
+}
+
+void stream_limit_reads(struct stream *stream, size_t size_bytes)
+{
+    ASSERT(size_bytes <= READ_BYTES);
+    stream->read_bytes_max = size_bytes;
+}
+
+void stream_set_thrifty(bool thrifty)
+{
+    is_thrifty = thrifty;
+}
+
+void stream_note_progress(struct stream *stream)
+{
+    if (stream != NULL)
+        stream->progress_ms = uv_now(stream->linger.loop);
+}
+
+void stream_after_traffic(size_t size_bytes, void (*due)(void *context), void *context)
+{
+    traffic.left_bytes = size_bytes;
+    traffic.due = due;
+    traffic.context = context;
+}
+
+void stream_note_traffic(size_t size_bytes)
+{
+    traffic.left_bytes -= size_bytes < traffic.left_bytes ? size_bytes : traffic.left_bytes;
+}
+
+struct budget_usage *stream_measure_begin(size_t *ret_count)
+{
+    struct budget_usage *usages = MEM_NEW_ARRAY(struct budget_usage, accepted_count);
+    struct stream *stream;
+    size_t count = 0;
+    LIST_FOREACH (stream, &accepted, entry) {
+        stream->usage = &usages[count++];
+        *stream->usage = (struct budget_usage){
+            .bytes = {[BUDGET_BUFFERS] = stream_buffered_bytes(stream),
+                      [BUDGET_STATE] = sizeof(*stream) + tls_state_bytes(stream)},
+            .stalled_ms = uv_now(stream->linger.loop) - stream->progress_ms,
+            .address_hash = stream->address_hash,
+            .connection = stream};
+    }
+    *ret_count = count;
+    return usages;
+}
+
+struct budget_usage *stream_usage(const struct stream *stream)
+{
+    ASSERT(stream->accepted && !stream->closed);
+    return stream->usage;
+}
+
+/* The reset makes the kernel drop its buffers too. */
+void stream_abort(struct stream *stream)
+{
+    static const struct linger reset = {.l_onoff = 1};
+    int fd;
+    if (stream->closed)
+        return;
+    if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
+        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+    tell_end(stream);
+    /* The stream itself is freed only after this turn of the loop, which may read much more. */
+    if (stream->closed) {
+        SSL_free(stream->ssl);
+        stream->ssl = NULL;
+    }
 }
 
 void stream_peer(const struct stream *stream, char text[static 46])

@@ -13,6 +13,7 @@
 #include <uv.h>
 
 #include "base/buf.h"
+#include "proxy/budget.h"
 
 struct stream;
 typedef struct ssl_st SSL;
@@ -34,7 +35,7 @@ struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
 void stream_set_events(struct stream *stream, const struct stream_events *events);
 
 void stream_write(struct stream *stream, struct bytes data);
-/* More than a good share of memory waits to be sent. */
+/* Returns true if output waits because the other end is slow. */
 bool stream_is_full(const struct stream *stream);
 /* Returns how many streams of this process have output that the kernel has not taken yet. */
 size_t stream_sending_count(void);
@@ -56,6 +57,7 @@ struct stream_part {
     void (*resume)(void *user);
     void (*finish)(void *user);
     void (*close)(void *user);
+    size_t (*buffered_bytes)(const void *user); /* NULL: none */
 };
 /* Without events until stream_set_events. */
 struct stream *stream_new_part(uv_loop_t *loop, const struct stream_part *part, void *user);
@@ -63,6 +65,27 @@ void stream_part_connected(struct stream *stream);
 void stream_part_received(struct stream *stream, struct bytes data);
 void stream_part_drained(struct stream *stream);
 void stream_part_ended(struct stream *stream);
+
+/* ---- memory (shed.c) */
+
+/* Returns the bytes of buffers that the stream holds. */
+size_t stream_buffered_bytes(const struct stream *stream);
+/* Limits each read from this stream to `size_bytes`; 0: the default. */
+void stream_limit_reads(struct stream *stream, size_t size_bytes);
+/* While set, all streams read in small pieces. */
+void stream_set_thrifty(bool thrifty);
+/* Notes that an accepted stream has moved a part of a request or response. NULL is fine. */
+void stream_note_progress(struct stream *stream);
+/* Calls `due` once, between two reads, when streams have carried `size_bytes` more. */
+void stream_after_traffic(size_t size_bytes, void (*due)(void *context), void *context);
+/* Counts bytes as traffic that no stream carried, such as decompressed headers. */
+void stream_note_traffic(size_t size_bytes);
+/* Returns what each open stream from stream_accept holds itself, as an array that the caller
+ * frees. Until the array is reordered, stream_usage returns a stream's element to add to. */
+struct budget_usage *stream_measure_begin(size_t *ret_count);
+struct budget_usage *stream_usage(const struct stream *stream);
+/* Ends an accepted stream as if it had failed. Unlike the other functions, it calls `ended`. */
+void stream_abort(struct stream *stream);
 
 /* "192.0.2.1", "2001:db8::1". */
 void stream_peer(const struct stream *stream, char text[static 46]);

@@ -53,6 +53,20 @@ def certificate(key, chain, private_key, *hosts, order=0):
     return frame(CERTIFICATE, key.encode(), struct.pack(">Q", order) + b"".join(map(text, (chain, private_key, *hosts))))
 
 
+def frame2(kind, flags, stream, payload=b""):
+    """Of HTTP/2."""
+    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
+
+
+def make_certificate(name):
+    """Its chain and its key."""
+    with tempfile.TemporaryDirectory() as folder:
+        chain, key = (pathlib.Path(folder) / end for end in ("chain", "key"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+                        "-subj", f"/CN={name}", "-out", chain, "-keyout", key], check=True, capture_output=True)
+        return chain.read_text(), key.read_text()
+
+
 def counts(edge):
     """The next report: {routes: numbers}."""
     found = {}

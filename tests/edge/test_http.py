@@ -5,7 +5,6 @@ import collections
 import contextlib
 import http.client
 import http.server
-import pathlib
 import resource
 import select
 import socket
@@ -18,7 +17,7 @@ import threading
 import time
 import unittest
 
-from rig import BEGIN, DOMAIN, END, Edge, backend, certificate, counts, frame, routes, text
+from rig import BEGIN, DOMAIN, END, Edge, backend, certificate, counts, frame, frame2, make_certificate, routes, text
 
 EXE = sys.argv.pop(1)
 
@@ -105,11 +104,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.close_connection = True
 
 
-def frame2(kind, flags, stream, payload=b""):
-    """Of HTTP/2."""
-    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
-
-
 class Grpc(socketserver.ThreadingTCPServer):
     """Speaks HTTP/2 alone. Answers a call when all of it has come with its size, and says by trailers that it went well."""
 
@@ -142,15 +136,6 @@ class GrpcHandler(socketserver.StreamRequestHandler):
             if kind in (0, 1) and flags & 1:
                 self.wfile.write(frame2(1, 4, stream, b"\x88") + frame2(0, 0, stream, str(sizes[stream]).encode()) +
                                  frame2(1, 5, stream, b"\0\x0bgrpc-status\x010"))
-
-
-def make_certificate(name):
-    """Its chain and its key."""
-    with tempfile.TemporaryDirectory() as folder:
-        chain, key = (pathlib.Path(folder) / end for end in ("chain", "key"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                        "-subj", f"/CN={name}", "-out", chain, "-keyout", key], check=True, capture_output=True)
-        return chain.read_text(), key.read_text()
 
 
 class Http(unittest.TestCase):

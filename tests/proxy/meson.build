@@ -1,2 +1,4 @@
 test('proxy', executable('test_proxy', 'test_proxy.c', dependencies: [proxy_dep, check_dep], c_args: gnu_source),
   suite: 'unit')
+test('proxy-budget', executable('test_proxy_budget', 'test_budget.c', dependencies: [proxy_dep, check_dep], c_args: gnu_source),
+  suite: 'unit')
