@@ -1,0 +1,92 @@
+#include "proxy/anon_pool.h"
+
+#include <arpa/inet.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+
+/* One host can usually choose any address in its /64 (RFC 4291 2.5.1). */
+#define IPV6_PREFIX_BYTES 8
+
+void anon_pool_init(struct anon_pool *pool, size_t weight_max, uint64_t seed)
+{
+    *pool = (struct anon_pool){.weight_max = weight_max, .seed = seed};
+    TAILQ_INIT(&pool->members);
+}
+
+static void add_weight(struct anon_pool *pool, struct anon_pool_member *member)
+{
+    member->weight++;
+    pool->buckets[member->bucket]++;
+    pool->weight++;
+}
+
+void anon_pool_add(struct anon_pool *pool, struct anon_pool_member *member, const char *address,
+                   uint64_t now_ms)
+{
+    uint8_t ip[16];
+    uint64_t hash = inet_pton(AF_INET6, address, ip) == 1
+                        ? hash64(ip, IPV6_PREFIX_BYTES, pool->seed)
+                        : hash64(address, strlen(address), pool->seed);
+    *member = (struct anon_pool_member){.since_ms = now_ms,
+                                        .bucket = (uint16_t)(hash % ANON_POOL_BUCKETS_COUNT)};
+    TAILQ_INSERT_TAIL(&pool->members, member, entry);
+    pool->count++;
+    add_weight(pool, member);
+}
+
+void anon_pool_charge(struct anon_pool *pool, struct anon_pool_member *member)
+{
+    if (member->weight > 0 && member->weight < ANON_POOL_MEMBER_WEIGHT_MAX)
+        add_weight(pool, member);
+}
+
+void anon_pool_remove(struct anon_pool *pool, struct anon_pool_member *member)
+{
+    if (member->weight == 0)
+        return;
+    ASSERT(pool->count > 0 && pool->buckets[member->bucket] >= member->weight);
+    TAILQ_REMOVE(&pool->members, member, entry);
+    pool->count--;
+    pool->buckets[member->bucket] -= member->weight;
+    pool->weight -= member->weight;
+    member->weight = 0;
+}
+
+/* Returns true if `member` goes before `older`, which may be NULL. */
+static bool goes_first(const struct anon_pool *pool, const struct anon_pool_member *member,
+                       const struct anon_pool_member *older)
+{
+    if (older == NULL)
+        return true;
+    if (pool->buckets[member->bucket] != pool->buckets[older->bucket])
+        return pool->buckets[member->bucket] > pool->buckets[older->bucket];
+    return member->was_served && !older->was_served;
+}
+
+struct anon_pool_member *anon_pool_overflow(const struct anon_pool *pool,
+                                            const struct anon_pool_member *spared)
+{
+    struct anon_pool_member *member, *victim = NULL;
+    if (pool->weight <= pool->weight_max)
+        return NULL;
+    TAILQ_FOREACH (member, &pool->members, entry)
+        if (member != spared && goes_first(pool, member, victim))
+            victim = member;
+    return victim;
+}
+
+struct anon_pool_member *anon_pool_surplus(const struct anon_pool *pool, uint64_t now_ms)
+{
+    struct anon_pool_member *member, *victim = NULL;
+    size_t settled_count = 0;
+    TAILQ_FOREACH (member, &pool->members, entry) {
+        if (member->since_ms + ANON_POOL_GRACE_MS > now_ms)
+            break;
+        settled_count++;
+        if (goes_first(pool, member, victim))
+            victim = member;
+    }
+    return settled_count > ANON_POOL_SETTLED_MAX ? victim : NULL;
+}
