@@ -1,6 +1,7 @@
 /* shoal: the one file. Agent, client commands, simulator, and the processes that the agent has
- * started: keeper and edge. */
+ * started: keeper, edge and API proxy. */
 #include "cmd_internal.h"
+#include "edge/api_proxy.h"
 #include "edge/process.h"
 #include "loop/backup.h"
 #include "runtime/keeper.h"
@@ -26,6 +27,8 @@ int main(int argc, char **argv)
         return keeper_main(argc, argv);
     if (edge_wanted(argc, argv))
         return edge_main();
+    if (api_proxy_wanted(argc, argv))
+        return api_proxy_main();
     cli_io_standard(&io);
     return cli_main(&program, &io, argc, argv);
 }

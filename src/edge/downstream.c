@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "dispatch.h"
 #include "h2.h"
 #include "http_internal.h"
 
@@ -45,6 +46,8 @@ void downstream_free(struct downstream *client)
 
 static void finish(struct downstream *client)
 {
+    stream_resume(
+        client->stream); /* an HTTP/2 client may still be sending a body, which is dropped */
     stream_finish(client->stream);
     client->stream = NULL;
     downstream_free(client);
@@ -56,6 +59,8 @@ void downstream_answer(struct downstream *client, unsigned status, const char *t
     /* Where the rest of a body would be taken for the next request, there is none. */
     client->closes = client->closes || !client->request_body.done || client->http->stopping;
     client->status = status;
+    if (client->http->dispatch != NULL && status == 502)
+        text = "The agent closed the connection without a valid response.";
     http_answer(status, text, client->closes, !client->head_only, &answer);
     stream_write(client->stream, (struct bytes){answer.data, answer.size_bytes});
     buf_fini(&answer);
@@ -214,7 +219,9 @@ void downstream_take_request(struct downstream *client)
     if (input.size_bytes > head.size_bytes)
         buf_append(&client->input, input.data + head.size_bytes,
                    input.size_bytes - head.size_bytes);
-    if (route != NULL)
+    if (http->dispatch != NULL)
+        dispatch_begin(client);
+    else if (route != NULL)
         follow_route(client, route, &head);
     else
         downstream_answer(client, 404, "No Ingress has a route for this host and path.");
@@ -273,7 +280,7 @@ static void on_received(void *user, struct bytes data)
         (void)keep(client, data);
         return;
     case CLIENT_EXCHANGE:
-        if (client->request_body.done)
+        if (client->request_body.done || client->unverified)
             (void)keep(client, data);
         else
             exchange_send(client, data);
@@ -309,6 +316,8 @@ static void on_ended(void *user)
 struct downstream *downstream_begin(struct http *http, struct stream *stream, bool secure,
                                     const char *address)
 {
+    if (http->dispatch != NULL)
+        dispatch_admit(http->dispatch, stream, address);
     /* Connections that do nothing must not shut out those with requests. */
     if (http->clients_count >= http->clients_max && !TAILQ_EMPTY(&http->idle))
         downstream_free(TAILQ_FIRST(&http->idle));

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "dispatch.h"
 #include "http_internal.h"
 
 /* Pods are a hop away. A client still waits when the second pod has had its turn. */
@@ -76,6 +77,8 @@ static void mirror(struct downstream *client)
 
 void exchange_end(struct downstream *client, bool finished)
 {
+    if (client->http->dispatch != NULL)
+        dispatch_end(client);
     leave_pod(client, finished);
     if (client->target == NULL)
         return;
@@ -120,20 +123,26 @@ static void forget_sent(struct downstream *client)
     buf_fini(&client->sent);
 }
 
-static void send_request(struct downstream *client)
+static void send_body(struct downstream *client)
 {
     static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
-    client->state = CLIENT_EXCHANGE;
-    renew_deadline(client);
-    stream_write(client->upstream, (struct bytes){client->sent.data, client->sent.size_bytes});
-    forget_sent(client);
-    stream_limit_reads(client->upstream, client->stream != client->connection ? H2_READ_BYTES : 0);
     if (client->expects_continue)
         stream_write(client->stream, (struct bytes){(const uint8_t *)go_on, sizeof(go_on) - 1});
     client->expects_continue = false;
     downstream_resume(client);
     if (!client->request_body.done && client->input.size_bytes > 0)
         send_input(client);
+}
+
+static void send_request(struct downstream *client)
+{
+    client->state = CLIENT_EXCHANGE;
+    renew_deadline(client);
+    stream_write(client->upstream, (struct bytes){client->sent.data, client->sent.size_bytes});
+    forget_sent(client);
+    stream_limit_reads(client->upstream, client->stream != client->connection ? H2_READ_BYTES : 0);
+    if (!client->unverified)
+        send_body(client);
 }
 
 /* A canary that has no pod for the request leaves it to the other version. */
@@ -176,6 +185,13 @@ static void try_pod(struct downstream *client)
 void exchange_begin(struct downstream *client)
 {
     try_pod(client);
+}
+
+void exchange_attach(struct downstream *client, int fd)
+{
+    const struct stream_events events = events_of(client);
+    client->upstream = stream_open(client->http->loop, fd, &events);
+    send_request(client);
 }
 
 /* Keeps what was sent as long as it is little. */
@@ -325,6 +341,25 @@ static void take_response(struct downstream *client)
     buf_fini(&response);
 }
 
+/* Reads the agent's first response, which is 100 if it accepted the credentials. */
+static void take_verdict(struct downstream *client)
+{
+    static struct http_head head; /* large, and used by one at a time */
+    enum http_verdict verdict =
+        http_read_response((struct bytes){client->response.data, client->response.size_bytes},
+                           (struct bytes){0}, &head);
+    if (verdict == HTTP_MORE)
+        return;
+    client->unverified = verdict != HTTP_COMPLETE || head.status != 100;
+    dispatch_verified(client, !client->unverified);
+    if (!client->unverified)
+        buf_consume(&client->response, head.size_bytes);
+    if (client->response.size_bytes > 0)
+        take_response(client);
+    else
+        send_body(client);
+}
+
 static void on_connected(void *user)
 {
     send_request(user);
@@ -339,7 +374,10 @@ static void on_received(void *user, struct bytes data)
         pass_body(client, data);
     } else {
         buf_append(&client->response, data.data, data.size_bytes);
-        take_response(client);
+        if (client->unverified)
+            take_verdict(client);
+        else
+            take_response(client);
     }
 }
 
@@ -399,7 +437,8 @@ void exchange_check_pod(struct downstream *client)
 {
     uint64_t heard_ms = client->deadline_ms - client->target->silence_ms_max;
     ASSERT(client->state == CLIENT_EXCHANGE);
-    if (!pod_has_ended(client->pod) || now_ms(client) < heard_ms + ENDED_SILENCE_MS)
+    if (client->pod == NULL || !pod_has_ended(client->pod) ||
+        now_ms(client) < heard_ms + ENDED_SILENCE_MS)
         return;
     if (client->responded)
         downstream_free(client); /* the client must not take it for whole */

@@ -380,6 +380,7 @@ static void begin(struct request *request, bool has_body)
     struct buf head = BUF_INIT;
     request->all_came = !has_body;
     request->stream = stream_new_part(h2->http->loop, &part, request);
+    stream_set_owner(request->stream, stream_owner(h2->stream));
     struct downstream *client =
         downstream_begin(h2->http, request->stream, h2->secure, h2->address);
     if (client == NULL) {

@@ -60,8 +60,9 @@ static void on_sweep(uv_timer_t *timer)
 
 static void on_plain(uv_stream_t *listener, int status)
 {
-    if (status == 0)
-        downstream_accept(listener->data, listener, false);
+    struct http *http = listener->data;
+    if (status == 0) /* all listeners of the API proxy use TLS */
+        downstream_accept(http, listener, http->dispatch != NULL);
 }
 
 static void on_secure(uv_stream_t *listener, int status)

@@ -80,6 +80,12 @@ struct downstream {
     struct buf response; /* its head, until it is whole */
     unsigned status;
     uint64_t started_ms;
+
+    /* Only in the API proxy (dispatch.h), where `upstream` is a channel and there is no pod. */
+    TAILQ_ENTRY(downstream) in_queue;
+    struct request_queue *queue; /* where it waits for a channel, or NULL */
+    bool unverified;             /* the agent has not accepted its credentials: the body is held */
+    bool holds_slot;             /* it counts toward the unverified requests at the agent */
 };
 LIST_HEAD(clients, downstream);
 TAILQ_HEAD(client_queue, downstream);
@@ -94,6 +100,7 @@ struct http {
     uv_idle_t next;            /* runs while there are `ready` ones */
     struct client_queue ready; /* have sent the next request already */
     struct client_queue idle;  /* the one that has been idle longest comes first */
+    struct dispatch *dispatch; /* NULL: this is the ingress proxy */
     struct backends *backends;
     struct certificates *certificates;
     struct clients clients;
@@ -152,6 +159,8 @@ void mirror_request(const struct downstream *client, struct target *version);
 void exchange_choose(struct downstream *client, struct target *version);
 /* The request stands in `sent` (its head) and `input` (the beginning of its body). */
 void exchange_begin(struct downstream *client);
+/* Sends the request over the channel `fd` instead of to a pod. Takes the descriptor. */
+void exchange_attach(struct downstream *client, int fd);
 /* More of the body, or of the tunnel. */
 void exchange_send(struct downstream *client, struct bytes data);
 void exchange_drained(struct downstream *client);

@@ -103,12 +103,10 @@ static const int calls[] = {
     SCMP_SYS(accept),
     SCMP_SYS(accept4),
     SCMP_SYS(access),
-    SCMP_SYS(bind),
     SCMP_SYS(brk),
     SCMP_SYS(clock_getres),
     SCMP_SYS(clock_gettime),
     SCMP_SYS(close),
-    SCMP_SYS(connect),
     SCMP_SYS(dup),
     SCMP_SYS(dup2),
     SCMP_SYS(dup3),
@@ -157,9 +155,6 @@ static const int calls[] = {
     SCMP_SYS(rt_sigprocmask),
     SCMP_SYS(rt_sigreturn),
     SCMP_SYS(sched_yield),
-    SCMP_SYS(sendmmsg),
-    SCMP_SYS(sendmsg),
-    SCMP_SYS(sendto),
     SCMP_SYS(setsockopt),
     SCMP_SYS(shutdown),
     SCMP_SYS(stat),
@@ -170,17 +165,30 @@ static const int calls[] = {
     SCMP_SYS(writev),
 };
 
-static int filter_calls(struct error *error)
+/* Returns 0 or a negative errno value. The send calls can connect, too (TCP Fast Open). */
+static int allow_outbound(scmp_filter_ctx context)
+{
+    static const int outbound[] = {SCMP_SYS(bind), SCMP_SYS(connect), SCMP_SYS(sendmmsg),
+                                   SCMP_SYS(sendmsg), SCMP_SYS(sendto)};
+    /* No netlink, packet, vsock or abstract UNIX sockets. */
+    static const scmp_datum_t families[] = {AF_INET, AF_INET6};
+    int result = 0;
+    for (size_t i = 0; i < sizeof(outbound) / sizeof(outbound[0]) && result == 0; i++)
+        result = seccomp_rule_add(context, SCMP_ACT_ALLOW, outbound[i], 0);
+    for (size_t i = 0; i < sizeof(families) / sizeof(families[0]) && result == 0; i++)
+        result = seccomp_rule_add(context, SCMP_ACT_ALLOW, SCMP_SYS(socket), 1,
+                                  SCMP_A0(SCMP_CMP_EQ, families[i], 0));
+    return result;
+}
+
+static int filter_calls(const struct sandbox *sandbox, struct error *error)
 {
     scmp_filter_ctx context = seccomp_init(SCMP_ACT_ERRNO(EPERM));
     int result = context != NULL ? 0 : -ENOMEM;
     for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]) && result == 0; i++)
         result = seccomp_rule_add(context, SCMP_ACT_ALLOW, calls[i], 0);
-    /* No netlink, packet, vsock or abstract UNIX sockets. */
-    static const scmp_datum_t families[] = {AF_INET, AF_INET6};
-    for (size_t i = 0; i < sizeof(families) / sizeof(families[0]) && result == 0; i++)
-        result = seccomp_rule_add(context, SCMP_ACT_ALLOW, SCMP_SYS(socket), 1,
-                                  SCMP_A0(SCMP_CMP_EQ, families[i], 0));
+    if (result == 0 && !sandbox->accepts_only)
+        result = allow_outbound(context);
     if (result == 0)
         result = seccomp_load(context);
     if (context != NULL)
@@ -200,5 +208,5 @@ int sandbox_enter(const struct sandbox *sandbox, size_t *ret_files_max, struct e
         return error_set_errno(error, errno, "no new privileges");
     if (sanitized)
         return 0;
-    return limit_memory(sandbox->memory_bytes_max, error) < 0 ? -1 : filter_calls(error);
+    return limit_memory(sandbox->memory_bytes_max, error) < 0 ? -1 : filter_calls(sandbox, error);
 }

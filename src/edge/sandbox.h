@@ -2,6 +2,7 @@
 #ifndef SHOAL_EDGE_SANDBOX_H
 #define SHOAL_EDGE_SANDBOX_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,6 +14,9 @@ struct sandbox {
     uint32_t uid;
     /* Limits the address space (RLIMIT_AS). An allocation beyond it aborts the process. */
     size_t memory_bytes_max;
+    /* The process cannot open or connect sockets. It only uses those that it is given or accepts.
+     */
+    bool accepts_only;
 };
 
 /*

@@ -44,8 +44,9 @@ struct stream {
     struct stream_events events;
     const struct stream_part *part; /* NULL: a connection; else `tcp` is not used */
     void *part_user;
-    SSL *ssl;          /* NULL: none */
-    int64_t tls_bytes; /* that OpenSSL allocated for it */
+    struct stream_owner *owner; /* NULL: none */
+    SSL *ssl;                   /* NULL: none */
+    int64_t tls_bytes;          /* that OpenSSL allocated for it */
     size_t unsent_bytes, writes_count, read_bytes_max;
     /* Of an accepted stream: */
     bool accepted;
@@ -99,6 +100,8 @@ void stream_close(struct stream *stream)
         LIST_REMOVE(stream, entry);
         accepted_count--;
     }
+    if (stream->part == NULL && stream->owner != NULL)
+        stream->owner->closed(stream->owner);
     uv_close((uv_handle_t *)&stream->linger, on_closed);
     if (stream->part != NULL)
         stream->part->close(stream->part_user);
@@ -357,16 +360,16 @@ static struct stream *stream_new(uv_loop_t *loop, SSL *ssl, const struct stream_
 /* Answers go out at once, and who has vanished is noticed. */
 static void set_options(struct stream *stream)
 {
-    static const int interval_s = KEEPALIVE_INTERVAL_S, unheard_ms = UNHEARD_MS;
+    static const int interval_s = KEEPALIVE_INTERVAL_S;
     static const int unsent_bytes = KERNEL_UNSENT_BYTES;
     int fd;
     (void)uv_tcp_nodelay(&stream->tcp, 1);
     (void)uv_tcp_keepalive(&stream->tcp, 1, KEEPALIVE_S);
     if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unheard_ms, sizeof(unheard_ms));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof(unsent_bytes));
     }
+    stream_set_timeout(stream, UNHEARD_MS);
 }
 
 /* An IPv6 client has a whole /64 to itself. */
@@ -437,6 +440,31 @@ struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
         (void)uv_timer_start(&stream->linger, on_failed, 0, 0);
     }
     return stream;
+}
+
+struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *events)
+{
+    struct stream *stream = stream_new(loop, NULL, events);
+    ASSERT(uv_tcp_open(&stream->tcp, fd) == 0);
+    ASSERT(uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) == 0);
+    return stream;
+}
+
+void stream_set_timeout(struct stream *stream, int timeout_ms)
+{
+    int fd;
+    if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
+}
+
+void stream_set_owner(struct stream *stream, struct stream_owner *owner)
+{
+    stream->owner = owner;
+}
+
+struct stream_owner *stream_owner(const struct stream *stream)
+{
+    return stream->owner;
 }
 
 /* ---- parts of other connections */

@@ -66,6 +66,19 @@ void stream_part_received(struct stream *stream, struct bytes data);
 void stream_part_drained(struct stream *stream);
 void stream_part_ended(struct stream *stream);
 
+/* Takes over a connected stream socket. No `connected` event follows. */
+struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *events);
+/* Sets how long sent data may stay unacknowledged or unread (TCP_USER_TIMEOUT). */
+void stream_set_timeout(struct stream *stream, int timeout_ms);
+
+/* State that belongs to a connection for as long as it is open, whoever receives its events. */
+struct stream_owner {
+    void (*closed)(struct stream_owner *owner); /* from within stream_close; not for parts */
+};
+void stream_set_owner(struct stream *stream, struct stream_owner *owner);
+/* Returns NULL if none was set. */
+struct stream_owner *stream_owner(const struct stream *stream);
+
 /* ---- memory (shed.c) */
 
 /* Returns the bytes of buffers that the stream holds. */

@@ -429,6 +429,9 @@ void gate_free(struct agent *agent);
 
 /* ---- doors.c */
 int doors_open(struct agent *agent, struct error *error);
+/* Serves the API on the socket `fd`, which it takes. Each request must carry a token. Returns false
+ * if there are too many connections. */
+bool doors_adopt(struct agent *agent, int fd);
 /* After each step: when the API is due. */
 void doors_arm(struct agent *agent);
 void doors_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,

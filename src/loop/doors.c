@@ -1,4 +1,5 @@
-/* Where API clients come in: the local socket, and tunnels inside sealed streams. */
+/* Where API clients come in: the local socket, channels of the API proxy, and tunnels inside
+ * sealed streams. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -12,15 +13,15 @@
 
 #define READ_BYTES ((size_t)64 << 10)
 
-/* ---- the local socket */
+/* ---- the local socket, and channels of the API proxy */
 
 struct local {
     struct local *next, **link; /* in agent->locals */
     struct agent *agent;
     uv_pipe_t pipe;
     struct api_connection *connection;
+    bool guarded; /* a channel of the API proxy */
     bool closing;
-    char buffer[READ_BYTES];
 };
 
 struct local_write {
@@ -98,9 +99,10 @@ static void local_abort(void *context)
 
 static void local_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
 {
-    struct local *local = handle->data;
+    static char shared[READ_BYTES]; /* what is read is consumed at once */
+    (void)handle;
     (void)suggested_bytes;
-    *buffer = uv_buf_init(local->buffer, sizeof(local->buffer));
+    *buffer = uv_buf_init(shared, sizeof(shared));
 }
 
 static void local_on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *buffer)
@@ -109,10 +111,12 @@ static void local_on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_
     if (size_bytes > 0)
         api_connection_data(local->connection,
                             (struct bytes){(const uint8_t *)buffer->base, (size_t)size_bytes});
-    else if (size_bytes == UV_EOF)
+    else if (size_bytes == UV_EOF && !local->guarded) /* the proxy closes when its client is gone */
         api_connection_eof(local->connection);
     else if (size_bytes < 0)
         local_drop(local);
+    if (size_bytes > 0 && local->guarded)
+        doors_arm(local->agent);
 }
 
 static void local_pause(void *context, bool paused)
@@ -124,34 +128,58 @@ static void local_pause(void *context, bool paused)
         (void)uv_read_start(pipe, local_alloc, local_on_read);
 }
 
-static void on_local(uv_stream_t *listener, int status)
+static struct local *local_new(struct agent *agent, bool guarded)
 {
-    struct agent *agent = listener->data;
-    if (status < 0)
-        return;
     struct local *local = MEM_NEW(struct local);
     ASSERT(uv_pipe_init(agent->loop, &local->pipe, 0) == 0);
     local->agent = agent;
+    local->guarded = guarded;
     local->pipe.data = local;
     local->next = agent->locals;
     local->link = &agent->locals;
     if (local->next != NULL)
         local->next->link = &local->next;
     agent->locals = local;
+    return local;
+}
+
+/* Returns false, and drops the connection, if the API has too many. */
+static bool local_start(struct local *local)
+{
     const struct api_transport transport = {
         .context = local,
-        .local = true,
+        .local = !local->guarded,
+        .guarded = local->guarded,
         .write = local_write,
         .queued_bytes = local_queued_bytes,
         .pause = local_pause,
         .close = local_close,
         .abort = local_abort,
     };
+    local->connection = api_connection_new(local->agent->api, &transport, false);
+    if (local->connection != NULL &&
+        uv_read_start((uv_stream_t *)&local->pipe, local_alloc, local_on_read) == 0)
+        return true;
+    local_drop(local);
+    return false;
+}
+
+static void on_local(uv_stream_t *listener, int status)
+{
+    if (status < 0)
+        return;
+    struct local *local = local_new(listener->data, false);
     if (uv_accept(listener, (uv_stream_t *)&local->pipe) == 0)
-        local->connection = api_connection_new(agent->api, &transport, false);
-    if (local->connection == NULL ||
-        uv_read_start((uv_stream_t *)&local->pipe, local_alloc, local_on_read) < 0)
+        (void)local_start(local);
+    else
         local_drop(local);
+}
+
+bool doors_adopt(struct agent *agent, int fd)
+{
+    struct local *local = local_new(agent, true);
+    ASSERT(uv_pipe_open(&local->pipe, fd) == 0);
+    return local_start(local);
 }
 
 /* Clients are let in when the agent knows what its peers know: one that has just come back would

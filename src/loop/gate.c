@@ -3,33 +3,34 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "agent_internal.h"
+#include "api_child.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "guests.h"
+#include "edge/api_proxy.h"
+#include "tls/authority.h"
 
-/* Between two looks at port, certificate and unfinished handshakes. */
+/* Between two looks at the port and the certificate. */
 #define TEND_MS 10000
 /* A certificate is good for a year; a machine whose clock jumped has a good one soon. */
 #define RENEW_S   (30 * UINT64_C(86400))
 #define NAMES_MAX 16
 /* Of the machine. More are not in the certificate. */
 #define ADDRESSES_MAX 32
-#define BACKLOG       128
+#define BACKLOG       1024
 
 struct listener {
-    uv_tcp_t tcp;
-    struct gate *gate;
     struct address address;
+    bool is_open;
 };
 
 struct gate {
     struct agent *agent;
     uv_timer_t timer;
-    struct guests *guests;
-    struct listener *listeners[2]; /* the advertised address, loopback; NULL: not (yet) */
-    bool told[2];                  /* in the log, that it does not work */
+    struct api_child *proxy;
+    struct listener listeners[API_PROXY_LISTENERS_COUNT]; /* the advertised address, loopback */
+    bool told[API_PROXY_LISTENERS_COUNT];                 /* in the log, that it does not work */
     struct tls_authority *authority;
     uint64_t authority_fingerprint;
     uint64_t issued_wall_s;   /* 0: there is no certificate */
@@ -106,7 +107,12 @@ static void issue(struct gate *gate, uint64_t now_wall_s)
                                   .names_count = 7 - skipped,
                                   .addresses = addresses,
                                   .addresses_count = list_addresses(agent, addresses)};
-    guests_set_identity(gate->guests, tls_identity_new(gate->authority, &all, now_wall_s));
+    struct buf certificate = BUF_INIT, key = BUF_INIT;
+    tls_authority_issue(gate->authority, &all, now_wall_s, &certificate, &key);
+    api_child_set_certificate(gate->proxy, buf_text(&certificate), buf_text(&key));
+    explicit_bzero(key.data, key.size_bytes);
+    buf_fini(&certificate);
+    buf_fini(&key);
     gate->issued_wall_s = now_wall_s;
     gate->issued_to = agent->advertise;
 }
@@ -133,59 +139,52 @@ bool gate_authority(void *context, struct buf *text)
 
 /* ---- the port */
 
-static void on_listener_closed(uv_handle_t *handle)
+/* Returns a listening socket, or a negative errno value. */
+static int listen_at(const struct address *address)
 {
-    mem_free(handle->data);
-}
-
-static void on_connection(uv_stream_t *stream, int status)
-{
-    const struct listener *listener = stream->data;
-    if (status == 0)
-        guests_accept(listener->gate->guests, stream);
-}
-
-static int bind_to(uv_tcp_t *tcp, const struct address *address)
-{
+    static const int on = 1;
     struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(address->port)};
     struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(address->port)};
+    bool is_v4 = address_is_ipv4(address);
     memcpy(&v4.sin_addr, address->ip + 12, 4);
     memcpy(&v6.sin6_addr, address->ip, 16);
-    return address_is_ipv4(address) ? uv_tcp_bind(tcp, (const struct sockaddr *)&v4, 0)
-                                    : uv_tcp_bind(tcp, (const struct sockaddr *)&v6, 0);
+    int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return -errno;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    int bound = is_v4 ? bind(fd, (const struct sockaddr *)&v4, sizeof(v4))
+                      : bind(fd, (const struct sockaddr *)&v6, sizeof(v6));
+    if (bound == 0 && listen(fd, BACKLOG) == 0)
+        return fd;
+    int errnum = errno;
+    close(fd);
+    return -errnum;
 }
 
 static void close_listener(struct gate *gate, size_t index)
 {
-    if (gate->listeners[index] != NULL)
-        uv_close((uv_handle_t *)&gate->listeners[index]->tcp, on_listener_closed);
-    gate->listeners[index] = NULL;
+    api_child_set_listener(gate->proxy, index, -1);
+    gate->listeners[index].is_open = false;
 }
 
 static void open_listener(struct gate *gate, size_t index, const struct address *address)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
-    struct listener *listener = MEM_NEW(struct listener);
-    listener->gate = gate;
-    listener->address = *address;
-    ASSERT(uv_tcp_init(gate->agent->loop, &listener->tcp) == 0);
-    listener->tcp.data = listener;
-    gate->listeners[index] = listener;
-    int status = bind_to(&listener->tcp, address);
-    if (status == 0)
-        status = uv_listen((uv_stream_t *)&listener->tcp, BACKLOG, on_connection);
-    if (status < 0) {
+    int fd = listen_at(address);
+    gate->listeners[index] = (struct listener){.address = *address, .is_open = fd >= 0};
+    if (fd >= 0)
+        api_child_set_listener(gate->proxy, index, fd);
+    if (fd < 0) {
         if (!gate->told[index])
             agent_log(gate->agent,
                       "Kubernetes clients cannot come in at %s: %s; free the port, or choose "
                       "another with --api-port (it is tried again every %d s)",
-                      address_format(address, text), uv_strerror(status), TEND_MS / 1000);
-        close_listener(gate, index);
+                      address_format(address, text), strerror(-fd), TEND_MS / 1000);
     } else if (gate->told[index] || index == 0) {
         agent_log(gate->agent, "Kubernetes clients are served at https://%s (shoal kubeconfig)",
                   address_format(address, text));
     }
-    gate->told[index] = status < 0;
+    gate->told[index] = fd < 0;
 }
 
 static void tend_port(struct gate *gate)
@@ -193,13 +192,13 @@ static void tend_port(struct gate *gate)
     struct address wanted[2] = {gate->agent->advertise,
                                 {.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}}};
     for (size_t i = 0; i < 2; i++) {
-        struct listener *listener = gate->listeners[i];
+        const struct listener *listener = &gate->listeners[i];
         wanted[i].port = gate->agent->options->api_port;
         if (i == 1 && address_equal(&wanted[0], &wanted[1]))
             continue;
-        if (listener != NULL && !address_equal(&listener->address, &wanted[i]))
+        if (listener->is_open && !address_equal(&listener->address, &wanted[i]))
             close_listener(gate, i);
-        if (gate->listeners[i] == NULL)
+        if (!listener->is_open)
             open_listener(gate, i, &wanted[i]);
     }
 }
@@ -211,14 +210,13 @@ static void tend(uv_timer_t *timer)
     struct gate *gate = timer->data;
     if (gate->agent->options->api_port != 0 && gate->agent->listening && tend_certificate(gate))
         tend_port(gate);
-    guests_tidy(gate->guests);
 }
 
 void gate_open(struct agent *agent)
 {
     struct gate *gate = MEM_NEW(struct gate);
     gate->agent = agent;
-    gate->guests = guests_new(agent);
+    gate->proxy = api_child_new(agent);
     ASSERT(uv_timer_init(agent->loop, &gate->timer) == 0);
     gate->timer.data = gate;
     agent->gate = gate;
@@ -233,9 +231,7 @@ void gate_close(struct agent *agent)
 {
     if (agent->gate == NULL)
         return;
-    for (size_t i = 0; i < 2; i++)
-        close_listener(agent->gate, i);
-    guests_close(agent->gate->guests);
+    api_child_close(agent->gate->proxy);
     uv_close((uv_handle_t *)&agent->gate->timer, NULL);
 }
 
@@ -243,7 +239,7 @@ void gate_free(struct agent *agent)
 {
     if (agent->gate == NULL)
         return;
-    guests_free(agent->gate->guests);
+    api_child_free(agent->gate->proxy);
     tls_authority_free(agent->gate->authority);
     mem_free(agent->gate);
 }

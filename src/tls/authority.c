@@ -7,12 +7,12 @@
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
+#include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "tls_internal.h"
 
 #define DAY_S UINT64_C(86400)
 /* The authority is valid from before it was made: clocks of clients may be behind. */
@@ -169,14 +169,25 @@ void tls_authority_free(struct tls_authority *authority)
     mem_free(authority);
 }
 
-void tls_authority_pem(const struct tls_authority *authority, struct buf *pem)
+/* Appends the contents of `memory` and frees it. */
+static void take_text(BIO *memory, struct buf *text)
 {
     char *data = NULL;
-    BIO *memory = BIO_new(BIO_s_mem());
-    ASSERT(PEM_write_bio_X509(memory, authority->certificate) == 1);
     long size_bytes = BIO_get_mem_data(memory, &data);
-    buf_append(pem, data, (size_t)size_bytes);
+    buf_append(text, data, (size_t)size_bytes);
     BIO_free(memory);
+}
+
+static void put_certificate(X509 *certificate, struct buf *pem)
+{
+    BIO *memory = BIO_new(BIO_s_mem());
+    ASSERT(PEM_write_bio_X509(memory, certificate) == 1);
+    take_text(memory, pem);
+}
+
+void tls_authority_pem(const struct tls_authority *authority, struct buf *pem)
+{
+    put_certificate(authority->certificate, pem);
 }
 
 void tls_authority_text(const struct tls_authority *authority, struct buf *text)
@@ -238,31 +249,15 @@ static X509 *issue(const struct tls_authority *authority, EVP_PKEY *key,
     return certificate;
 }
 
-struct tls_identity *tls_identity_new(const struct tls_authority *authority,
-                                      const struct tls_names *names, uint64_t now_wall_s)
+void tls_authority_issue(const struct tls_authority *authority, const struct tls_names *names,
+                         uint64_t now_wall_s, struct buf *certificate_pem, struct buf *key_pem)
 {
-    struct tls_identity *identity = MEM_NEW(struct tls_identity);
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *certificate = issue(authority, key, names, now_wall_s);
-    SSL_CTX *context = SSL_CTX_new(TLS_server_method());
-    ASSERT(context != NULL && SSL_CTX_use_certificate(context, certificate) == 1 &&
-           SSL_CTX_use_PrivateKey(context, key) == 1);
-    ASSERT(SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1);
-    (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET |
-                                           SSL_OP_IGNORE_UNEXPECTED_EOF);
-    (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-    ASSERT(SSL_CTX_set_num_tickets(context, 0) == 1); /* clients keep their connections */
-    (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
+    BIO *memory = BIO_new(BIO_s_mem());
+    ASSERT(PEM_write_bio_PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL) == 1);
+    take_text(memory, key_pem);
+    put_certificate(certificate, certificate_pem);
     X509_free(certificate);
     EVP_PKEY_free(key);
-    identity->context = context;
-    return identity;
-}
-
-void tls_identity_free(struct tls_identity *identity)
-{
-    if (identity == NULL)
-        return;
-    SSL_CTX_free(identity->context);
-    mem_free(identity);
 }

@@ -2,10 +2,10 @@
 
 #include <limits.h>
 #include <openssl/err.h>
+#include <openssl/ssl.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "tls_internal.h"
 
 /* One record of TLS holds so much. */
 #define RECORD_BYTES 16384
@@ -23,13 +23,6 @@ static struct tls_session *session_new(SSL_CTX *context)
     session->leaving = BIO_new(BIO_s_mem());
     ASSERT(session->ssl != NULL && session->arrived != NULL && session->leaving != NULL);
     SSL_set_bio(session->ssl, session->arrived, session->leaving);
-    return session;
-}
-
-struct tls_session *tls_session_new(struct tls_identity *identity)
-{
-    struct tls_session *session = session_new(identity->context);
-    SSL_set_accept_state(session->ssl);
     return session;
 }
 
@@ -97,13 +90,6 @@ bool tls_session_write(struct tls_session *session, struct bytes plain)
     bool written = SSL_write_ex(session->ssl, plain.data, plain.size_bytes, &written_bytes) == 1;
     ERR_clear_error();
     return written;
-}
-
-void tls_session_end(struct tls_session *session)
-{
-    ERR_clear_error();
-    (void)SSL_shutdown(session->ssl);
-    ERR_clear_error();
 }
 
 void tls_session_take(struct tls_session *session, struct buf *sealed)

@@ -20,7 +20,6 @@
 #define TLS_CERTIFICATE_DAYS 365
 
 struct tls_authority;
-struct tls_identity; /* a certificate with its key, and what connections share */
 
 /* The same seed and time give the same authority: key, name and validity. */
 struct tls_authority *tls_authority_new(const uint8_t seed[static TLS_SEED_BYTES],
@@ -38,11 +37,10 @@ struct tls_names {
     size_t addresses_count;
 };
 
-/* A certificate for a new random key, valid from the authority's begin, so that a client whose
- * clock is behind takes it, until TLS_CERTIFICATE_DAYS after `now_wall_s`. 0.2 ms. */
-struct tls_identity *tls_identity_new(const struct tls_authority *authority,
-                                      const struct tls_names *names, uint64_t now_wall_s);
-/* Sessions that use it go on. NULL is fine. */
-void tls_identity_free(struct tls_identity *identity);
+/* Appends a new random key and a certificate for it, both as PEM. The certificate is valid from the
+ * start of the authority, for clients whose clock is behind, until TLS_CERTIFICATE_DAYS after
+ * `now_wall_s`. Takes 0.2 ms. */
+void tls_authority_issue(const struct tls_authority *authority, const struct tls_names *names,
+                         uint64_t now_wall_s, struct buf *certificate_pem, struct buf *key_pem);
 
 #endif

@@ -1,7 +1,6 @@
 /*
- * One side of a TLS connection, without any I/O: sealed bytes of the peer go in, sealed bytes for
- * it come out. One thread at a time, but not always the same: the handshake is 0.3 ms of
- * arithmetic, which the agent leaves to a worker.
+ * The client side of a TLS connection, without any I/O: encrypted bytes from the server go in, and
+ * encrypted bytes for it come out.
  */
 #ifndef SHOAL_TLS_SESSION_H
 #define SHOAL_TLS_SESSION_H
@@ -9,7 +8,6 @@
 #include <stdbool.h>
 
 #include "base/buf.h"
-#include "tls/authority.h"
 
 struct tls_session;
 
@@ -20,8 +18,6 @@ enum tls_state {
     TLS_FAILED,  /* this is no TLS, or none that both understand; an alert may have to be sent */
 };
 
-/* The server's side. */
-struct tls_session *tls_session_new(struct tls_identity *identity);
 /* The client's side, whoever the server is: its certificate is not looked at, so this is for
  * questions whose answers need no trust. */
 struct tls_session *tls_session_new_client(void);
@@ -35,8 +31,6 @@ enum tls_state tls_session_shake(struct tls_session *session);
 enum tls_state tls_session_read(struct tls_session *session, struct buf *plain);
 /* Seals `plain`. False: the connection has failed. */
 bool tls_session_write(struct tls_session *session, struct bytes plain);
-/* Says that nothing more is sent. */
-void tls_session_end(struct tls_session *session);
 /* Moves the sealed bytes for the peer to the end of `sealed`. */
 void tls_session_take(struct tls_session *session, struct buf *sealed);
 
