@@ -94,7 +94,7 @@ void pod_life_begin(struct pod_life *pod)
     pod->pause_pid = 0;
     pod_life_mark(pod);
     runtime_warm_up(pod->runtime);
-    pod->runtime->pods_begun_count++;
+    pod->begun_number = ++pod->runtime->pods_begun_count;
     eviction_begin(pod->runtime);
     job_prepare_pod(pod);
 }

@@ -26,6 +26,7 @@ struct prepare_pod_job {
     uint32_t epoch;
     struct buf description; /* empty: on disk already */
     struct buf record;
+    struct buf fs_group_paths;
     struct error error;
     bool failed;
 };
@@ -74,13 +75,18 @@ static void run_prepare_pod(struct worker_job *worker_job)
         volumes_write_etc(pod, pod->spec.host_network ? &pod->runtime->host_address : &none,
                           &job->error) < 0 ||
         groups_make_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
+    if (!job->failed)
+        fs_group_find(pod, &job->fs_group_paths);
 }
 
 static void done_prepare_pod(struct worker_job *worker_job, bool closing)
 {
     struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
-    if (!closing)
+    if (!closing && job->fs_group_paths.size_bytes > 0 && job->pod->epoch == job->epoch)
+        fs_group_change(job->pod, &job->fs_group_paths);
+    else if (!closing)
         pod_life_prepared(job->pod, job->epoch, job->failed ? &job->error : NULL);
+    buf_fini(&job->fs_group_paths);
     buf_fini(&job->description);
     buf_fini(&job->record);
     mem_free(job);

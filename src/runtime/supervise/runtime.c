@@ -314,7 +314,8 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     deadlines_init(&runtime->deadlines, loop);
     worker_init(&runtime->worker, loop, 0);
     worker_init(&runtime->background, loop, BACKGROUND_NICENESS);
-    runtime->open_handles = 3;
+    worker_init(&runtime->fs_group_worker, loop, 0);
+    runtime->open_handles = 4;
     deadline_init(&runtime->dirty_timer, status_flush, runtime);
     deadline_init(&runtime->link_retry, on_link_retry, runtime);
     deadline_init(&runtime->first_turn, on_first_turn, runtime);
@@ -382,6 +383,14 @@ static void on_worker_closed(uv_handle_t *handle)
     runtime->open_handles--;
 }
 
+static void on_fs_group_closed(uv_handle_t *handle)
+{
+    struct worker *worker = handle->data;
+    struct runtime *runtime =
+        (struct runtime *)(void *)((char *)worker - offsetof(struct runtime, fs_group_worker));
+    runtime->open_handles--;
+}
+
 static void on_background_closed(uv_handle_t *handle)
 {
     struct worker *worker = handle->data;
@@ -408,6 +417,7 @@ void runtime_close(struct runtime *runtime)
     runtime->client = NULL;
     worker_close(&runtime->worker, on_worker_closed);
     worker_close(&runtime->background, on_background_closed);
+    worker_close(&runtime->fs_group_worker, on_fs_group_closed);
     struct pod_life *pod;
     while ((pod = RB_ROOT(&runtime->pods)) != NULL)
         pod_life_free(pod);

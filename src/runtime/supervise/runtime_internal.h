@@ -123,9 +123,10 @@ struct pod_life {
     struct pod_record record;
     enum pod_stage stage;
     uint32_t epoch;
-    bool stored;       /* the description is on disk */
-    bool tag_is_newer; /* than what is being written first */
-    bool adopting;     /* found at open, not yet reported */
+    uint64_t begun_number; /* runtime.pods_begun_count when its sandbox was last begun */
+    bool stored;           /* the description is on disk */
+    bool tag_is_newer;     /* than what is being written first */
+    bool adopting;         /* found at open, not yet reported */
     bool pause_started;
     bool network_done;
     /* What the pod's namespace has from the network; to be released when it has gone. The worker
@@ -198,6 +199,7 @@ struct runtime {
     struct deadline dirty_timer;
     struct seccomp_cache *seccomp;
     struct worker background; /* for long work on the disk that nobody waits for */
+    struct worker fs_group_worker;
     struct deadline eviction_turn;
     uint32_t disk_look_ms;
     struct eviction eviction;
@@ -381,6 +383,12 @@ void usage_on_turn(void *user);
 
 /* edge.c: what is to be served, to the keeper that is there. `user` is the runtime. */
 void edge_tell(void *user);
+
+/* fs_group.c, on the worker: appends the paths of the pod's persistent volumes that do not belong
+ * to its fsGroup yet, each with its NUL. */
+void fs_group_find(const struct pod_life *pod, struct buf *paths);
+/* Changes their group on another thread, then calls pod_life_prepared() if the pod still waits. */
+void fs_group_change(const struct pod_life *pod, const struct buf *paths);
 
 /* trash.c: removes in the background what was discarded. */
 void runtime_empty_trash(struct runtime *runtime);

@@ -11,7 +11,6 @@
 #include "../common/fs.h"
 #include "../common/ip.h"
 #include "../policy/resolver.h"
-#include "dirtree/dirtree.h"
 #include "launch_build.h"
 
 #define RESOLV_CONF_BYTES_MAX ((size_t)64 << 10)
@@ -74,25 +73,6 @@ static int check_host_path(const struct runtime_volume *volume, struct error *er
                      kinds[volume->host_path_kind].name);
 }
 
-/* New files get the group from their directory, so that the tree is walked only when it had another
- * one (Kubernetes, fsGroupChangePolicy: OnRootMismatch). */
-static int hand_over(const struct pod_life *pod, const struct runtime_volume *volume,
-                     struct error *error)
-{
-    struct stat status;
-    if (!volume->persistent || !pod->spec.has_fs_group)
-        return 0;
-    int fd = open(volume->host_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int result = fd < 0 ? -1 : fstat(fd, &status);
-    if (result == 0 && (status.st_gid != pod->spec.fs_group || (status.st_mode & S_ISGID) == 0))
-        result = dirtree_hand_over(fd, pod->spec.fs_group);
-    if (result < 0)
-        (void)error_set_errno(error, errno, "fsGroup %u", pod->spec.fs_group);
-    if (fd >= 0)
-        close(fd);
-    return result;
-}
-
 int volumes_make(const struct pod_life *pod, struct error *error)
 {
     for (size_t i = 0; i < pod->spec.volumes_count; i++) {
@@ -103,7 +83,7 @@ int volumes_make(const struct pod_life *pod, struct error *error)
             continue;
         int result = volume->kind == RUNTIME_VOLUME_HOST_PATH ? check_host_path(volume, error)
                                                               : make_own(pod, volume, error);
-        if (result < 0 || hand_over(pod, volume, error) < 0)
+        if (result < 0)
             return error_prefix(error, "volume %s", volume->name);
     }
     return 0;

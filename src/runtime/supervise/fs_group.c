@@ -1,0 +1,83 @@
+/*
+ * Gives persistent volumes to a pod's fsGroup. That visits every file, and containers decide how
+ * many there are, so it runs on a thread of its own. On the main worker it would delay the starts
+ * and exec probes of all other pods.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <sys/stat.h>
+
+#include "base/memory.h"
+#include "dirtree/dirtree.h"
+#include "runtime_internal.h"
+
+/* Does not point to the pod, which may be gone before the job ends. */
+struct fs_group_job {
+    struct worker_job job;
+    struct runtime *runtime;
+    char pod_id[RUNTIME_POD_ID_CHARS + 1];
+    uint64_t begun_number;
+    uint32_t epoch;
+    gid_t group;
+    struct buf paths;
+    struct error error;
+};
+
+/* New files get the group from their directory, so the tree is walked only if its top has another
+ * one (Kubernetes, fsGroupChangePolicy: OnRootMismatch). */
+static bool has_group(const char *path, gid_t group)
+{
+    struct stat status;
+    return stat(path, &status) == 0 && status.st_gid == group && (status.st_mode & S_ISGID) != 0;
+}
+
+void fs_group_find(const struct pod_life *pod, struct buf *paths)
+{
+    for (size_t i = 0; i < pod->spec.volumes_count && pod->spec.has_fs_group; i++) {
+        const struct runtime_volume *volume = &pod->spec.volumes[i];
+        if (volume->persistent && !has_group(volume->host_path, pod->spec.fs_group))
+            buf_append(paths, volume->host_path, strlen(volume->host_path) + 1);
+    }
+}
+
+static void run_change(struct worker_job *worker_job)
+{
+    struct fs_group_job *job = WORKER_JOB_OWNER(worker_job, struct fs_group_job);
+    const char *path = buf_text(&job->paths), *end = path + job->paths.size_bytes;
+    for (; path < end && job->error.code == ERROR_NONE; path += strlen(path) + 1) {
+        if (has_group(path, job->group))
+            continue; /* an earlier job had the same volume */
+        int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd < 0 || dirtree_hand_over(fd, job->group) < 0)
+            error_set_errno(&job->error, errno, "volume %s: fsGroup %u", path, job->group);
+        if (fd >= 0)
+            close(fd);
+    }
+}
+
+static void done_change(struct worker_job *worker_job, bool closing)
+{
+    struct fs_group_job *job = WORKER_JOB_OWNER(worker_job, struct fs_group_job);
+    struct pod_life *pod = closing ? NULL : runtime_find(job->runtime, job->pod_id);
+    if (pod != NULL && pod->begun_number == job->begun_number)
+        pod_life_prepared(pod, job->epoch, job->error.code != ERROR_NONE ? &job->error : NULL);
+    buf_fini(&job->paths);
+    mem_free(job);
+}
+
+void fs_group_change(const struct pod_life *pod, const struct buf *paths)
+{
+    struct fs_group_job *job = MEM_NEW(struct fs_group_job);
+    *job = (struct fs_group_job){.job = {.run = run_change, .done = done_change},
+                                 .runtime = pod->runtime,
+                                 .begun_number = pod->begun_number,
+                                 .epoch = pod->epoch,
+                                 .group = pod->spec.fs_group};
+    snprintf(job->pod_id, sizeof(job->pod_id), "%s", pod->spec.id);
+    buf_append(&job->paths, paths->data, paths->size_bytes);
+    worker_post(&pod->runtime->fs_group_worker, &job->job);
+}
