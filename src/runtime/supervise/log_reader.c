@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "../pod/ended.h"
@@ -275,10 +276,23 @@ static void take(struct runtime_log *log, struct buf *out, const char *data, siz
     }
 }
 
+/* Skips a file whose last write was before the time that the reader asks for. Parsing it would
+ * produce no output, so nothing would make the caller return to the event loop. */
+static void skip_if_old(const struct runtime_log *log)
+{
+    struct stat status;
+    /* File times are coarse: allow for a second more. */
+    if (log->options.since_wall_ms > 0 && fstat(log->fd, &status) == 0 &&
+        (wall_ms_t)status.st_mtime + 2 <= log->options.since_wall_ms / 1000 &&
+        lseek(log->fd, 0, SEEK_CUR) == 0)
+        (void)lseek(log->fd, status.st_size, SEEK_SET);
+}
+
 /* One read. Returns its count. */
 static ssize_t read_some(struct runtime_log *log, struct buf *out, struct error *error)
 {
     char bytes[READ_BYTES];
+    skip_if_old(log);
     ssize_t count = read(log->fd, bytes, sizeof(bytes));
     if (count < 0)
         return error_set_errno(error, errno, "log of pod %s", log->pod_id);
