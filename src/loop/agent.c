@@ -345,6 +345,7 @@ static void close_all(struct agent *agent)
     state_close(agent);
     devices_close(agent);
     json_decref(agent->marks);
+    json_decref(agent->followers);
     brain_free(agent->brain);
     effects_fini(&agent->effects);
     mem_free(agent->deferred);

@@ -165,6 +165,7 @@ struct agent {
     boot_ms_t prune_boot_ms; /* not before: images are deleted for room */
     uv_timer_t image_timer;
     uv_timer_t configs_timer;
+    json_t *followers; /* keys of the workloads that followers.c has yet to check; may be NULL */
     uv_timer_t usage_timer;
     boot_ms_t usage_boot_ms; /* when it last told what pods use */
 

@@ -280,6 +280,16 @@ static bool follow_some(struct agent *agent)
     return pod != NULL;
 }
 
+/* Returns true if there may be more to do. */
+static bool check_followers(struct agent *agent)
+{
+    boot_ms_t began_boot_ms = agent_now().boot_ms;
+    while (followers_check_next(agent))
+        if (agent_now().boot_ms - began_boot_ms >= FOLLOW_MS_MAX)
+            return true;
+    return false;
+}
+
 static void on_renewal(uv_timer_t *timer)
 {
     configs_look_again(timer->data);
@@ -296,10 +306,16 @@ static void on_timer(uv_timer_t *timer)
         while ((pod = pods_next(agent, pod)) != NULL)
             pod->configs_stale = true;
         pods_try_waiting(agent);
-        followers_restart(agent, namespace_name);
+        followers_enqueue(agent, namespace_name);
     }
-    if (follow_some(agent))
-        (void)uv_timer_start(timer, on_timer, FOLLOW_PAUSE_MS, 0);
+    uint64_t began_us = turns_cpu_us();
+    bool has_more = follow_some(agent);
+    has_more = check_followers(agent) || has_more;
+    /* After an expensive pod or workload, leave at least half of the time to everything else. */
+    uint64_t pause_ms = FOLLOW_PAUSE_MS + (turns_cpu_us() - began_us) / 1000;
+    uv_update_time(agent->loop);
+    if (has_more || agent->configs_changed)
+        (void)uv_timer_start(timer, on_timer, pause_ms, 0);
     else
         (void)uv_timer_start(timer, on_renewal, PODACCESS_RENEW_MS, 0);
 }

@@ -12,19 +12,6 @@
 #define FOLLOWS "shoal.dev/restart-on-change"
 /* In the template: the revision of the newest object that its pods have read. */
 #define CHANGED "shoal.dev/configs-changed"
-/* At once; those left over follow with the next change. */
-#define RESTARTS_MAX 256
-
-/* Collected first, because writing steps the brain. */
-struct restarts {
-    struct agent *agent;
-    uint64_t self;
-    size_t count;
-    struct {
-        char *key;
-        uint64_t hlc, changed_hlc;
-    } items[RESTARTS_MAX];
-};
 
 /* The object with a pod's metadata and spec. */
 static json_t *template_of(json_t *root, const struct spec_kind_info *kind)
@@ -75,26 +62,6 @@ static uint64_t read_hlc(const struct brain_object *object, const json_t *root,
     return changed[0] != '\0' ? strtoull(changed, NULL, 10) : object->created_wall_ms << 16;
 }
 
-static bool consider(void *context, const struct brain_object *object)
-{
-    struct restarts *restarts = context;
-    const struct spec_kind_info *kind = spec_key_kind(object->key);
-    /* Most have no such annotation; looking for it is much cheaper than reading them. */
-    if (memmem(object->body.data, object->body.size_bytes, FOLLOWS, strlen(FOLLOWS)) == NULL)
-        return true;
-    json_t *root = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
-    if (strcmp(annotation_of(root, FOLLOWS), "true") == 0) {
-        const struct wire_version newest = newest_config(restarts->agent, object->body);
-        if (newest.node == restarts->self && newest.hlc > read_hlc(object, root, kind)) {
-            restarts->items[restarts->count].key = mem_strdup(object->key);
-            restarts->items[restarts->count].hlc = object->version.hlc;
-            restarts->items[restarts->count++].changed_hlc = newest.hlc;
-        }
-    }
-    json_decref(root);
-    return restarts->count < RESTARTS_MAX;
-}
-
 /* ---- writing */
 
 static void on_written(void *user, enum error_code code, const char *message, struct bytes object)
@@ -107,16 +74,11 @@ static void on_written(void *user, enum error_code code, const char *message, st
         agent_log(agent, "a workload does not follow its ConfigMaps and Secrets: %s", message);
 }
 
-static void restart(struct agent *agent, const char *key, uint64_t hlc, uint64_t changed_hlc)
+/* `root` is version `hlc` of the workload, and is changed. */
+static void restart(struct agent *agent, const char *key, json_t *root, uint64_t hlc,
+                    uint64_t changed_hlc)
 {
-    struct brain_object object;
-    const struct spec_kind_info *kind = spec_key_kind(key);
-    if (!brain_object(agent->brain, key, &object) || object.version.hlc != hlc) {
-        configs_look_again(agent);
-        return;
-    }
-    json_t *root = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
-    json_t *template = template_of(root, kind);
+    json_t *template = template_of(root, spec_key_kind(key));
     json_t *metadata = json_object_get(template, "metadata");
     if (metadata == NULL) {
         metadata = json_object();
@@ -136,14 +98,42 @@ static void restart(struct agent *agent, const char *key, uint64_t hlc, uint64_t
     agent_log(agent, "%s restarts: a ConfigMap or Secret of its pods has changed", key);
     host_submit(agent, &request, on_written, agent);
     free(text);
-    json_decref(root);
 }
 
-void followers_restart(struct agent *agent, const char *namespace_name)
+bool followers_check_next(struct agent *agent)
 {
-    struct restarts *restarts = MEM_NEW(struct restarts);
-    restarts->agent = agent;
-    restarts->self = agent->identity.id;
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    struct brain_object object;
+    void *first = json_object_iter(agent->followers);
+    if (first == NULL)
+        return false;
+    (void)snprintf(key, sizeof(key), "%s", json_object_iter_key(first));
+    (void)json_object_del(agent->followers, key);
+    if (!brain_object(agent->brain, key, &object))
+        return true;
+    json_t *root = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    if (strcmp(annotation_of(root, FOLLOWS), "true") == 0) {
+        const struct wire_version newest = newest_config(agent, object.body);
+        if (newest.node == agent->identity.id &&
+            newest.hlc > read_hlc(&object, root, spec_key_kind(key)))
+            restart(agent, key, root, object.version.hlc, newest.hlc);
+    }
+    json_decref(root);
+    return true;
+}
+
+static bool enqueue(void *context, const struct brain_object *object)
+{
+    /* Most have no such annotation; looking for it is much cheaper than reading them. */
+    if (memmem(object->body.data, object->body.size_bytes, FOLLOWS, strlen(FOLLOWS)) != NULL)
+        (void)json_object_set_new(context, object->key, json_null());
+    return true;
+}
+
+void followers_enqueue(struct agent *agent, const char *namespace_name)
+{
+    if (agent->followers == NULL)
+        agent->followers = json_object();
     for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
         const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
         char prefix[SPEC_KEY_TEXT_BYTES_MAX];
@@ -151,13 +141,6 @@ void followers_restart(struct agent *agent, const char *namespace_name)
         if (!kind->rolled_out)
             continue;
         (void)spec_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
-        if (restarts->count < RESTARTS_MAX)
-            brain_each_object(agent->brain, prefix, consider, restarts);
+        brain_each_object(agent->brain, prefix, enqueue, agent->followers);
     }
-    for (size_t i = 0; i < restarts->count; i++) {
-        restart(agent, restarts->items[i].key, restarts->items[i].hlc,
-                restarts->items[i].changed_hlc);
-        mem_free(restarts->items[i].key);
-    }
-    mem_free(restarts);
 }

@@ -12,8 +12,11 @@
 
 #include "agent_internal.h"
 
-/* After changes of ConfigMaps and Secrets in a namespace ("" : in any). O(workloads there). Not
- * inside of a step. */
-void followers_restart(struct agent *agent, const char *namespace_name);
+/* Queues the workloads to check after ConfigMaps or Secrets have changed in a namespace ("" : in
+ * any). Parses none of them. */
+void followers_enqueue(struct agent *agent, const char *namespace_name);
+/* Checks one queued workload and restarts it if necessary. Returns false if the queue was empty.
+ * Not inside of a step. */
+bool followers_check_next(struct agent *agent);
 
 #endif
