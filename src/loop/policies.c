@@ -6,7 +6,9 @@
 #include "agent_internal.h"
 #include "base/arena.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/memory.h"
+#include "spec/owner.h"
 
 /* Changes that come together, such as the pods of a rollout, are worked off together. */
 #define GATHER_MS 5
@@ -20,57 +22,51 @@ struct policy_feed {
     bool working, stopped;
     uint64_t revision; /* of what the fences were made from; 0: make them in any case */
     struct arena arena;
-    struct podnet_fence *fences;
+    struct podnet_policies policies;
     struct policy_result result;
     struct error error;
     char told[ERROR_MESSAGE_BYTES_MAX]; /* the last error, in the log */
+    uint64_t reported_hash;             /* of the problems that Events last reported */
 };
 
 /* ---- the same in the words of the pod network */
 
-static struct podnet_subnet *subnets_of(struct arena *arena, const struct spec_subnet *subnets,
-                                        size_t count)
-{
-    struct podnet_subnet *converted = arena_alloc(arena, count + 1, sizeof(*converted));
-    for (size_t i = 0; i < count; i++)
-        converted[i] = (struct podnet_subnet){subnets[i].network, subnets[i].prefix_bits};
-    return converted;
-}
+_Static_assert(POLICY_ANY == PODNET_ANY, "indexes of sets are copied as they are");
 
-static struct podnet_grant grant_of(struct arena *arena, const struct policy_grant *grant)
+static struct podnet_fence fence_of(struct arena *arena, const struct policy_fence *fence)
 {
     static const uint8_t protocols[] = {[SPEC_PROTOCOL_TCP] = IPPROTO_TCP,
                                         [SPEC_PROTOCOL_UDP] = IPPROTO_UDP,
                                         [SPEC_PROTOCOL_SCTP] = IPPROTO_SCTP};
-    struct podnet_ports *ports = arena_alloc(arena, grant->ports_count + 1, sizeof(*ports));
-    for (size_t i = 0; i < grant->ports_count; i++)
-        ports[i] = (struct podnet_ports){protocols[grant->ports[i].protocol], grant->ports[i].first,
-                                         grant->ports[i].last};
-    return (struct podnet_grant){.ips = grant->ips,
-                                 .ips_count = grant->ips_count,
-                                 .block = grant->block != NULL ? subnets_of(arena, grant->block, 1)
-                                                               : NULL,
-                                 .except = subnets_of(arena, grant->except, grant->except_count),
-                                 .except_count = grant->except_count,
-                                 .ports = ports,
-                                 .ports_count = grant->ports_count};
+    struct podnet_grant *grants = arena_alloc(arena, fence->grants_count + 1, sizeof(*grants));
+    for (size_t i = 0; i < fence->grants_count; i++)
+        grants[i] = (struct podnet_grant){fence->grants[i].peers, fence->grants[i].ports,
+                                          protocols[fence->grants[i].protocol]};
+    return (struct podnet_fence){.outbound = fence->direction == SPEC_POLICY_EGRESS,
+                                 .pods = fence->pods,
+                                 .grants = grants,
+                                 .grants_count = fence->grants_count};
 }
 
-static void convert(struct policy_feed *feed)
+struct podnet_policies policies_convert(const struct policy_result *result, struct arena *arena)
 {
-    struct arena *arena = &feed->arena;
-    feed->fences = arena_alloc(arena, feed->result.fences_count + 1, sizeof(feed->fences[0]));
-    for (size_t i = 0; i < feed->result.fences_count; i++) {
-        const struct policy_fence *fence = &feed->result.fences[i];
-        struct podnet_grant *grants = arena_alloc(arena, fence->grants_count + 1, sizeof(*grants));
-        for (size_t j = 0; j < fence->grants_count; j++)
-            grants[j] = grant_of(arena, &fence->grants[j]);
-        feed->fences[i] = (struct podnet_fence){.outbound = fence->direction == SPEC_POLICY_EGRESS,
-                                                .ips = fence->ips,
-                                                .ips_count = fence->ips_count,
-                                                .grants = grants,
-                                                .grants_count = fence->grants_count};
+    struct podnet_tenant *tenants =
+        arena_alloc(arena, result->namespaces_count + 1, sizeof(*tenants));
+    for (size_t i = 0; i < result->namespaces_count; i++) {
+        const struct policy_namespace *space = &result->namespaces[i];
+        struct podnet_fence *fences = arena_alloc(arena, space->fences_count + 1, sizeof(*fences));
+        for (size_t j = 0; j < space->fences_count; j++)
+            fences[j] = fence_of(arena, &space->fences[j]);
+        tenants[i] = (struct podnet_tenant){.pods = space->pods,
+                                            .isolated = space->problem != NULL,
+                                            .fences = fences,
+                                            .fences_count = space->fences_count};
     }
+    return (struct podnet_policies){.tenants = tenants,
+                                    .tenants_count = result->namespaces_count,
+                                    .sets = result->sets,
+                                    .sets_count = result->sets_count,
+                                    .known = result->pods};
 }
 
 /* ---- the worker's part */
@@ -78,8 +74,66 @@ static void convert(struct policy_feed *feed)
 static void work(uv_work_t *request)
 {
     struct policy_feed *feed = request->data;
-    (void)podnet_set_fences(feed->agent->podnet, feed->fences, feed->result.fences_count,
-                            feed->result.ips, feed->result.ips_count, &feed->error);
+    (void)podnet_set_fences(feed->agent->podnet, feed->result.active ? &feed->policies : NULL,
+                            &feed->error);
+}
+
+/* ---- reporting */
+
+/* Returns NULL if the policies of the namespace are in effect. */
+static const char *problem_of(const struct policy_feed *feed, size_t index)
+{
+    if (feed->error.code != ERROR_NONE)
+        return feed->error.message;
+    return feed->policies.tenants[index].rejected
+               ? "the kernel rejected the rules of its NetworkPolicies; simplify them"
+               : feed->result.namespaces[index].problem;
+}
+
+static void report(const struct policy_feed *feed, const struct policy_namespace *space,
+                   const char *problem)
+{
+    char key_text[SPEC_KEY_TEXT_BYTES_MAX], uid[SPEC_UID_TEXT_BYTES];
+    struct agent *agent = feed->agent;
+    struct spec_key key;
+    struct brain_object object;
+    struct buf message = BUF_INIT;
+    bool isolated = feed->error.code == ERROR_NONE;
+    if (!spec_key_set(&key, SPEC_KIND_NETWORKPOLICY, space->name, space->policy_name) ||
+        !brain_object(agent->brain, spec_key_format(&key, key_text), &object))
+        return; /* it was deleted meanwhile */
+    buf_printf(&message, "namespace %s is %s on node %s: %s", space->name,
+               isolated ? "isolated" : "not protected by its current policies", agent->name,
+               problem);
+    if (isolated)
+        agent_log(agent, "%s", buf_text(&message));
+    api_object_event(agent->api, &(struct api_object_event){.kind = &spec_kind_networkpolicy,
+                                                            .namespace_name = space->name,
+                                                            .name = space->policy_name,
+                                                            .uid = spec_uid_format(object.uid, uid),
+                                                            .container = "",
+                                                            .warning = true,
+                                                            .reason = isolated ? "NamespaceIsolated"
+                                                                               : "NotEnforced",
+                                                            .message = buf_text(&message)});
+    buf_fini(&message);
+}
+
+/* Reports all problems, unless they are the same as last time. */
+static void report_all(struct policy_feed *feed)
+{
+    const struct policy_result *result = &feed->result;
+    uint64_t hash = 0;
+    for (size_t i = 0; i < result->namespaces_count; i++) {
+        const char *parts[] = {problem_of(feed, i), result->namespaces[i].name,
+                               result->namespaces[i].policy_name};
+        for (size_t j = 0; j < sizeof(parts) / sizeof(parts[0]) && parts[0] != NULL; j++)
+            hash = hash64(parts[j], strlen(parts[j]), hash);
+    }
+    for (size_t i = 0; i < result->namespaces_count && hash != feed->reported_hash; i++)
+        if (problem_of(feed, i) != NULL)
+            report(feed, &result->namespaces[i], problem_of(feed, i));
+    feed->reported_hash = hash;
 }
 
 /* ---- the loop's part */
@@ -105,6 +159,7 @@ static void on_worked(uv_work_t *request, int status)
         agent_log(feed->agent, "what NetworkPolicies say is not kept on this machine: %s",
                   error->message);
     (void)snprintf(feed->told, sizeof(feed->told), "%s", failed ? error->message : "");
+    report_all(feed);
     if (failed)
         feed->revision = 0;
     plan(feed, failed ? RETRY_MS : GATHER_MS);
@@ -122,7 +177,7 @@ static void on_timer(uv_timer_t *timer)
     feed->result = brain_fences(brain, &feed->arena);
     feed->revision = revision;
     feed->error = ERROR_INIT;
-    convert(feed);
+    feed->policies = policies_convert(&feed->result, &feed->arena);
     feed->working = true;
     ASSERT(uv_queue_work(feed->agent->loop, &feed->work, work, on_worked) == 0);
 }

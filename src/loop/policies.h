@@ -5,7 +5,14 @@
 #ifndef SHOAL_LOOP_POLICIES_H
 #define SHOAL_LOOP_POLICIES_H
 
+#include "base/arena.h"
+#include "podnet/podnet.h"
+#include "service/policy.h"
+
 struct agent;
+
+/* Returns `result` in the types of the pod network. It points into `result` and `arena`. */
+struct podnet_policies policies_convert(const struct policy_result *result, struct arena *arena);
 
 /* After services_open. */
 void policies_open(struct agent *agent);

@@ -1,21 +1,22 @@
 /*
- * Who may talk to whom, in a table of its own that exists while there are fences. As `nft list
- * ruleset` shows it, for the pod 10.1.2.7, which only 10.1.2.9 and 10.1.3.4 may reach at port 80:
+ * The table for NetworkPolicies, which exists while the cluster has any. As `nft list ruleset`
+ * shows it for the pod 10.1.2.7, which only some peers may reach on ports 80 and 443:
  *
  *     chain forward { type filter hook forward priority filter - 3;
  *         ct state established,related accept
  *         ip saddr . ip daddr @selves accept
- *         ip saddr @unknown drop              # new pods
- *         ip saddr @outbound-0 jump fence-0   # one for each fence
+ *         ip saddr @unknown drop               # new pods, and those of isolated namespaces
+ *         ip saddr @pods-0 jump fence-0       # one rule for each outbound fence
  *         ip saddr @machines accept           # gateways: probes, Ingress
  *         ip daddr @unknown drop
- *         ip daddr @inbound-1 jump fence-1 }
+ *         ip daddr 10.1.2.7 jump fence-1 }    # and for each inbound fence
  *     chain fence-1 {
- *         ip saddr @peers-0 tcp dport 80 return
+ *         ip saddr @peers-0 tcp dport @ports-1 return     # one rule for each grant
  *         drop }
  *
- * The table is written anew as a whole, at once: elements of sets without ranges and rules change
- * together, so no packet meets half of it.
+ * Every rule has the same small size, whatever a policy lists: lists are sets. A set of single
+ * values is a hash table, and any other is an interval set. The whole table is replaced in one
+ * transaction, so no packet meets half of it.
  */
 #include <stdio.h>
 #include <string.h>
@@ -24,22 +25,28 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter_ipv4.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "nft.h"
 #include "podnet_internal.h"
 
 #define TABLE_NAME_BYTES (IFNAMSIZ + 16)
-#define NAME_BYTES       24
-/* More than this is refused: 64 MB of messages, and seconds of the kernel's time. */
-#define ELEMENTS_MAX 500000
-#define RULES_MAX    50000
+#define NAME_BYTES       32
+
+enum key_kind { KEY_ADDRESS, KEY_PORT, KEY_KINDS };
+
+static const struct {
+    const char *set_prefix;
+    uint32_t type, size_bytes, max;
+} keys[KEY_KINDS] = {[KEY_ADDRESS] = {"peers", NFT_TYPE_ADDRESS, 4, UINT32_MAX},
+                     [KEY_PORT] = {"ports", NFT_TYPE_PORT, 2, UINT16_MAX}};
 
 struct writing {
     struct podnet *podnet;
+    const struct podnet_policies *policies;
     struct nft nft;
-    const struct podnet_grant **sets; /* whose addresses are the set "peers-(index)" */
-    size_t sets_count, sets_capacity;
-    size_t elements_count, rules_count;
+    bool *written; /* KEY_KINDS for each of the policies' sets */
+    size_t fences_count;
 };
 
 static void name_table(const struct podnet *podnet, char name[static TABLE_NAME_BYTES])
@@ -56,178 +63,229 @@ bool podnet_is_fences_table(const struct podnet *podnet, const char *table)
 
 /* ---- sets */
 
-static void put_set(struct writing *writing, const char *name)
+static void declare_set(struct nft *nft, const char *name, enum key_kind kind, bool ranges)
 {
-    nft_set(&writing->nft,
-            &(struct nft_set){.name = name, .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4});
+    nft_set(nft, &(struct nft_set){.name = name,
+                                   .key_type = keys[kind].type,
+                                   .key_bytes = keys[kind].size_bytes,
+                                   .ranges = ranges});
 }
 
-static void put_address(struct writing *writing, const char *set, uint32_t ip)
+static void put_key(struct nft *nft, const char *set, enum key_kind kind, uint32_t value,
+                    bool range_end)
 {
-    uint32_t key = htonl(ip);
-    if (++writing->elements_count <= ELEMENTS_MAX)
-        nft_element_add(&writing->nft, set,
-                        &(struct nft_element){.key = &key, .key_bytes = sizeof(key)});
+    const uint32_t key = htonl(value << (32 - 8 * keys[kind].size_bytes));
+    nft_element_add(nft, set,
+                    &(struct nft_element){
+                        .key = &key, .key_bytes = keys[kind].size_bytes, .range_end = range_end});
 }
 
-/* Many fences grant the same addresses. */
-static void put_peers(struct writing *writing, const struct podnet_grant *grant,
-                      char name[static NAME_BYTES])
+/* The kernel ends a range with the first key after it, so adjacent ranges are joined, and a range
+ * that includes the largest key has no end. */
+static void put_intervals(struct nft *nft, const char *name, enum key_kind kind,
+                          const struct number_set *set)
 {
-    size_t i = 0;
-    for (; i < writing->sets_count; i++)
-        if (writing->sets[i]->ips_count == grant->ips_count &&
-            memcmp(writing->sets[i]->ips, grant->ips, grant->ips_count * sizeof(uint32_t)) == 0)
-            break;
-    (void)snprintf(name, NAME_BYTES, "peers-%zu", i);
-    if (i < writing->sets_count)
-        return;
-    MEM_GROW(writing->sets, writing->sets_count, writing->sets_capacity);
-    writing->sets[writing->sets_count++] = grant;
-    put_set(writing, name);
-    for (size_t j = 0; j < grant->ips_count; j++)
-        put_address(writing, name, grant->ips[j]);
+    const struct number_range *ranges = set->ranges;
+    for (size_t i = 0; i < set->count; i++) {
+        if (i == 0 || ranges[i - 1].last + 1 != ranges[i].first)
+            put_key(nft, name, kind, ranges[i].first, false);
+        if (ranges[i].last < keys[kind].max &&
+            (i + 1 == set->count || ranges[i].last + 1 != ranges[i + 1].first))
+            put_key(nft, name, kind, ranges[i].last + 1, true);
+    }
 }
 
+static void put_set(struct nft *nft, const char *name, enum key_kind kind,
+                    const struct number_set *set)
+{
+    bool has_ranges = false;
+    for (size_t i = 0; i < set->count; i++)
+        has_ranges |= set->ranges[i].first != set->ranges[i].last;
+    declare_set(nft, name, kind, has_ranges);
+    if (has_ranges)
+        put_intervals(nft, name, kind, set);
+    for (size_t i = 0; i < set->count && !has_ranges; i++)
+        put_key(nft, name, kind, set->ranges[i].first, false);
+}
+
+/* Returns one of the policies' sets, or NULL for PODNET_ANY. If it has several ranges, it is in the
+ * table under `name` afterwards. */
+static const struct number_set *use_set(struct writing *writing, uint32_t index, enum key_kind kind,
+                                        char name[static NAME_BYTES])
+{
+    if (index == PODNET_ANY)
+        return NULL;
+    ASSERT(index < writing->policies->sets_count);
+    const struct number_set *set = &writing->policies->sets[index];
+    bool *written = &writing->written[(size_t)index * KEY_KINDS + kind];
+    (void)snprintf(name, NAME_BYTES, "%s-%u", keys[kind].set_prefix, (unsigned)index);
+    if (set->count != 1 && !*written)
+        put_set(&writing->nft, name, kind, set);
+    *written = true;
+    return set;
+}
+
+/* Pods on the host's network have an address outside the subnet, and are not fenced. */
 static bool is_own(const struct podnet *podnet, uint32_t ip)
 {
     return (ip ^ podnet->network) >> (32 - podnet->prefix_bits) == 0;
 }
 
-static void put_selves(struct writing *writing, const uint32_t *ips, size_t ips_count)
+static void put_own_pods(struct writing *writing, const char *set, const struct number_set *pods)
 {
+    for (size_t i = 0; i < pods->count; i++)
+        if (is_own(writing->podnet, pods->ranges[i].first))
+            put_key(&writing->nft, set, KEY_ADDRESS, pods->ranges[i].first, false);
+}
+
+static void put_selves(struct writing *writing)
+{
+    const struct number_set *known = &writing->policies->known;
     nft_set(&writing->nft,
             &(struct nft_set){.name = "selves",
                               .key_type = NFT_TYPE_2(NFT_TYPE_ADDRESS, NFT_TYPE_ADDRESS),
                               .key_bytes = 8});
-    for (size_t i = 0; i < ips_count; i++) {
-        const uint32_t key[] = {htonl(ips[i]), htonl(ips[i])};
+    for (size_t i = 0; i < known->count; i++) {
+        const uint32_t key[] = {htonl(known->ranges[i].first), htonl(known->ranges[i].first)};
         nft_element_add(&writing->nft, "selves",
                         &(struct nft_element){.key = key, .key_bytes = sizeof(key)});
     }
 }
 
-static void put_unknown(struct writing *writing, const uint32_t *known, size_t known_count)
+static bool is_isolated(const struct podnet_tenant *tenant)
 {
-    put_set(writing, "unknown");
+    return tenant->isolated || tenant->rejected;
+}
+
+/* A new agent adds to this set in the table of its predecessor, so the name must not change. */
+static void put_unknown(struct writing *writing)
+{
+    const struct podnet_policies *policies = writing->policies;
+    declare_set(&writing->nft, "unknown", KEY_ADDRESS, false);
     for (size_t i = 0; i < writing->podnet->attached_count; i++) {
         uint32_t ip = writing->podnet->attached[i].ip;
         size_t j = 0;
-        while (j < known_count && known[j] != ip)
+        while (j < policies->known.count && policies->known.ranges[j].first != ip)
             j++;
-        if (j == known_count)
-            put_address(writing, "unknown", ip);
+        if (j == policies->known.count)
+            put_key(&writing->nft, "unknown", KEY_ADDRESS, ip, false);
     }
+    for (size_t i = 0; i < policies->tenants_count; i++)
+        if (is_isolated(&policies->tenants[i]))
+            put_own_pods(writing, "unknown", &policies->tenants[i].pods);
 }
 
 /* Connections that a machine itself begins to pods elsewhere have its gateway's address. */
 static void put_machines(struct writing *writing)
 {
-    put_set(writing, "machines");
-    for (size_t i = 0; i < writing->podnet->peers_count; i++)
-        if (writing->podnet->peers[i].prefix_bits != 0)
-            put_address(writing, "machines", writing->podnet->peers[i].network + POOL_GATEWAY);
+    const struct podnet *podnet = writing->podnet;
+    declare_set(&writing->nft, "machines", KEY_ADDRESS, false);
+    for (size_t i = 0; i < podnet->peers_count; i++)
+        if (podnet->peers[i].prefix_bits != 0)
+            put_key(&writing->nft, "machines", KEY_ADDRESS, podnet->peers[i].network + POOL_GATEWAY,
+                    false);
 }
 
 /* ---- rules */
 
-static void begin_rule(struct writing *writing, const char *chain)
+static void match_addresses(struct nft *nft, enum nft_end end, const struct number_set *set,
+                            const char *name)
 {
-    writing->rules_count++;
-    nft_rule_begin(&writing->nft, chain);
+    if (set->count == 1) {
+        nft_match_addresses(nft, end, set->ranges[0].first, set->ranges[0].last);
+        return;
+    }
+    nft_load_address(nft, end, 0);
+    nft_match_set(nft, name, 0, true);
 }
 
-static void put_verdict(struct writing *writing, const char *chain, enum nft_end end,
-                        const char *set, int verdict, const char *target)
+static void put_verdict(struct nft *nft, enum nft_end end, const char *set, int verdict)
 {
-    begin_rule(writing, chain);
-    nft_load_address(&writing->nft, end, 0);
-    nft_match_set(&writing->nft, set, 0, true);
-    nft_verdict(&writing->nft, verdict, target);
-    nft_rule_end(&writing->nft);
-}
-
-static void match_block(struct nft *nft, enum nft_end end, const struct podnet_subnet *block,
-                        bool inside)
-{
-    if (block->prefix_bits > 0)
-        nft_match_address(nft, end, block->network, block->prefix_bits, inside);
+    nft_rule_begin(nft, "forward");
+    nft_load_address(nft, end, 0);
+    nft_match_set(nft, set, 0, true);
+    nft_verdict(nft, verdict, NULL);
+    nft_rule_end(nft);
 }
 
 static void put_grant(struct writing *writing, const char *chain, bool outbound,
                       const struct podnet_grant *grant)
 {
-    const enum nft_end end = outbound ? NFT_DESTINATION : NFT_SOURCE;
     struct nft *nft = &writing->nft;
-    char peers[NAME_BYTES] = "";
-    if (grant->ips_count > 0)
-        put_peers(writing, grant, peers);
-    for (size_t i = 0; i < (grant->ports_count > 0 ? grant->ports_count : 1); i++) {
-        if (writing->rules_count >= RULES_MAX)
-            return;
-        begin_rule(writing, chain);
-        if (peers[0] != '\0') {
-            nft_load_address(nft, end, 0);
-            nft_match_set(nft, peers, 0, true);
-        }
-        if (grant->block != NULL)
-            match_block(nft, end, grant->block, true);
-        for (size_t j = 0; j < grant->except_count; j++)
-            match_block(nft, end, &grant->except[j], false);
-        if (grant->ports_count > 0)
-            nft_match_ports(nft, grant->ports[i].protocol, grant->ports[i].first,
-                            grant->ports[i].last);
-        nft_verdict(nft, NFT_RETURN, NULL);
-        nft_rule_end(nft);
+    char peers_name[NAME_BYTES], ports_name[NAME_BYTES];
+    const struct number_set *peers = use_set(writing, grant->peers, KEY_ADDRESS, peers_name);
+    const struct number_set *ports = use_set(writing, grant->ports, KEY_PORT, ports_name);
+    nft_rule_begin(nft, chain);
+    if (peers != NULL)
+        match_addresses(nft, outbound ? NFT_DESTINATION : NFT_SOURCE, peers, peers_name);
+    if (ports != NULL && ports->count == 1) {
+        nft_match_ports(nft, grant->protocol, (uint16_t)ports->ranges[0].first,
+                        (uint16_t)ports->ranges[0].last);
+    } else if (ports != NULL) {
+        nft_match_protocol(nft, grant->protocol);
+        nft_load_port(nft, NFT_DESTINATION, 0);
+        nft_match_set(nft, ports_name, 0, true);
+    }
+    nft_verdict(nft, NFT_RETURN, NULL);
+    nft_rule_end(nft);
+}
+
+static void put_fence(struct writing *writing, const struct podnet_fence *fence)
+{
+    struct nft *nft = &writing->nft;
+    char chain[NAME_BYTES], set[NAME_BYTES];
+    if (fence->pods.count == 1 && !is_own(writing->podnet, fence->pods.ranges[0].first))
+        return;
+    (void)snprintf(chain, sizeof(chain), "fence-%zu", writing->fences_count);
+    (void)snprintf(set, sizeof(set), "pods-%zu", writing->fences_count++);
+    if (fence->pods.count != 1) {
+        declare_set(nft, set, KEY_ADDRESS, false);
+        put_own_pods(writing, set, &fence->pods);
+    }
+    nft_chain(nft, &(struct nft_chain){.name = chain});
+    for (size_t i = 0; i < fence->grants_count; i++)
+        put_grant(writing, chain, fence->outbound, &fence->grants[i]);
+    nft_rule_begin(nft, chain);
+    nft_verdict(nft, NF_DROP, NULL);
+    nft_rule_end(nft);
+    nft_rule_begin(nft, "forward");
+    match_addresses(nft, fence->outbound ? NFT_SOURCE : NFT_DESTINATION, &fence->pods, set);
+    nft_verdict(nft, NFT_JUMP, chain);
+    nft_rule_end(nft);
+}
+
+static void put_fences(struct writing *writing, bool outbound)
+{
+    for (size_t i = 0; i < writing->policies->tenants_count; i++) {
+        const struct podnet_tenant *tenant = &writing->policies->tenants[i];
+        for (size_t j = 0; j < tenant->fences_count && !is_isolated(tenant); j++)
+            if (tenant->fences[j].outbound == outbound)
+                put_fence(writing, &tenant->fences[j]);
     }
 }
 
-static void put_fence(struct writing *writing, const struct podnet_fence *fence, size_t index)
-{
-    char chain[NAME_BYTES], set[NAME_BYTES];
-    (void)snprintf(chain, sizeof(chain), "fence-%zu", index);
-    (void)snprintf(set, sizeof(set), "%s-%zu", fence->outbound ? "outbound" : "inbound", index);
-    put_set(writing, set);
-    for (size_t i = 0; i < fence->ips_count; i++)
-        if (is_own(writing->podnet, fence->ips[i])) /* others use the machine's network */
-            put_address(writing, set, fence->ips[i]);
-    nft_chain(&writing->nft, &(struct nft_chain){.name = chain});
-    for (size_t i = 0; i < fence->grants_count; i++)
-        put_grant(writing, chain, fence->outbound, &fence->grants[i]);
-    begin_rule(writing, chain);
-    nft_verdict(&writing->nft, NF_DROP, NULL);
-    nft_rule_end(&writing->nft);
-    put_verdict(writing, "forward", fence->outbound ? NFT_SOURCE : NFT_DESTINATION, set, NFT_JUMP,
-                chain);
-}
-
-static void put_forward(struct writing *writing, const struct podnet_fence *fences,
-                        size_t fences_count)
+static void put_forward(struct writing *writing)
 {
     struct nft *nft = &writing->nft;
     nft_chain(nft, &(struct nft_chain){.name = "forward",
                                        .type = "filter",
                                        .hook = NF_INET_FORWARD,
                                        .priority = NF_IP_PRI_FILTER - 3});
-    begin_rule(writing, "forward");
+    nft_rule_begin(nft, "forward");
     nft_match_state(nft, NF_CT_STATE_BIT(IP_CT_ESTABLISHED) | NF_CT_STATE_BIT(IP_CT_RELATED));
     nft_verdict(nft, NF_ACCEPT, NULL);
     nft_rule_end(nft);
-    begin_rule(writing, "forward");
+    nft_rule_begin(nft, "forward");
     nft_load_address(nft, NFT_SOURCE, 0);
     nft_load_address(nft, NFT_DESTINATION, 1);
     nft_match_set(nft, "selves", 0, true);
     nft_verdict(nft, NF_ACCEPT, NULL);
     nft_rule_end(nft);
-    put_verdict(writing, "forward", NFT_SOURCE, "unknown", NF_DROP, NULL);
-    for (size_t i = 0; i < fences_count; i++)
-        if (fences[i].outbound)
-            put_fence(writing, &fences[i], i);
-    put_verdict(writing, "forward", NFT_SOURCE, "machines", NF_ACCEPT, NULL);
-    put_verdict(writing, "forward", NFT_DESTINATION, "unknown", NF_DROP, NULL);
-    for (size_t i = 0; i < fences_count; i++)
-        if (!fences[i].outbound)
-            put_fence(writing, &fences[i], i);
+    put_verdict(nft, NFT_SOURCE, "unknown", NF_DROP);
+    put_fences(writing, true);
+    put_verdict(nft, NFT_SOURCE, "machines", NF_ACCEPT);
+    put_verdict(nft, NFT_DESTINATION, "unknown", NF_DROP);
+    put_fences(writing, false);
 }
 
 /* ---- the table */
@@ -237,64 +295,87 @@ static int commit(struct podnet *podnet, struct nft *nft, struct error *error)
     int result = podnet->rules_socket == NULL
                      ? error_set(error, ERROR_UNSUPPORTED, "the kernel has no nf_tables")
                      : nft_commit(nft, podnet->rules_socket, error);
+    nft_fini(nft);
     return result < 0 ? error_prefix(error, "NetworkPolicies") : 0;
 }
 
-static int write_table(struct podnet *podnet, const struct podnet_fence *fences,
-                       size_t fences_count, const uint32_t *known, size_t known_count,
+/* A trial creates and deletes a table of another name in one transaction: it only shows whether the
+ * kernel accepts the policies. */
+static int write_table(struct podnet *podnet, const struct podnet_policies *policies, bool trial,
                        struct error *error)
 {
     char name[TABLE_NAME_BYTES];
-    struct writing writing = {.podnet = podnet};
-    name_table(podnet, name);
+    struct writing writing = {.podnet = podnet, .policies = policies};
+    if (trial)
+        (void)snprintf(name, sizeof(name), "%s-trial", podnet->name);
+    else
+        name_table(podnet, name);
     nft_init(&writing.nft, name);
     nft_table(&writing.nft);
     nft_table_delete(&writing.nft);
-    if (fences_count > 0) {
+    if (policies != NULL) {
+        writing.written = MEM_NEW_ARRAY(bool, policies->sets_count *KEY_KINDS + 1);
         nft_table(&writing.nft);
-        put_selves(&writing, known, known_count);
-        put_unknown(&writing, known, known_count);
+        put_selves(&writing);
+        put_unknown(&writing);
         put_machines(&writing);
-        put_forward(&writing, fences, fences_count);
+        put_forward(&writing);
+        mem_free(writing.written);
     }
-    int result = writing.elements_count > ELEMENTS_MAX || writing.rules_count >= RULES_MAX
-                     ? error_set(error, ERROR_LIMIT,
-                                 "NetworkPolicies: more than %d addresses or %d rules come of them",
-                                 ELEMENTS_MAX, RULES_MAX)
-                     : commit(podnet, &writing.nft, error);
-    nft_fini(&writing.nft);
-    mem_free(writing.sets);
-    return result;
+    if (trial)
+        nft_table_delete(&writing.nft);
+    return commit(podnet, &writing.nft, error);
 }
 
-int podnet_set_fences(struct podnet *podnet, const struct podnet_fence *fences, size_t fences_count,
-                      const uint32_t *known, size_t known_count, struct error *error)
+/* Isolates the tenants whose fences the kernel rejects, or all tenants if that is not enough. */
+static int write_without_rejected(struct podnet *podnet, const struct podnet_policies *policies,
+                                  struct error *error)
 {
-    pthread_mutex_lock(&podnet->lock);
+    struct error ignored = ERROR_INIT;
+    struct podnet_policies one = *policies;
+    one.tenants_count = 1;
+    for (size_t i = 0; i < policies->tenants_count; i++) {
+        one.tenants = &policies->tenants[i];
+        one.tenants->rejected =
+            !one.tenants->isolated && write_table(podnet, &one, true, &ignored) < 0;
+    }
+    if (write_table(podnet, policies, false, &ignored) == 0)
+        return 0;
+    for (size_t i = 0; i < policies->tenants_count; i++)
+        policies->tenants[i].rejected = !policies->tenants[i].isolated;
+    return write_table(podnet, policies, false, error);
+}
+
+int podnet_set_fences(struct podnet *podnet, const struct podnet_policies *policies,
+                      struct error *error)
+{
+    struct error ignored = ERROR_INIT;
     int result = 0;
-    if (fences_count > 0 || podnet->fenced)
-        result = write_table(podnet, fences, fences_count, known, known_count, error);
+    pthread_mutex_lock(&podnet->lock);
+    if (policies == NULL && podnet->fenced)
+        result = write_table(podnet, NULL, false, error);
+    else if (policies != NULL && write_table(podnet, policies, false, &ignored) < 0)
+        result = write_without_rejected(podnet, policies, error);
     if (result == 0)
-        podnet->fenced = fences_count > 0;
+        podnet->fenced = policies != NULL;
     pthread_mutex_unlock(&podnet->lock);
     return result;
 }
 
 int podnet_remove_fences(struct podnet *podnet, struct error *error)
 {
-    return podnet->rules_socket == NULL ? 0 : write_table(podnet, NULL, 0, NULL, 0, error);
+    return podnet->rules_socket == NULL ? 0 : write_table(podnet, NULL, false, error);
 }
 
 void podnet_keep_apart(struct podnet *podnet, uint32_t ip)
 {
     char name[TABLE_NAME_BYTES];
-    struct writing writing = {.podnet = podnet};
+    struct nft nft;
     struct error ignored = ERROR_INIT; /* there is no table */
     if (!podnet->fenced || podnet->rules_socket == NULL)
         return;
     name_table(podnet, name);
-    nft_init(&writing.nft, name);
-    put_address(&writing, "unknown", ip);
-    (void)commit(podnet, &writing.nft, &ignored);
-    nft_fini(&writing.nft);
+    nft_init(&nft, name);
+    put_key(&nft, "unknown", KEY_ADDRESS, ip, false);
+    (void)commit(podnet, &nft, &ignored);
 }

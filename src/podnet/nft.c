@@ -18,6 +18,8 @@
 #define MESSAGE_BYTES_MAX 4096
 /* One element with its attributes: key, data and their heads. */
 #define ELEMENT_BYTES_MAX 96
+/* One batch: 20 million elements, and well below the INT_MAX of a socket's buffer. */
+#define BATCH_BYTES_MAX ((size_t)1000 << 20)
 /* Answers to one batch: an acknowledgement, or an error for each message that is refused. */
 #define ANSWER_BYTES_MAX 16384
 
@@ -110,6 +112,7 @@ static void start_batch(struct nft *nft)
 void nft_init(struct nft *nft, const char *table)
 {
     *nft = (struct nft){.table = table, .sequence_next = 1};
+    buf_init(&nft->messages, BATCH_BYTES_MAX);
     start_batch(nft);
 }
 
@@ -283,23 +286,27 @@ static int read_answers(int fd, uint32_t sequence_first, struct error *error)
     return errnum == 0 ? 0 : refused(errnum, error);
 }
 
-int nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
+static int send_batch(struct nft *nft, int fd, struct error *error)
 {
-    int fd = nl_socket_get_fd(socket);
-    close_elements(nft);
-    if (nft->last_offset_bytes == 0) /* only the beginning, which Linux answers since 6.10 */
-        return 0;
-    struct nlmsghdr *last =
-        (struct nlmsghdr *)(void *)(nft->messages.data + nft->last_offset_bytes);
-    last->nlmsg_flags |= NLM_F_ACK;
+    size_t last_offset_bytes = nft->last_offset_bytes;
     begin(nft, NFNL_MSG_BATCH_END, 0, NFNL_SUBSYS_NFTABLES);
     end(nft);
-    ASSERT(!nft->messages.overflowed);
+    if (nft->messages.overflowed)
+        return error_set(error, ERROR_LIMIT, "nf_tables: too many changes for one batch");
+    ((struct nlmsghdr *)(void *)(nft->messages.data + last_offset_bytes))->nlmsg_flags |= NLM_F_ACK;
     int buffer_bytes = (int)nft->messages.size_bytes + ANSWER_BYTES_MAX;
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &buffer_bytes, sizeof(buffer_bytes));
     ssize_t sent = send(fd, nft->messages.data, nft->messages.size_bytes, 0);
-    int result = sent < 0 ? error_set_errno(error, errno, "nf_tables")
-                          : read_answers(fd, nft->sequence_first, error);
+    return sent < 0 ? error_set_errno(error, errno, "nf_tables")
+                    : read_answers(fd, nft->sequence_first, error);
+}
+
+int nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
+{
+    close_elements(nft);
+    if (nft->last_offset_bytes == 0) /* only the beginning, which Linux answers since 6.10 */
+        return 0;
+    int result = send_batch(nft, nl_socket_get_fd(socket), error);
     start_batch(nft);
     return result;
 }

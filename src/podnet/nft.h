@@ -5,8 +5,9 @@
  * none. Rules are fixed; what changes while pods and services come and go are the elements of sets
  * and maps, of which one costs a few microseconds whatever the size. Sets are declared with the
  * type numbers of the `nft` program (nftables, src/datatype.c), so that `nft list ruleset` reads
- * well. Kernel interface: linux/netfilter/nf_tables.h. Memory and lengths are asserted; what the
- * kernel refuses is an error of nft_commit.
+ * well. Kernel interface: linux/netfilter/nf_tables.h. The size of one message is asserted, so a
+ * rule must have a fixed number of expressions: a list from an object belongs in a set. A batch
+ * that is too large, or that the kernel rejects, is an error of nft_commit.
  *
  *     nft_init(&nft, "shoal0");
  *     nft_table(&nft);
@@ -139,6 +140,8 @@ void nft_load_source_hash(struct nft *nft, uint32_t count, uint32_t offset, uint
 /* The address is in the subnet, or is not. Host order. */
 void nft_match_address(struct nft *nft, enum nft_end end, uint32_t network, uint8_t prefix_bits,
                        bool inside);
+/* The address is in the range, which includes both ends. Host order. */
+void nft_match_addresses(struct nft *nft, enum nft_end end, uint32_t first, uint32_t last);
 /* The destination is this port of IPPROTO_TCP, _UDP or _SCTP. */
 void nft_match_port(struct nft *nft, uint8_t protocol, uint16_t port);
 void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t last);

@@ -179,6 +179,15 @@ void nft_match_address(struct nft *nft, enum nft_end of, uint32_t network, uint8
     compare(nft, inside ? NFT_CMP_EQ : NFT_CMP_NEQ, &value, sizeof(value));
 }
 
+void nft_match_addresses(struct nft *nft, enum nft_end of, uint32_t first, uint32_t last)
+{
+    const uint32_t values[] = {htonl(first), htonl(last)};
+    nft_load_address(nft, of, REG_SCRATCH);
+    compare(nft, first == last ? NFT_CMP_EQ : NFT_CMP_GTE, &values[0], sizeof(values[0]));
+    if (first != last)
+        compare(nft, NFT_CMP_LTE, &values[1], sizeof(values[1]));
+}
+
 void nft_match_protocol(struct nft *nft, uint8_t protocol)
 {
     nft_load_protocol(nft, REG_SCRATCH);

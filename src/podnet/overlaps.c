@@ -12,6 +12,12 @@
 /* A wider route counts as a default route: VPNs split that into 0.0.0.0/1 and 128.0.0.0/1. */
 #define ROUTE_PREFIX_BITS_MIN 8
 
+/* An IPv4 network; host order. */
+struct podnet_subnet {
+    uint32_t network;
+    uint8_t prefix_bits;
+};
+
 struct machine_route {
     struct podnet_subnet to;
     uint32_t via; /* 0: no router */

@@ -1,339 +1,224 @@
-/* What NetworkPolicies come to for the pods of one machine. */
-#include <stdio.h>
+/* Shares a node's budget for NetworkPolicies among the namespaces that have pods on it. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "services_internal.h"
-#include "store/claims.h"
-#include "store/objects.h"
+#include "policy_compiler.h"
 
-/* ---- the cluster's pods */
-
-struct space {
-    const char *name;
-    struct spec_pairs labels;
-    void *memory;
+/* A step takes up to 10 ns, so the node's limit keeps the event loop below 100 ms. The kernel finds
+ * sets by name in a list, so it needs about a second for the other limits, on a worker thread. */
+static const struct {
+    size_t namespace_max, node_max;
+    const char *problem;
+} limits[POLICY_RESOURCES] = {
+    [POLICY_STEPS] = {4000000, 8000000,
+                      "its NetworkPolicies take too long to evaluate; use fewer selectors and "
+                      "ipBlocks"},
+    [POLICY_RULES] = {8192, 32768,
+                      "its NetworkPolicies expand to too many rules; merge rules, or select fewer "
+                      "pods"},
+    [POLICY_SETS] = {1024, 4096,
+                     "its NetworkPolicies have too many different lists of peers and ports; merge "
+                     "rules"},
+    [POLICY_ELEMENTS] = {100000, 500000,
+                         "its NetworkPolicies name too many addresses; use fewer and wider "
+                         "ipBlocks"},
 };
 
-struct pod {
-    uint32_t ip;
-    bool is_here;
-    const struct space *space;
-    const struct face *face;
-    const struct spec_pairs
-        *labels; /* one object for all that look alike: neighbours in the list */
+/* A namespace with policies and local pods. */
+struct tenant {
+    struct pod_namespace *space;
+    const struct policy *policies;
+    size_t policies_count;
+    struct policy_target *targets;
+    size_t targets_count;
+    struct policy_namespace *result;
+    bool pending; /* it has not fit into a budget yet */
 };
 
-struct view {
-    const struct services *services;
-    const struct services_source *source;
-    uint64_t node;
-    struct arena *arena;
-    const struct workload *workload; /* the one that is looked at */
-    struct space *spaces;            /* one for each workload at most */
-    size_t spaces_count;
-    const struct space *space;
-    struct pod *pods;
-    size_t pods_count, pods_capacity;
-    uint32_t *ips; /* scratch, one for each pod */
-};
-
-static const struct space *space_of(struct view *view, const char *name)
+static const char *keep_text(struct arena *arena, const char *text)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    for (size_t i = 0; i < view->spaces_count; i++)
-        if (strcmp(view->spaces[i].name, name) == 0)
-            return &view->spaces[i];
-    struct space *space = &view->spaces[view->spaces_count++];
-    *space = (struct space){.name = name};
-    const struct store_object *object =
-        spec_key_set(&key, SPEC_KIND_NAMESPACE, NULL, name)
-            ? store_object(view->source->store, spec_key_format(&key, text))
-            : NULL;
-    if (object != NULL) {
-        space->labels = spec_labels_decode(object->body, &space->memory);
-        return space;
-    }
-    /* As every one has it. */
-    struct spec_pair *own = arena_alloc(view->arena, 1, sizeof(*own));
-    *own = (struct spec_pair){"kubernetes.io/metadata.name", name};
-    space->labels = (struct spec_pairs){own, 1};
-    return space;
+    return (const char *)arena_copy(arena, text, strlen(text)).data;
 }
 
-static void insert(struct spec_pair *items, size_t *count, const char *key, const char *value)
+static void *keep_array(struct arena *arena, const void *items, size_t count, size_t size_bytes)
 {
-    size_t place = *count;
-    for (; place > 0 && strcmp(items[place - 1].key, key) > 0; place--)
-        items[place] = items[place - 1];
-    items[place] = (struct spec_pair){key, value};
-    ++*count;
-}
-
-/* With those that are different on each pod. */
-static const struct spec_pairs *own_labels(struct view *view, const struct spec_pod_face *face,
-                                           const struct wire_claim *claim)
-{
-    char index[12];
-    int index_chars = snprintf(index, sizeof(index), "%u", claim->slot.ordinal);
-    struct spec_pairs *labels = arena_alloc(view->arena, 1, sizeof(*labels));
-    struct spec_pair *items = arena_alloc(view->arena, face->labels.count + 2, sizeof(*items));
-    size_t count = face->labels.count;
+    void *copy = arena_alloc(arena, count + 1, size_bytes);
     if (count > 0)
-        memcpy(items, face->labels.items, count * sizeof(*items));
-    if (face->name_label != NULL)
-        insert(
-            items, &count, face->name_label,
-            (const char *)arena_copy(view->arena, claim->pod_name.data, claim->pod_name.size_bytes)
-                .data);
-    if (face->index_label != NULL)
-        insert(items, &count, face->index_label,
-               (const char *)arena_copy(view->arena, index, (size_t)index_chars).data);
-    *labels = (struct spec_pairs){items, count};
-    return labels;
+        memcpy(copy, items, count * size_bytes);
+    return copy;
 }
 
-static bool add_pod(void *context, const struct wire_claim *claim)
+/* ---- one namespace */
+
+/* The one way to isolate a namespace, whatever the cause. */
+static void isolate(struct arena *arena, struct policy_namespace *result,
+                    const struct policy *policy, const char *problem)
 {
-    struct view *view = context;
-    const struct face *face = services_face(view->workload, claim->template_hash);
-    uint32_t ip = services_ip_of(claim);
-    if (face == NULL || ip == 0)
+    result->fences_count = 0;
+    result->problem = problem;
+    result->policy_name = keep_text(arena, services_policy_name(policy));
+}
+
+/* Moves the grants of the targets into fences, or discards them if the budget is exhausted. */
+static void take_fences(const struct policy_compiler *compiler, struct tenant *tenant,
+                        enum spec_policy_direction direction, struct policy_fence *fences)
+{
+    for (size_t i = 0; i < tenant->targets_count; i++) {
+        struct policy_target *target = &tenant->targets[i];
+        if (target->fenced && compiler->exhausted == POLICY_RESOURCES)
+            fences[tenant->result->fences_count++] = (struct policy_fence){
+                .direction = direction,
+                .pods = target->pods,
+                .grants = keep_array(compiler->arena, target->grants, target->grants_count,
+                                     sizeof(target->grants[0])),
+                .grants_count = target->grants_count};
+        mem_free(target->grants);
+        *target = (struct policy_target){.group = target->group, .pods = target->pods};
+    }
+}
+
+/* Returns false, with the namespace isolated, if it does not fit into the compiler's budget. */
+static bool compile(struct policy_compiler *compiler, struct tenant *tenant)
+{
+    struct policy_fence *fences = arena_alloc(
+        compiler->arena, SPEC_POLICY_DIRECTIONS * tenant->targets_count, sizeof(*fences));
+    size_t sets_count = compiler->sets_count, shared_count = compiler->shared_count;
+    const struct policy *policy = tenant->policies;
+    compiler->exhausted = POLICY_RESOURCES;
+    tenant->result->fences = fences;
+    tenant->result->problem = NULL;
+    for (int way = 0; way < SPEC_POLICY_DIRECTIONS; way++) {
+        for (size_t i = 0; i < tenant->policies_count && compiler->exhausted == POLICY_RESOURCES;
+             i++) {
+            policy = &tenant->policies[i];
+            policy_compile(compiler, tenant->space, &policy->spec, (enum spec_policy_direction)way,
+                           tenant->targets, tenant->targets_count);
+        }
+        take_fences(compiler, tenant, (enum spec_policy_direction)way, fences);
+    }
+    if (compiler->exhausted == POLICY_RESOURCES)
         return true;
-    bool is_single = face->spec.name_label != NULL || face->spec.index_label != NULL;
-    MEM_GROW(view->pods, view->pods_count, view->pods_capacity);
-    view->pods[view->pods_count++] = (struct pod){
-        .ip = ip,
-        .is_here = claim->node == view->node,
-        .space = view->space,
-        .face = face,
-        .labels = is_single ? own_labels(view, &face->spec, claim) : &face->spec.labels};
-    return true;
-}
-
-static void gather(struct view *view)
-{
-    const struct services *services = view->services;
-    view->spaces = MEM_NEW_ARRAY(struct space, services->workloads_count + 1);
-    for (size_t i = 0; i < services->workloads_count; i++) {
-        view->workload = &services->workloads[i];
-        view->space = space_of(view, view->workload->namespace_name);
-        store_each_claim_of(view->source->store, view->workload->uid, add_pod, view);
-    }
-    view->ips = MEM_NEW_ARRAY(uint32_t, view->pods_count + 1);
-}
-
-static void forget(struct view *view)
-{
-    for (size_t i = 0; i < view->spaces_count; i++)
-        spec_labels_free(view->spaces[i].memory);
-    mem_free(view->spaces);
-    mem_free(view->pods);
-    mem_free(view->ips);
-}
-
-/* ---- what one rule grants */
-
-struct granting {
-    struct view *view;
-    const struct spec_network_policy *policy;
-    enum spec_policy_direction direction;
-    const struct face *face; /* of the pods that are fenced */
-    struct policy_grant *grants;
-    size_t count, capacity;
-};
-
-/* `face`: of those who are talked to; NULL: they are no pods. False: no port of that name. */
-static bool put_ports(const struct granting *granting, const struct spec_policy_rule *rule,
-                      const struct face *face, struct policy_grant *grant)
-{
-    struct policy_ports *ports =
-        arena_alloc(granting->view->arena, rule->ports_count + 1, sizeof(*ports));
-    grant->ports = ports;
-    grant->ports_count = 0;
-    for (size_t i = 0; i < rule->ports_count; i++) {
-        const struct spec_policy_port *port = &rule->ports[i];
-        struct policy_ports *ret = &ports[grant->ports_count];
-        *ret = (struct policy_ports){port->protocol, port->first, port->last};
-        if (port->name[0] == '\0') {
-            grant->ports_count++;
-            continue;
-        }
-        for (size_t j = 0; face != NULL && j < face->spec.ports_count; j++)
-            if (face->spec.ports[j].protocol == port->protocol &&
-                strcmp(face->spec.ports[j].name, port->name) == 0) {
-                ret->first = ret->last = face->spec.ports[j].port;
-                grant->ports_count++;
-                break;
-            }
-    }
-    return rule->ports_count == 0 || grant->ports_count > 0;
-}
-
-static void add_grant(struct granting *granting, const struct spec_policy_rule *rule,
-                      const struct face *peer, struct policy_grant grant)
-{
-    bool is_inbound = granting->direction == SPEC_POLICY_INGRESS;
-    if (!put_ports(granting, rule, is_inbound ? granting->face : peer, &grant))
-        return;
-    MEM_GROW(granting->grants, granting->count, granting->capacity);
-    granting->grants[granting->count++] = grant;
-}
-
-static void add_ips(struct granting *granting, const struct spec_policy_rule *rule,
-                    const struct face *peer, size_t count)
-{
-    if (count == 0)
-        return;
-    uint32_t *ips = arena_alloc(granting->view->arena, count, sizeof(*ips));
-    memcpy(ips, granting->view->ips, count * sizeof(*ips));
-    add_grant(granting, rule, peer, (struct policy_grant){.ips = ips, .ips_count = count});
-}
-
-static bool is_meant(const struct granting *granting, const struct spec_policy_rule *rule,
-                     const struct pod *pod)
-{
-    for (size_t i = 0; i < rule->peers_count; i++) {
-        const struct spec_policy_peer *peer = &rule->peers[i];
-        if (!peer->is_block &&
-            (peer->selects_namespaces
-                 ? spec_selector_matches(&peer->namespaces, &pod->space->labels)
-                 : strcmp(pod->space->name, granting->policy->namespace_name) == 0) &&
-            spec_selector_matches(&peer->pods, pod->labels))
-            return true;
-    }
+    compiler->sets_count = sets_count;
+    compiler->shared_count = shared_count;
+    isolate(compiler->arena, tenant->result, policy, limits[compiler->exhausted].problem);
     return false;
 }
 
-static bool names_ports(const struct spec_policy_rule *rule)
-{
-    for (size_t i = 0; i < rule->ports_count; i++)
-        if (rule->ports[i].name[0] != '\0')
-            return true;
-    return false;
-}
+/* ---- all namespaces */
 
-/* A port's name may be another number in other pods: these are granted one after another then. */
-static void grant_pods(struct granting *granting, const struct spec_policy_rule *rule)
+/* Offers each pending namespace an equal share of 1/`divisor` of what the node has `left`. */
+static void compile_round(struct policy_compiler *compiler, struct tenant *tenants, size_t count,
+                          size_t left[static POLICY_RESOURCES], size_t divisor)
 {
-    const struct view *view = granting->view;
-    bool apart = granting->direction == SPEC_POLICY_EGRESS && names_ports(rule);
-    const struct pod *last = NULL;
-    bool last_meant = false;
-    size_t count = 0;
-    for (size_t i = 0; i < view->pods_count; i++) {
-        const struct pod *pod = &view->pods[i];
-        if (last == NULL || last->labels != pod->labels) {
-            if (apart && last != NULL) {
-                add_ips(granting, rule, last->face, count);
-                count = 0;
-            }
-            last_meant = is_meant(granting, rule, pod);
-            last = pod;
-        }
-        if (last_meant)
-            view->ips[count++] = pod->ip;
+    size_t share[POLICY_RESOURCES], pending_count = 0;
+    for (size_t i = 0; i < count; i++)
+        pending_count += tenants[i].pending;
+    for (int r = 0; r < POLICY_RESOURCES && pending_count > 0; r++) {
+        share[r] = left[r] / divisor / pending_count;
+        if (share[r] > limits[r].namespace_max)
+            share[r] = limits[r].namespace_max;
     }
-    add_ips(granting, rule, apart && last != NULL ? last->face : NULL, count);
-}
-
-static void grant_rule(struct granting *granting, const struct spec_policy_rule *rule)
-{
-    if (rule->everybody) {
-        add_grant(granting, rule, NULL, (struct policy_grant){.ips = NULL});
-        return;
-    }
-    grant_pods(granting, rule);
-    for (size_t i = 0; i < rule->peers_count; i++) {
-        const struct spec_policy_peer *peer = &rule->peers[i];
-        if (!peer->is_block)
+    for (size_t i = 0; i < count; i++) {
+        if (!tenants[i].pending)
             continue;
-        struct spec_subnet *parts =
-            arena_alloc(granting->view->arena, peer->except_count + 1, sizeof(*parts));
-        parts[0] = peer->block;
-        if (peer->except_count > 0)
-            memcpy(parts + 1, peer->except, peer->except_count * sizeof(*parts));
-        add_grant(granting, rule, NULL,
-                  (struct policy_grant){
-                      .block = parts, .except = parts + 1, .except_count = peer->except_count});
+        memcpy(compiler->budget, share, sizeof(share));
+        tenants[i].pending = !compile(compiler, &tenants[i]);
+        for (int r = 0; r < POLICY_RESOURCES; r++)
+            if (!tenants[i].pending || r == POLICY_STEPS) /* time is spent even on a failure */
+                left[r] -= share[r] - compiler->budget[r];
     }
 }
 
-/* ---- the machine's own pods */
-
-/* False: no policy is about these pods in that direction. */
-static bool grant_all(struct granting *granting, const struct pod *pod)
+/* Appends the namespace's pods on `node` to `local`, and makes a target of each of their groups. */
+static void find_targets(const struct pod_index *index, uint64_t node, struct tenant *tenant,
+                         struct number_range *local, size_t *local_count)
 {
-    const struct services *services = granting->view->services;
-    bool is_fenced = false;
-    for (size_t i = 0; i < services->policies_count; i++) {
-        const struct spec_network_policy *policy = &services->policies[i].spec;
-        const struct spec_policy_side *side = &policy->sides[granting->direction];
-        if (!side->concerned || strcmp(policy->namespace_name, pod->space->name) != 0 ||
-            !spec_selector_matches(&policy->pods, pod->labels))
+    for (size_t i = tenant->space->groups_begin; i < tenant->space->groups_end; i++) {
+        const struct pod_group *group = &index->groups[i];
+        size_t begin = *local_count;
+        for (size_t j = group->pods_begin; j < group->pods_end; j++)
+            if (index->pods[j].node == node)
+                local[(*local_count)++] =
+                    (struct number_range){index->pods[j].ip, index->pods[j].ip};
+        if (*local_count > begin)
+            tenant->targets[tenant->targets_count++] = (struct policy_target){
+                .group = group, .pods = {local + begin, *local_count - begin}};
+    }
+}
+
+static void begin_tenant(struct arena *arena, struct tenant *tenant, struct number_set pods)
+{
+    const struct policy *unreadable =
+        services_unreadable_policy(tenant->policies, tenant->policies_count);
+    *tenant->result = (struct policy_namespace){
+        .name = keep_text(arena, tenant->space->name),
+        .pods = pods,
+        .policy_name = keep_text(arena, services_policy_name(&tenant->policies[0]))};
+    tenant->pending = unreadable == NULL;
+    if (unreadable != NULL)
+        isolate(arena, tenant->result, unreadable,
+                "one of its NetworkPolicies cannot be read; replace or delete that policy");
+}
+
+/* Fills in `tenants`, which has room for every namespace, and the pods and namespaces of `result`.
+ */
+static void find_tenants(const struct services *services, struct policy_compiler *compiler,
+                         uint64_t node, struct tenant *tenants, struct policy_result *result)
+{
+    struct pod_index *index = compiler->index;
+    size_t local_max = 0, local_count = 0;
+    for (size_t i = 0; i < index->pods_count; i++)
+        local_max += index->pods[i].node == node;
+    struct number_range *local = arena_alloc(compiler->arena, local_max + 1, sizeof(*local));
+    struct policy_target *targets = arena_alloc(&index->arena, local_max + 1, sizeof(*targets));
+    struct policy_namespace *results =
+        arena_alloc(compiler->arena, local_max + 1, sizeof(*results));
+    for (size_t i = 0; i < index->namespaces_count; i++) {
+        size_t begin = local_count;
+        struct tenant tenant = {.space = &index->namespaces[i],
+                                .targets = targets + begin,
+                                .result = &results[result->namespaces_count]};
+        find_targets(index, node, &tenant, local, &local_count);
+        if (local_count > begin)
+            tenant.policies =
+                services_policies_of(services, tenant.space->name, &tenant.policies_count);
+        if (tenant.policies_count == 0)
             continue;
-        is_fenced = true;
-        granting->policy = policy;
-        for (size_t j = 0; j < side->rules_count; j++)
-            grant_rule(granting, &side->rules[j]);
+        begin_tenant(compiler->arena, &tenant,
+                     (struct number_set){local + begin, local_count - begin});
+        tenants[result->namespaces_count++] = tenant;
     }
-    return is_fenced;
-}
-
-/* `ips`: of all that look like `pod`. */
-static bool make_fence(struct view *view, const struct pod *pod, const uint32_t *ips,
-                       size_t ips_count, enum spec_policy_direction direction,
-                       struct policy_fence *ret_fence)
-{
-    struct granting granting = {.view = view, .direction = direction, .face = pod->face};
-    bool is_fenced = grant_all(&granting, pod);
-    struct policy_grant *grants =
-        arena_alloc(view->arena, granting.count + 1, sizeof(granting.grants[0]));
-    if (granting.count > 0)
-        memcpy(grants, granting.grants, granting.count * sizeof(grants[0]));
-    mem_free(granting.grants);
-    *ret_fence = (struct policy_fence){.direction = direction,
-                                       .ips = ips,
-                                       .ips_count = ips_count,
-                                       .grants = grants,
-                                       .grants_count = granting.count};
-    return is_fenced;
-}
-
-static size_t count_here(const struct view *view)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < view->pods_count; i++)
-        count += view->pods[i].is_here;
-    return count;
+    result->namespaces = results;
+    result->pods = (struct number_set){local, local_count};
 }
 
 struct policy_result services_fences(const struct services *services,
                                      const struct services_source *source, uint64_t node,
                                      struct arena *arena)
 {
-    struct view view = {.services = services, .source = source, .node = node, .arena = arena};
+    struct pod_index index;
+    struct policy_compiler compiler = {.index = &index, .arena = arena};
+    struct policy_result result = {.active = services->policies_count > 0};
+    size_t left[POLICY_RESOURCES];
     ASSERT(!services->policies_stale);
-    if (services->policies_count == 0)
-        return (struct policy_result){.fences_count = 0};
-    gather(&view);
-    size_t here_count = count_here(&view), ips_count = 0, fences_count = 0;
-    uint32_t *ips = arena_alloc(arena, here_count + 1, sizeof(*ips));
-    struct policy_fence *fences =
-        arena_alloc(arena, SPEC_POLICY_DIRECTIONS * here_count + 1, sizeof(*fences));
-    for (size_t i = 0; i < view.pods_count;) {
-        const struct pod *first = &view.pods[i];
-        size_t begin = ips_count;
-        for (; i < view.pods_count && view.pods[i].labels == first->labels; i++)
-            if (view.pods[i].is_here)
-                ips[ips_count++] = view.pods[i].ip;
-        for (int way = 0; way < SPEC_POLICY_DIRECTIONS && ips_count > begin; way++)
-            fences_count += make_fence(&view, first, ips + begin, ips_count - begin,
-                                       (enum spec_policy_direction)way, &fences[fences_count]);
-    }
-    forget(&view);
-    return (struct policy_result){
-        .fences = fences, .fences_count = fences_count, .ips = ips, .ips_count = ips_count};
+    if (!result.active)
+        return result;
+    pod_index_init(&index, services, source->store);
+    struct tenant *tenants = MEM_NEW_ARRAY(struct tenant, index.namespaces_count + 1);
+    find_tenants(services, &compiler, node, tenants, &result);
+    for (int r = 0; r < POLICY_RESOURCES; r++)
+        left[r] = limits[r].node_max;
+    /* The first round is the guarantee: no namespace can take that share from another. Those that
+     * need more divide the rest. */
+    compile_round(&compiler, tenants, result.namespaces_count, left, 2);
+    compile_round(&compiler, tenants, result.namespaces_count, left, 1);
+    result.sets = keep_array(arena, compiler.sets, compiler.sets_count, sizeof(compiler.sets[0]));
+    result.sets_count = compiler.sets_count;
+    mem_free(compiler.sets);
+    mem_free(compiler.shared);
+    mem_free(compiler.scratch);
+    mem_free(tenants);
+    pod_index_fini(&index);
+    return result;
 }

@@ -1,6 +1,7 @@
 /* The cluster's NetworkPolicies, as they were read last. */
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "services_internal.h"
 
@@ -31,10 +32,12 @@ static void free_policy(struct policy *policy)
 
 void services_read_policy(struct services *services, const char *key, struct bytes body)
 {
-    struct spec_network_policy spec;
+    struct policy policy = {.body_hash = hash64(body.data, body.size_bytes, 0)};
     struct error ignored = ERROR_INIT;
     bool found;
     size_t place = place_of(services, key, &found);
+    if (found && body.size_bytes > 0 && services->policies[place].body_hash == policy.body_hash)
+        return;
     services->policies_stale = true;
     if (found) {
         free_policy(&services->policies[place]);
@@ -42,12 +45,14 @@ void services_read_policy(struct services *services, const char *key, struct byt
         memmove(&services->policies[place], &services->policies[place + 1],
                 (services->policies_count - place) * sizeof(services->policies[0]));
     }
-    if (body.size_bytes == 0 || spec_network_policy_decode(body, &spec, &ignored) < 0)
+    if (body.size_bytes == 0)
         return;
+    policy.key = mem_strdup(key);
+    policy.unreadable = spec_network_policy_decode(body, &policy.spec, &ignored) < 0;
     MEM_GROW(services->policies, services->policies_count, services->policies_capacity);
     memmove(&services->policies[place + 1], &services->policies[place],
             (services->policies_count - place) * sizeof(services->policies[0]));
-    services->policies[place] = (struct policy){.key = mem_strdup(key), .spec = spec};
+    services->policies[place] = policy;
     services->policies_count++;
 }
 
@@ -56,6 +61,31 @@ void services_free_policies(struct services *services)
     for (size_t i = 0; i < services->policies_count; i++)
         free_policy(&services->policies[i]);
     mem_free(services->policies);
+}
+
+const struct policy *services_policies_of(const struct services *services,
+                                          const char *namespace_name, size_t *ret_count)
+{
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    bool found;
+    size_t begin = place_of(
+        services, spec_key_prefix(&spec_kind_networkpolicy, namespace_name, prefix), &found);
+    prefix[strlen(prefix) - 1]++; /* the first string after all keys with the prefix */
+    *ret_count = place_of(services, prefix, &found) - begin;
+    return *ret_count > 0 ? &services->policies[begin] : NULL;
+}
+
+const struct policy *services_unreadable_policy(const struct policy *policies, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (policies[i].unreadable)
+            return &policies[i];
+    return NULL;
+}
+
+const char *services_policy_name(const struct policy *policy)
+{
+    return strrchr(policy->key, '/') + 1;
 }
 
 uint64_t services_policies_revision(const struct services *services)

@@ -54,6 +54,8 @@ struct written {
 
 struct policy {
     char *key; /* owned */
+    uint64_t body_hash;
+    bool unreadable; /* it does not decode: `spec` is empty, and its namespace is isolated */
     struct spec_network_policy spec;
 };
 
@@ -147,6 +149,12 @@ void services_each_written(const struct services *services, const struct entry *
 /* The object of this key is `body` now; empty: it is removed. */
 void services_read_policy(struct services *services, const char *key, struct bytes body);
 void services_free_policies(struct services *services);
+/* Returns the policies of a namespace, sorted by name. O(log n). */
+const struct policy *services_policies_of(const struct services *services,
+                                          const char *namespace_name, size_t *ret_count);
+/* Returns the first of `policies` that is unreadable, or NULL. */
+const struct policy *services_unreadable_policy(const struct policy *policies, size_t count);
+const char *services_policy_name(const struct policy *policy);
 
 /* ---- endpoints.c */
 /* Of a pod that can be talked to, host order; 0: it cannot, or has none. */

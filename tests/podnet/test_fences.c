@@ -13,7 +13,7 @@ struct scene {
     int world, node, pods[PODS_COUNT];
     struct podnet *world_network, *network;
     struct address world_address, node_address, addresses[PODS_COUNT];
-    uint32_t ips[PODS_COUNT];
+    struct number_range ips[PODS_COUNT];
 };
 
 static uint32_t ip_of(const struct address *address)
@@ -27,7 +27,7 @@ static void attach(struct scene *scene, int pod)
     scene->pods[pod] = place_new();
     place_attach(scene->network, scene->pods[pod], (unsigned)pod + 2, NULL, 0,
                  &scene->addresses[pod]);
-    scene->ips[pod] = ip_of(&scene->addresses[pod]);
+    scene->ips[pod].first = scene->ips[pod].last = ip_of(&scene->addresses[pod]);
     place_listen(scene->pods[pod], &scene->addresses[pod], SOCK_STREAM, 80);
     place_listen(scene->pods[pod], &scene->addresses[pod], SOCK_STREAM, 81);
 }
@@ -55,18 +55,25 @@ static void tear_down(struct scene *scene)
     podnet_close(scene->world_network);
 }
 
-static void fence(struct scene *scene, bool outbound, const struct podnet_grant *grants,
-                  size_t grants_count)
+static void install(struct scene *scene, struct podnet_tenant *tenants, size_t tenants_count,
+                    const struct number_set *sets, size_t sets_count)
 {
     struct error error = ERROR_INIT;
-    const struct podnet_fence fence = {.outbound = outbound,
-                                       .ips = &scene->ips[SERVER],
-                                       .ips_count = 1,
-                                       .grants = grants,
-                                       .grants_count = grants_count};
+    const struct podnet_policies policies = {
+        tenants, tenants_count, sets, sets_count, {scene->ips, PODS_COUNT}};
     place_enter(scene->node);
-    ck_assert_msg(podnet_set_fences(scene->network, &fence, 1, scene->ips, PODS_COUNT, &error) == 0,
-                  "%s", error.message);
+    ck_assert_msg(podnet_set_fences(scene->network, &policies, &error) == 0, "%s", error.message);
+    ck_assert_int_eq(system("nft list ruleset >/dev/null"), 0);
+}
+
+/* Fences the server. `sets` is NULL, or the peers and the TCP ports of its one grant. */
+static void fence(struct scene *scene, bool outbound, const struct number_set *sets)
+{
+    const struct podnet_grant grant = {0, 1, IPPROTO_TCP};
+    const struct podnet_fence fence = {outbound, {&scene->ips[SERVER], 1}, &grant, sets != NULL};
+    struct podnet_tenant tenant = {.pods = fence.pods, .fences = &fence, .fences_count = 1};
+    install(scene, &tenant, 1, sets, sets != NULL ? 2 : 0);
+    ck_assert(!tenant.rejected);
 }
 
 static bool reaches(const struct scene *scene, int from, const struct address *to, uint16_t port)
@@ -78,13 +85,12 @@ START_TEST(only_what_is_granted_comes_in)
 {
     struct scene scene;
     struct error error = ERROR_INIT;
-    const struct podnet_ports http = {IPPROTO_TCP, 80, 80};
+    const struct number_range http[] = {{80, 80}, {443, 443}};
     set_up(&scene);
     const struct address *server = &scene.addresses[SERVER];
-    const struct podnet_grant friend = {
-        .ips = &scene.ips[FRIEND], .ips_count = 1, .ports = &http, .ports_count = 1};
+    const struct number_set friend[] = {{&scene.ips[FRIEND], 1}, {http, 2}};
     int open = place_stream(scene.pods[STRANGER], server, 80);
-    fence(&scene, false, &friend, 1);
+    fence(&scene, false, friend);
     ck_assert(reaches(&scene, FRIEND, server, 80));
     ck_assert(!reaches(&scene, FRIEND, server, 81));
     ck_assert(!reaches(&scene, STRANGER, server, 80));
@@ -92,7 +98,7 @@ START_TEST(only_what_is_granted_comes_in)
     ck_assert(reaches(&scene, SERVER, &scene.addresses[STRANGER], 80));
     ck_assert(reaches(&scene, STRANGER, &scene.addresses[FRIEND], 81));
     ck_assert_int_eq(write(open, "x", 1), 1); /* what was open goes on */
-    ck_assert_int_eq(podnet_set_fences(scene.network, NULL, 0, NULL, 0, &error), 0);
+    ck_assert_int_eq(podnet_set_fences(scene.network, NULL, &error), 0);
     ck_assert(reaches(&scene, STRANGER, server, 81));
     ck_assert_int_ne(system("nft list tables | grep -q policies"), 0);
     tear_down(&scene);
@@ -103,16 +109,16 @@ START_TEST(only_what_is_granted_goes_out)
 {
     struct scene scene;
     set_up(&scene);
-    const struct podnet_ports low = {IPPROTO_TCP, 1, 80};
-    const struct podnet_subnet all = {0, 0}, world = {ip_of(&scene.world_address), 32};
-    const struct podnet_grant but_the_world = {
-        .block = &all, .except = &world, .except_count = 1, .ports = &low, .ports_count = 1};
-    fence(&scene, true, &but_the_world, 1);
+    const uint32_t world = ip_of(&scene.world_address);
+    const struct number_range ports[] = {{0, 9}, {10, 80}, {82, UINT16_MAX}};
+    const struct number_range peers[] = {{0, world - 1}, {world + 1, UINT32_MAX}};
+    fence(&scene, true, (const struct number_set[]){{peers, 2}, {ports, 3}});
+    ck_assert(reaches(&scene, SERVER, &scene.addresses[FRIEND], UINT16_MAX));
     ck_assert(reaches(&scene, SERVER, &scene.addresses[FRIEND], 80));
     ck_assert(!reaches(&scene, SERVER, &scene.addresses[FRIEND], 81));
     ck_assert(!reaches(&scene, SERVER, &scene.world_address, 80));
     ck_assert(reaches(&scene, FRIEND, &scene.world_address, 80));
-    fence(&scene, true, NULL, 0);
+    fence(&scene, true, NULL);
     ck_assert(!reaches(&scene, SERVER, &scene.addresses[FRIEND], 80));
     ck_assert(reaches(&scene, FRIEND, &scene.addresses[SERVER], 80));
     tear_down(&scene);
@@ -123,14 +129,54 @@ START_TEST(a_new_pod_waits_until_it_is_known)
 {
     struct scene scene;
     set_up(&scene);
-    fence(&scene, false, NULL, 0);
+    fence(&scene, false, NULL);
     podnet_release(scene.network, &scene.addresses[FRIEND]);
     attach(&scene, FRIEND);
     ck_assert(!reaches(&scene, FRIEND, &scene.addresses[STRANGER], 80));
     ck_assert(!reaches(&scene, STRANGER, &scene.addresses[FRIEND], 80));
-    fence(&scene, false, NULL, 0);
+    fence(&scene, false, NULL);
     ck_assert(reaches(&scene, FRIEND, &scene.addresses[STRANGER], 80));
     ck_assert(reaches(&scene, STRANGER, &scene.addresses[FRIEND], 80));
+    tear_down(&scene);
+}
+END_TEST
+
+START_TEST(thousands_of_ranges_fit_into_one_rule)
+{
+    enum { COUNT = 5000 };
+    static struct number_range peers[COUNT];
+    struct scene scene;
+    set_up(&scene);
+    for (uint32_t i = 0; i < COUNT - 1; i++)
+        peers[i] = (struct number_range){16 * i, 16 * i + 7};
+    peers[COUNT - 1] = scene.ips[FRIEND];
+    fence(&scene, false,
+          (const struct number_set[]){{peers, COUNT}, {&(struct number_range){1, 80}, 1}});
+    ck_assert(reaches(&scene, FRIEND, &scene.addresses[SERVER], 80));
+    ck_assert(!reaches(&scene, STRANGER, &scene.addresses[SERVER], 80));
+    tear_down(&scene);
+}
+END_TEST
+
+/* The stranger's tenant is over its budget (0), or has ranges that the kernel rejects (1). */
+START_TEST(a_failing_tenant_is_isolated_alone)
+{
+    struct scene scene;
+    set_up(&scene);
+    const struct number_range overlapping[] = {{0, 100}, {50, 60}, {55, 200}}, http = {80, 80};
+    const struct number_set sets[] = {{overlapping, 3}, {&http, 1}};
+    const struct podnet_grant bad = {0, PODNET_ANY, 0}, good = {PODNET_ANY, 1, IPPROTO_TCP};
+    const struct podnet_fence fences[] = {{false, {&scene.ips[STRANGER], 1}, &bad, 1},
+                                          {false, {&scene.ips[SERVER], 1}, &good, 1}};
+    struct podnet_tenant tenants[] = {
+        {.pods = fences[0].pods, .isolated = _i == 0, .fences = &fences[0], .fences_count = 1},
+        {.pods = fences[1].pods, .fences = &fences[1], .fences_count = 1}};
+    install(&scene, tenants, 2, sets, 2);
+    ck_assert(tenants[0].rejected == (_i == 1) && !tenants[1].rejected);
+    ck_assert(!reaches(&scene, STRANGER, &scene.addresses[FRIEND], 80));
+    ck_assert(!reaches(&scene, FRIEND, &scene.addresses[STRANGER], 80));
+    ck_assert(reaches(&scene, FRIEND, &scene.addresses[SERVER], 80));
+    ck_assert(!reaches(&scene, FRIEND, &scene.addresses[SERVER], 81));
     tear_down(&scene);
 }
 END_TEST
@@ -143,6 +189,8 @@ int main(void)
     tcase_add_test(tcase, only_what_is_granted_comes_in);
     tcase_add_test(tcase, only_what_is_granted_goes_out);
     tcase_add_test(tcase, a_new_pod_waits_until_it_is_known);
+    tcase_add_test(tcase, thousands_of_ranges_fit_into_one_rule);
+    tcase_add_loop_test(tcase, a_failing_tenant_is_isolated_alone, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

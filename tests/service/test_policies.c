@@ -57,17 +57,25 @@ static void put_pod(struct world *world, uint8_t workload, uint8_t pod, uint64_t
     services_claims_changed(world->services, claim.slot.workload_uid);
 }
 
-static void put_policy(struct world *world, const char *name, const char *spec)
+static void put_policy_in(struct world *world, const char *space, const char *name,
+                          const char *spec)
 {
-    char key[100], body[1000];
-    (void)snprintf(key, sizeof(key), "networkpolicies.networking.k8s.io/default/%s", name);
-    (void)snprintf(body, sizeof(body),
-                   "{'metadata':{'name':'%s','namespace':'default'},'spec':{%s}}", name, spec);
-    quote(body);
+    char key[100];
+    struct buf body = BUF_INIT;
+    (void)snprintf(key, sizeof(key), "networkpolicies.networking.k8s.io/%s/%s", space, name);
+    buf_printf(&body, "{'metadata':{'name':'%s','namespace':'%s'},'spec':{%s}}", name, space, spec);
+    quote((char *)body.data);
     world->seq++;
-    struct wire_object object = make_object(key, world->seq, 1, 0, (uint8_t)world->seq, body);
+    struct wire_object object =
+        make_object(key, world->seq, 1, 0, (uint8_t)world->seq, buf_text(&body));
     (void)put_object(world->store, &object);
     services_object_changed(world->services, key);
+    buf_fini(&body);
+}
+
+static void put_policy(struct world *world, const char *name, const char *spec)
+{
+    put_policy_in(world, "default", name, spec);
 }
 
 static struct world begin(void)
@@ -102,50 +110,66 @@ static void end(struct world *world)
 
 /* ---- as text: "to 1.1: 2.0 2.1 at tcp 80-80; to 2.0: nobody" */
 
-static size_t print_ips(char *text, size_t room, const uint32_t *ips, size_t count)
+static void print_addresses(struct buf *text, const struct number_set *set)
 {
-    size_t used = 0;
-    for (size_t i = 0; i < count; i++)
-        used +=
-            (size_t)snprintf(text + used, room - used, " %u.%u", ips[i] >> 8 & 255, ips[i] & 255);
-    return used;
+    for (size_t i = 0; i < set->count; i++) {
+        const struct number_range *range = &set->ranges[i];
+        if (range->first == range->last)
+            buf_printf(text, " %u.%u", range->first >> 8 & 255, range->first & 255);
+        else
+            buf_printf(text, " %08x-%08x", range->first, range->last);
+    }
 }
 
-static size_t print_grant(char *text, size_t room, const struct policy_grant *grant)
+static void print_fence(struct buf *text, const struct policy_fence *fence,
+                        const struct number_set *sets)
 {
-    size_t used = 0;
-    if (grant->block != NULL)
-        used += (size_t)snprintf(text, room, " %08x/%u-%zu", grant->block->network,
-                                 grant->block->prefix_bits, grant->except_count);
-    else if (grant->ips_count == 0)
-        used += (size_t)snprintf(text, room, " everybody");
-    used += print_ips(text + used, room - used, grant->ips, grant->ips_count);
-    for (size_t i = 0; i < grant->ports_count; i++)
-        used += (size_t)snprintf(text + used, room - used, " %s%u-%u",
-                                 spec_protocol_names[grant->ports[i].protocol],
-                                 grant->ports[i].first, grant->ports[i].last);
-    return used;
+    buf_printf(text, "%s%s", text->size_bytes > 0 ? "; " : "",
+               fence->direction == SPEC_POLICY_INGRESS ? "to" : "from");
+    print_addresses(text, &fence->pods);
+    buf_append_text(text, ":");
+    for (size_t i = 0; i < fence->grants_count; i++) {
+        const struct policy_grant *grant = &fence->grants[i];
+        if (grant->peers == POLICY_ANY)
+            buf_append_text(text, " everybody");
+        else
+            print_addresses(text, &sets[grant->peers]);
+        for (size_t j = 0; grant->ports != POLICY_ANY && j < sets[grant->ports].count; j++)
+            buf_printf(text, " %s%u-%u", spec_protocol_names[grant->protocol],
+                       sets[grant->ports].ranges[j].first, sets[grant->ports].ranges[j].last);
+    }
+}
+
+static struct services_source refresh(struct world *world)
+{
+    const struct services_source source = {.store = world->store, .claim_body = claim_body};
+    while (!services_refresh(world->services, &source, 1)) {
+    }
+    return source;
+}
+
+static struct policy_result compile(struct world *world)
+{
+    const struct services_source source = refresh(world);
+    return services_fences(world->services, &source, HERE, &world->arena);
 }
 
 static const char *tell(struct world *world)
 {
-    static char text[1000];
-    const struct services_source source = {.store = world->store, .claim_body = claim_body};
-    size_t used = 0;
-    while (!services_refresh(world->services, &source, 1)) {
+    struct buf text = BUF_INIT;
+    struct policy_result result = compile(world);
+    for (size_t i = 0; i < result.namespaces_count; i++) {
+        const struct policy_namespace *space = &result.namespaces[i];
+        if (space->problem != NULL) {
+            buf_printf(&text, "%sisolated by %s:", i > 0 ? "; " : "", space->policy_name);
+            print_addresses(&text, &space->pods);
+        }
+        for (size_t j = 0; j < space->fences_count; j++)
+            print_fence(&text, &space->fences[j], result.sets);
     }
-    struct policy_result result = services_fences(world->services, &source, HERE, &world->arena);
-    text[0] = '\0';
-    for (size_t i = 0; i < result.fences_count; i++) {
-        const struct policy_fence *fence = &result.fences[i];
-        used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%s", i > 0 ? "; " : "",
-                                 fence->direction == SPEC_POLICY_INGRESS ? "to" : "from");
-        used += print_ips(text + used, sizeof(text) - used, fence->ips, fence->ips_count);
-        used += (size_t)snprintf(text + used, sizeof(text) - used, ":");
-        for (size_t j = 0; j < fence->grants_count; j++)
-            used += print_grant(text + used, sizeof(text) - used, &fence->grants[j]);
-    }
-    return text;
+    struct bytes copy = arena_copy(&world->arena, text.data, text.size_bytes);
+    buf_fini(&text);
+    return (const char *)copy.data;
 }
 
 static const struct {
@@ -153,18 +177,31 @@ static const struct {
 } rows[] = {
     {"'podSelector':{},'policyTypes':['Ingress']", "to 1.1:; to 2.0:"},
     {"'podSelector':{},'policyTypes':['Ingress','Egress'],'ingress':[{}]",
-     "to 1.1: everybody; from 1.1:; to 2.0: everybody; from 2.0:"},
+     "to 1.1: everybody; to 2.0: everybody; from 1.1:; from 2.0:"},
     /* Pods of the policy's own namespace, wherever they run; the port is that of who is called. */
     {"'podSelector':{'matchLabels':{'role':'db'}},'policyTypes':['Ingress'],'ingress':[{'from':[{"
      "'podSelector':{'matchLabels':{'app':'web'}}}],'ports':[{'port':'sql'},{'port':'http'}]}]",
      "to 2.0: 1.1 1.2 TCP5432-5432"},
     {"'podSelector':{'matchLabels':{'app':'web'}},'policyTypes':['Egress'],'egress':[{'to':[{"
      "'podSelector':{}}],'ports':[{'port':'sql'}]}]",
-     "from 1.1: 2.0 TCP5432-5432 2.1 TCP5432-5432"},
+     "from 1.1: 2.0 2.1 TCP5432-5432"},
     {"'podSelector':{'matchLabels':{'app':'web'}},'policyTypes':['Ingress'],'ingress':[{'from':[{"
      "'namespaceSelector':{'matchLabels':{'kubernetes.io/metadata.name':'other'}}},{'ipBlock':{"
      "'cidr':'10.0.0.0/8','except':['10.1.0.0/16']}}],'ports':[{'port':1,'endPort':9}]}]",
-     "to 1.1: 3.1 TCP1-9 0a000000/8-1 TCP1-9"},
+     "to 1.1: 3.1 TCP1-9 0a000000-0a00ffff 0a020000-0affffff TCP1-9"},
+    /* A name is another number in each workload. Overlapping ports are joined. */
+    {"'podSelector':{'matchLabels':{'role':'db'}},'policyTypes':['Egress'],'egress':[{'to':[{"
+     "'namespaceSelector':{}}],'ports':[{'port':'http'}]},{'ports':[{'port':5,'endPort':9},"
+     "{'port':53,'protocol':'UDP'},{'port':1,'endPort':6}]}]",
+     "from 2.0: 1.1 1.2 TCP8080-8080 3.1 TCP9090-9090 everybody TCP1-9 everybody UDP53-53"},
+    /* An empty list of peers is not "everybody". */
+    {"'podSelector':{'matchLabels':{'role':'db'}},'policyTypes':['Ingress'],'ingress':[{'from':[{"
+     "'ipBlock':{'cidr':'10.0.0.0/8','except':['10.0.0.0/9','10.128.0.0/9']}},"
+     "{'ipBlock':{'cidr':'::/0'}}]}]",
+     "to 2.0:"},
+    {"'podSelector':{'matchLabels':{'app':'nobody'}},'ingress':[{'from':[{'ipBlock':{'cidr':'x'}}]}"
+     "]",
+     "isolated by p: 1.1 2.0"},
     /* One pod of a StatefulSet, by the label that it alone has. */
     {"'podSelector':{'matchLabels':{'app':'web'}},'policyTypes':['Ingress'],'ingress':[{'from':[{"
      "'podSelector':{'matchLabels':{'statefulset.kubernetes.io/pod-name':'db-1'}}}]}]",
@@ -219,6 +256,78 @@ START_TEST(who_is_ending_keeps_its_rules)
 }
 END_TEST
 
+/* Appends `count` items of a list, each `before`, a number that counts up, and `after`. */
+static void put_list(struct buf *text, unsigned count, const char *before, unsigned *number,
+                     const char *after)
+{
+    for (unsigned i = 0; i < count; i++, ++*number)
+        if (strstr(before, "cidr") != NULL)
+            buf_printf(text, "%s%s9.%u.%u.%u%s", i > 0 ? "," : "", before, *number >> 16,
+                       *number >> 8 & 255, *number & 255, after);
+        else
+            buf_printf(text, "%s%s%u%s", i > 0 ? "," : "", before, *number, after);
+}
+
+/* For each resource, policies that exhaust it. Every rule has its own list of `items_count`. */
+static const struct {
+    const char *problem;
+    unsigned policies_count, rules_count, items_count;
+    const char *open, *before, *after, *close;
+} floods[] = {
+    {"too many rules", 17, 256, 1, "{'ports':[", "{'port':", "}", "]}"},
+    {"different lists", 5, 256, 2, "{'ports':[", "{'port':", "}", "]}"},
+    {"too many addresses", 7, 64, 256, "{'from':[", "{'ipBlock':{'cidr':'", "/32'}}", "]}"},
+    {"too long", 2, 256, 64,
+     "{'from':[{'podSelector':{'matchExpressions':[{'key':'a','operator':'In','values':[", "'", "'",
+     "]}]}}]}"},
+};
+
+START_TEST(a_namespace_over_budget_is_isolated_alone)
+{
+    struct world world = begin();
+    unsigned number = 1;
+    put_pod(&world, 3, 2, HERE);
+    for (uint8_t i = 30; i < 200; i++) /* each pod of a StatefulSet has its own labels */
+        put_pod(&world, 2, i, 3);
+    put_policy_in(&world, "other", "q",
+                  "'podSelector':{},'policyTypes':['Ingress'],'ingress':[{'ports':[{'port':1},"
+                  "{'port':3}]}]");
+    for (unsigned i = 0; i < floods[_i].policies_count; i++) {
+        char name[16];
+        struct buf spec = BUF_INIT;
+        buf_append_text(&spec, "'podSelector':{},'policyTypes':['Ingress'],'ingress':[");
+        for (unsigned j = 0; j < floods[_i].rules_count; j++) {
+            buf_printf(&spec, "%s%s", j > 0 ? "," : "", floods[_i].open);
+            put_list(&spec, floods[_i].items_count, floods[_i].before, &number, floods[_i].after);
+            buf_append_text(&spec, floods[_i].close);
+        }
+        buf_append_text(&spec, "]");
+        (void)snprintf(name, sizeof(name), "p%u", i);
+        put_policy(&world, name, buf_text(&spec));
+        buf_fini(&spec);
+        if (i == 0 && floods[_i].policies_count > 2)
+            ck_assert_ptr_null(compile(&world).namespaces[0].problem);
+    }
+    const char *problem = compile(&world).namespaces[0].problem;
+    ck_assert_msg(problem != NULL && strstr(problem, floods[_i].problem) != NULL, "%s",
+                  problem != NULL ? problem : "not isolated");
+    ck_assert_str_eq(strchr(tell(&world), ':'), ": 1.1 2.0; to 3.2: everybody TCP1-1 TCP3-3");
+    end(&world);
+}
+END_TEST
+
+/* Otherwise the first pod that a policy selects on a node would be open for a moment. */
+START_TEST(a_policy_elsewhere_makes_new_pods_wait)
+{
+    struct world world = begin();
+    ck_assert(!compile(&world).active);
+    put_policy_in(&world, "other", "deny", "'podSelector':{},'policyTypes':['Egress']");
+    struct policy_result result = compile(&world);
+    ck_assert(result.active && result.namespaces_count == 0 && result.pods.count == 2);
+    end(&world);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("policies");
@@ -226,6 +335,10 @@ int main(void)
     tcase_add_loop_test(tcase, policies_come_to_addresses, 0, sizeof(rows) / sizeof(rows[0]));
     tcase_add_test(tcase, what_one_allows_is_allowed_and_changes_are_seen);
     tcase_add_test(tcase, who_is_ending_keeps_its_rules);
+    tcase_add_loop_test(tcase, a_namespace_over_budget_is_isolated_alone, 0,
+                        sizeof(floods) / sizeof(floods[0]));
+    tcase_add_test(tcase, a_policy_elsewhere_makes_new_pods_wait);
+    tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -19,6 +19,7 @@
 
 #include "base/address.h"
 #include "base/error.h"
+#include "base/ranges.h"
 
 #define PODNET_PREFIX_BITS_MIN   16
 #define PODNET_PREFIX_BITS_MAX   30
@@ -182,40 +183,43 @@ void podnet_begin_frontends(struct podnet *podnet);
  * nf_tables. */
 int podnet_settle_frontends(struct podnet *podnet, struct error *error);
 
-/* An IPv4 network; host order. */
-struct podnet_subnet {
-    uint32_t network;
-    uint8_t prefix_bits;
-};
-struct podnet_ports {
-    uint8_t protocol; /* IPPROTO_TCP, _UDP, _SCTP */
-    uint16_t first, last;
-};
-/* These addresses may be talked with at these ports. */
+/* In place of the index of a set: no restriction. */
+#define PODNET_ANY UINT32_MAX
+
+/* Allows connections with some peers on some ports. Both are indexes of podnet_policies.sets. */
 struct podnet_grant {
-    const uint32_t *ips; /* host order */
-    size_t ips_count;
-    const struct podnet_subnet *block; /* in place of `ips`; NULL, and no `ips`: everybody */
-    const struct podnet_subnet *except;
-    size_t except_count;
-    const struct podnet_ports *ports; /* none: every port and protocol */
-    size_t ports_count;
+    uint32_t peers;
+    uint32_t ports;   /* PODNET_ANY: all ports of all protocols */
+    uint8_t protocol; /* IPPROTO_TCP, _UDP, _SCTP */
 };
-/* Pods of this machine that begin connections (`outbound`), or answer those of others, only as far
- * as is granted. */
+/* Pods of this node that open (`outbound`) or accept only the connections that a grant allows. */
 struct podnet_fence {
     bool outbound;
-    const uint32_t *ips;
-    size_t ips_count;
+    struct number_set pods; /* single addresses, host order */
     const struct podnet_grant *grants;
     size_t grants_count;
 };
-/* In place of the fences before. Connections that exist go on. A pod always reaches itself and its
- * machine, and the machines of podnet_set_nodes themselves always reach it. From the first fence on
- * a new pod is cut off until it is among `known` (host order). Milliseconds. ERROR_UNSUPPORTED: the
- * kernel lacks a part of nf_tables; nothing is fenced then. */
-int podnet_set_fences(struct podnet *podnet, const struct podnet_fence *fences, size_t fences_count,
-                      const uint32_t *known, size_t known_count, struct error *error);
+/* Fences that are installed together or not at all: those of one namespace. */
+struct podnet_tenant {
+    struct number_set pods;
+    bool isolated; /* `pods` neither open nor accept connections; `fences` is ignored */
+    const struct podnet_fence *fences;
+    size_t fences_count;
+    bool rejected; /* out: the kernel rejected the fences, so the tenant is isolated */
+};
+struct podnet_policies {
+    struct podnet_tenant *tenants;
+    size_t tenants_count;
+    const struct number_set *sets; /* none is empty */
+    size_t sets_count;
+    struct number_set known; /* all other pods are cut off, including those attached later */
+};
+/* Replaces all fences atomically; NULL removes them. Existing connections continue. A pod always
+ * reaches itself and its node, and the nodes of podnet_set_nodes always reach it. Takes
+ * milliseconds, or a second for 500,000 ranges. After an error the previous fences still apply.
+ * ERROR_UNSUPPORTED: the kernel lacks a part of nf_tables, and nothing is fenced. */
+int podnet_set_fences(struct podnet *podnet, const struct podnet_policies *policies,
+                      struct error *error);
 
 /* Returns why pods do not reach other machines, in a few words; NULL: they do, or have not tried
  * since the last call. */

@@ -1,51 +1,59 @@
 /*
- * Who may talk to the pods of one machine, and to whom they may: what the cluster's NetworkPolicies
- * come to, as addresses and ports. The same on every peer that holds the same objects and claims.
- * Pure.
+ * The cluster's NetworkPolicies, compiled to addresses and ports for the pods of one node. Pure.
  *
- * Only what begins a connection counts; answers are always let through. The machines themselves
- * (probes, Ingress) may always talk to pods, and pods to the machine that they are on (DNS).
+ * Only the first packet of a connection is checked; responses always pass. Nodes (probes, the
+ * ingress proxy) can always connect to pods, and pods to the node that they run on (DNS).
+ *
+ * Each namespace is compiled on its own, within a budget. If that fails, the namespace is isolated:
+ * its pods on this node neither open nor accept connections. See docs/adr/0057.
  */
 #ifndef SHOAL_SERVICE_POLICY_H
 #define SHOAL_SERVICE_POLICY_H
 
+#include "base/ranges.h"
 #include "service/service.h"
 #include "spec/network_policy.h"
 
-struct policy_ports {
-    enum spec_protocol protocol;
-    uint16_t first, last;
-};
+/* In place of the index of a set: no restriction. */
+#define POLICY_ANY UINT32_MAX
 
-/* These may be talked with at these ports. */
+/* Allows connections with some peers on some ports. Both are indexes of policy_result.sets. */
 struct policy_grant {
-    const uint32_t *ips; /* of pods, host order */
-    size_t ips_count;
-    const struct spec_subnet *block; /* in place of `ips`; NULL, and no `ips`: everybody */
-    const struct spec_subnet *except;
-    size_t except_count;
-    const struct policy_ports *ports; /* none: all, and every protocol */
-    size_t ports_count;
+    uint32_t peers;
+    uint32_t ports; /* POLICY_ANY: all ports of all protocols */
+    enum spec_protocol protocol;
 };
 
-/* Pods to which (SPEC_POLICY_INGRESS), or from which, only that goes which is granted. */
+/* Pods that accept (SPEC_POLICY_INGRESS) or open only the connections that a grant allows. */
 struct policy_fence {
     enum spec_policy_direction direction;
-    const uint32_t *ips;
-    size_t ips_count;
+    struct number_set pods;
     const struct policy_grant *grants;
     size_t grants_count;
 };
 
-struct policy_result {
+/* A namespace that has policies, and pods on this node. */
+struct policy_namespace {
+    const char *name;
+    struct number_set pods; /* on this node */
     const struct policy_fence *fences;
     size_t fences_count;
-    /* All pods of the machine with an address. */
-    const uint32_t *ips;
-    size_t ips_count;
+    /* NULL, or why all of `pods` must be isolated. There are no fences in that case. */
+    const char *problem;
+    const char *policy_name; /* the policy with the problem, else the namespace's first */
 };
 
-/* Rises when it may come to something else. 0: there never was a policy. */
+struct policy_result {
+    /* The cluster has a policy, so a new pod must wait until its rules are known. */
+    bool active;
+    const struct policy_namespace *namespaces;
+    size_t namespaces_count;
+    const struct number_set *sets; /* none is empty */
+    size_t sets_count;
+    struct number_set pods; /* all pods of the node that were considered */
+};
+
+/* Increases when the result may have changed. 0: there never was a policy. */
 uint64_t services_policies_revision(const struct services *services);
 
 #endif

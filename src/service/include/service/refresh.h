@@ -38,7 +38,8 @@ bool services_refresh(struct services *services, const struct services_source *s
                       size_t steps_max);
 
 /* What NetworkPolicies come to for the pods of the node. After services_refresh is through; the
- * result lies in `arena`. O(pods of the cluster * peers that policies name). */
+ * result lies in `arena`. O(pods of the cluster), plus a fixed budget of work. A policy whose body
+ * does not decode isolates its namespace. */
 struct policy_result services_fences(const struct services *services,
                                      const struct services_source *source, uint64_t node,
                                      struct arena *arena);

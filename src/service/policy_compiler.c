@@ -1,0 +1,310 @@
+/* Every loop in this file charges its work to the budget before it does the work. */
+#include "policy_compiler.h"
+
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+
+/* The binary search for one label, and the share of one range in sorting. */
+#define LOOKUP_STEPS 4
+#define SORT_STEPS   16
+/* In place of the index of a set: it is empty. */
+#define EMPTY (POLICY_ANY - 1)
+
+/* Returns false if the budget is exhausted, now or earlier. */
+static bool spend(struct policy_compiler *compiler, enum policy_resource resource, size_t amount)
+{
+    if (compiler->exhausted == POLICY_RESOURCES && amount > compiler->budget[resource])
+        compiler->exhausted = resource;
+    if (compiler->exhausted != POLICY_RESOURCES)
+        return false;
+    compiler->budget[resource] -= amount;
+    return true;
+}
+
+static bool step(struct policy_compiler *compiler)
+{
+    return spend(compiler, POLICY_STEPS, 1);
+}
+
+static bool matches(struct policy_compiler *compiler, const struct spec_selector *selector,
+                    const struct spec_pairs *labels)
+{
+    size_t steps = LOOKUP_STEPS * (selector->match_labels.count + selector->expressions_count);
+    for (size_t i = 0; i < selector->expressions_count; i++)
+        steps += selector->expressions[i].values_count;
+    return spend(compiler, POLICY_STEPS, steps) && spec_selector_matches(selector, labels);
+}
+
+static uint16_t named_port(struct policy_compiler *compiler, const struct pod_group *group,
+                           const struct spec_policy_port *port)
+{
+    return spend(compiler, POLICY_STEPS, 1 + group->face->spec.ports_count)
+               ? pod_group_port(group, port)
+               : 0;
+}
+
+/* ---- sets */
+
+static void push(struct policy_compiler *compiler, struct number_range range)
+{
+    MEM_GROW(compiler->scratch, compiler->scratch_count, compiler->scratch_capacity);
+    compiler->scratch[compiler->scratch_count++] = range;
+}
+
+static void push_pods(struct policy_compiler *compiler, const struct pod_group *group)
+{
+    if (!spend(compiler, POLICY_STEPS, group->pods_end - group->pods_begin))
+        return;
+    for (size_t i = group->pods_begin; i < group->pods_end; i++)
+        push(compiler,
+             (struct number_range){compiler->index->pods[i].ip, compiler->index->pods[i].ip});
+}
+
+static uint32_t find_shared(struct policy_compiler *compiler, uint64_t hash, size_t count)
+{
+    if (!spend(compiler, POLICY_STEPS, compiler->shared_count / 16))
+        return EMPTY;
+    for (size_t i = 0; i < compiler->shared_count; i++) {
+        if (compiler->shared[i].hash != hash)
+            continue;
+        const struct number_set *set = &compiler->sets[compiler->shared[i].index];
+        if (set->count == count && spend(compiler, POLICY_STEPS, count / 8) &&
+            memcmp(set->ranges, compiler->scratch, count * sizeof(set->ranges[0])) == 0)
+            return compiler->shared[i].index;
+    }
+    return EMPTY;
+}
+
+/* Turns the scratch into a set and returns its index. An equal set is reused. */
+static uint32_t take_set(struct policy_compiler *compiler)
+{
+    size_t count = compiler->scratch_count, size_bytes = count * sizeof(compiler->scratch[0]);
+    uint32_t index = (uint32_t)compiler->sets_count;
+    compiler->scratch_count = 0;
+    if (count == 0 || !spend(compiler, POLICY_STEPS, LOOKUP_STEPS))
+        return EMPTY;
+    if (count > 1) {
+        uint64_t hash = hash64(compiler->scratch, size_bytes, 0);
+        uint32_t found = find_shared(compiler, hash, count);
+        if (found != EMPTY || !spend(compiler, POLICY_SETS, 1) ||
+            !spend(compiler, POLICY_ELEMENTS, count))
+            return found;
+        MEM_GROW(compiler->shared, compiler->shared_count, compiler->shared_capacity);
+        compiler->shared[compiler->shared_count++] = (struct shared_set){hash, index};
+    }
+    struct number_range *ranges = arena_alloc(compiler->arena, count, sizeof(*ranges));
+    memcpy(ranges, compiler->scratch, size_bytes);
+    MEM_GROW(compiler->sets, compiler->sets_count, compiler->sets_capacity);
+    compiler->sets[compiler->sets_count++] = (struct number_set){ranges, count};
+    return index;
+}
+
+static uint32_t take_sorted_set(struct policy_compiler *compiler)
+{
+    compiler->scratch_count = spend(compiler, POLICY_STEPS, SORT_STEPS * compiler->scratch_count)
+                                  ? ranges_normalize(compiler->scratch, compiler->scratch_count)
+                                  : 0;
+    return take_set(compiler);
+}
+
+static uint32_t one_port(struct policy_compiler *compiler, uint16_t port)
+{
+    push(compiler, (struct number_range){port, port});
+    return take_set(compiler);
+}
+
+/* ---- the peers of one rule */
+
+struct rule_context {
+    struct policy_compiler *compiler;
+    struct pod_namespace *space;
+    const struct spec_policy_rule *rule;
+    struct policy_target *targets;
+    size_t targets_count;
+    size_t *groups; /* indexes of the groups that the rule selects as peers */
+    size_t groups_count, groups_capacity;
+    /* Pods are kept apart from ipBlocks, because a set of single addresses is a hash table. */
+    uint32_t pods, blocks;
+};
+
+static void select_in(struct rule_context *context, struct pod_namespace *space,
+                      const struct spec_selector *selector)
+{
+    struct policy_compiler *compiler = context->compiler;
+    for (size_t i = space->groups_begin; i < space->groups_end && step(compiler); i++) {
+        if (!matches(compiler, selector, &compiler->index->groups[i].labels))
+            continue;
+        MEM_GROW(context->groups, context->groups_count, context->groups_capacity);
+        context->groups[context->groups_count++] = i;
+    }
+}
+
+static void select_peer(struct rule_context *context, const struct spec_policy_peer *peer)
+{
+    struct policy_compiler *compiler = context->compiler;
+    struct pod_index *index = compiler->index;
+    if (!peer->selects_namespaces) {
+        select_in(context, context->space, &peer->pods);
+        return;
+    }
+    for (size_t i = 0; i < index->namespaces_count && step(compiler); i++)
+        if (matches(compiler, &peer->namespaces, pod_index_labels(index, &index->namespaces[i])))
+            select_in(context, &index->namespaces[i], &peer->pods);
+}
+
+static void push_block(struct policy_compiler *compiler, const struct spec_policy_peer *peer)
+{
+    size_t count = peer->except_count;
+    if (!spend(compiler, POLICY_STEPS, SORT_STEPS * (count + 1)))
+        return;
+    struct number_range *holes = MEM_NEW_ARRAY(struct number_range, 2 * count + 1);
+    struct number_range *parts = holes + count;
+    for (size_t i = 0; i < count; i++)
+        holes[i] = ranges_of_subnet(peer->except[i].network, peer->except[i].prefix_bits);
+    count = ranges_subtract(ranges_of_subnet(peer->block.network, peer->block.prefix_bits), holes,
+                            ranges_normalize(holes, count), parts);
+    for (size_t i = 0; i < count; i++)
+        push(compiler, parts[i]);
+    mem_free(holes);
+}
+
+static void find_peers(struct rule_context *context)
+{
+    struct policy_compiler *compiler = context->compiler;
+    const struct spec_policy_rule *rule = context->rule;
+    for (size_t i = 0; i < rule->peers_count && step(compiler); i++)
+        if (rule->peers[i].is_block)
+            push_block(compiler, &rule->peers[i]);
+        else
+            select_peer(context, &rule->peers[i]);
+    context->blocks = rule->everybody ? POLICY_ANY : take_sorted_set(compiler);
+    for (size_t i = 0; i < context->groups_count; i++)
+        push_pods(compiler, &compiler->index->groups[context->groups[i]]);
+    context->pods = take_set(compiler);
+}
+
+/* ---- the grants of one rule */
+
+static void add_grant(struct policy_compiler *compiler, struct policy_target *target,
+                      struct policy_grant grant)
+{
+    if (grant.peers == EMPTY || grant.ports == EMPTY || !spend(compiler, POLICY_RULES, 1))
+        return;
+    MEM_GROW(target->grants, target->grants_count, target->grants_capacity);
+    target->grants[target->grants_count++] = grant;
+}
+
+static void grant_targets(const struct rule_context *context, struct policy_grant grant)
+{
+    for (size_t i = 0; i < context->targets_count && step(context->compiler); i++)
+        if (context->targets[i].selected)
+            add_grant(context->compiler, &context->targets[i], grant);
+}
+
+static void grant_ports(const struct rule_context *context, enum spec_protocol protocol,
+                        uint32_t ports)
+{
+    grant_targets(context, (struct policy_grant){context->pods, ports, protocol});
+    grant_targets(context, (struct policy_grant){context->blocks, ports, protocol});
+}
+
+static void grant_numbered(const struct rule_context *context, enum spec_protocol protocol)
+{
+    const struct spec_policy_rule *rule = context->rule;
+    for (size_t i = 0; i < rule->ports_count && step(context->compiler); i++)
+        if (rule->ports[i].name[0] == '\0' && rule->ports[i].protocol == protocol)
+            push(context->compiler,
+                 (struct number_range){rule->ports[i].first, rule->ports[i].last});
+    uint32_t ports = take_sorted_set(context->compiler);
+    if (ports != EMPTY)
+        grant_ports(context, protocol, ports);
+}
+
+/* For ingress, a name refers to a port of the target. */
+static void grant_target_port(const struct rule_context *context,
+                              const struct spec_policy_port *port)
+{
+    struct policy_compiler *compiler = context->compiler;
+    for (size_t i = 0; i < context->targets_count && step(compiler); i++) {
+        struct policy_target *target = &context->targets[i];
+        uint16_t number = target->selected ? named_port(compiler, target->group, port) : 0;
+        if (number == 0)
+            continue;
+        uint32_t ports = one_port(compiler, number);
+        add_grant(compiler, target, (struct policy_grant){context->pods, ports, port->protocol});
+        add_grant(compiler, target, (struct policy_grant){context->blocks, ports, port->protocol});
+    }
+}
+
+/* For egress, it refers to a port of the peers. Peers with the same number share a grant. */
+static void grant_peer_port(const struct rule_context *context, const struct spec_policy_port *port)
+{
+    struct policy_compiler *compiler = context->compiler;
+    const struct pod_group *groups = compiler->index->groups;
+    size_t count = context->groups_count;
+    if (!spend(compiler, POLICY_STEPS, count))
+        return;
+    uint16_t *numbers = MEM_NEW_ARRAY(uint16_t, count + 1);
+    for (size_t i = 0; i < count; i++)
+        numbers[i] = named_port(compiler, &groups[context->groups[i]], port);
+    for (size_t i = 0; i < count; i++) {
+        uint16_t number = numbers[i];
+        if (number == 0 || !spend(compiler, POLICY_STEPS, count - i))
+            continue;
+        for (size_t j = i; j < count; j++)
+            if (numbers[j] == number) {
+                push_pods(compiler, &groups[context->groups[j]]);
+                numbers[j] = 0;
+            }
+        uint32_t peers = take_set(compiler);
+        grant_targets(context,
+                      (struct policy_grant){peers, one_port(compiler, number), port->protocol});
+    }
+    mem_free(numbers);
+}
+
+static void compile_rule(struct rule_context *context, enum spec_policy_direction direction)
+{
+    const struct spec_policy_rule *rule = context->rule;
+    find_peers(context);
+    if (context->pods == EMPTY && context->blocks == EMPTY)
+        return;
+    if (rule->ports_count == 0)
+        grant_ports(context, SPEC_PROTOCOL_TCP, POLICY_ANY);
+    for (int protocol = 0; spec_protocol_names[protocol] != NULL; protocol++)
+        grant_numbered(context, (enum spec_protocol)protocol);
+    for (size_t i = 0; i < rule->ports_count && step(context->compiler); i++) {
+        if (rule->ports[i].name[0] == '\0')
+            continue;
+        if (direction == SPEC_POLICY_INGRESS)
+            grant_target_port(context, &rule->ports[i]);
+        else
+            grant_peer_port(context, &rule->ports[i]);
+    }
+}
+
+void policy_compile(struct policy_compiler *compiler, struct pod_namespace *space,
+                    const struct spec_network_policy *policy, enum spec_policy_direction direction,
+                    struct policy_target *targets, size_t targets_count)
+{
+    const struct spec_policy_side *side = &policy->sides[direction];
+    bool selects_any = false;
+    if (!step(compiler) || !side->concerned)
+        return;
+    for (size_t i = 0; i < targets_count && step(compiler); i++) {
+        targets[i].selected = matches(compiler, &policy->pods, &targets[i].group->labels);
+        targets[i].fenced |= targets[i].selected;
+        selects_any |= targets[i].selected;
+    }
+    for (size_t i = 0; i < side->rules_count && selects_any && step(compiler); i++) {
+        struct rule_context context = {.compiler = compiler,
+                                       .space = space,
+                                       .rule = &side->rules[i],
+                                       .targets = targets,
+                                       .targets_count = targets_count};
+        compile_rule(&context, direction);
+        mem_free(context.groups);
+    }
+}
