@@ -1,7 +1,7 @@
 #include "memberget.h"
 
 #include <jansson.h>
-#include <stdio.h>
+#include <string.h>
 #include <sys/socket.h>
 
 #include "bridge.h"
@@ -47,13 +47,17 @@ static int refuse(struct http_exchange *exchange, struct error *error)
     return -1;
 }
 
-int member_get(struct jobs *jobs, uint64_t node, const char *path, uint32_t head_ms_max,
-               const atomic_bool *cancelled, struct http_exchange **ret_exchange,
-               struct error *error)
+int member_get(struct jobs *jobs, uint64_t node, const struct peer_target *target,
+               uint32_t head_ms_max, const atomic_bool *cancelled,
+               struct http_exchange **ret_exchange, struct error *error)
 {
     struct http_exchange *exchange = NULL;
     struct http_url url = {.host = "member", .port = 80};
-    (void)snprintf(url.target, sizeof(url.target), "%s", path);
+    const char *text = peer_target_text(target);
+    if (text == NULL || strlen(text) >= sizeof(url.target))
+        return error_set(error, ERROR_INVALID,
+                         "the request to another node is invalid or too long");
+    memcpy(url.target, text, strlen(text) + 1);
     int fd = connect_to(jobs, node, error);
     if (fd < 0)
         return -1;

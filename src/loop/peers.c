@@ -135,20 +135,21 @@ bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
 {
     struct http_exchange *exchange = NULL;
     struct error ignored = ERROR_INIT;
-    char path[128];
-    (void)snprintf(path, sizeof(path), "/shoal/v1/blobs/%s", digest);
-    if (member_get(jobs, node, path, HEAD_MS_MAX, cancelled, &exchange, &ignored) < 0)
-        return false;
-    http_end(exchange);
-    return true;
+    struct peer_target target = PEER_TARGET("/shoal/v1/blobs");
+    peer_target_segment(&target, digest);
+    bool has = member_get(jobs, node, &target, HEAD_MS_MAX, cancelled, &exchange, &ignored) == 0;
+    if (has)
+        http_end(exchange);
+    peer_target_fini(&target);
+    return has;
 }
 
-static int ask(struct peers *peers, uint64_t node, const char *path, struct transfer *transfer,
-               struct error *error)
+static int ask(struct peers *peers, uint64_t node, const struct peer_target *target,
+               struct transfer *transfer, struct error *error)
 {
     struct http_exchange *exchange = NULL;
     uint32_t head_ms_max = peers->options.registry != NULL ? HEAD_MS_MAX : HEAD_LOADED_MS_MAX;
-    if (member_get(peers->options.jobs, node, path, head_ms_max, peers->options.cancelled,
+    if (member_get(peers->options.jobs, node, target, head_ms_max, peers->options.cancelled,
                    &exchange, error) < 0)
         return -1;
     http_set_silence(exchange, BODY_MS_MAX);
@@ -202,6 +203,24 @@ static void ask_whom(struct peers *peers, struct question *question,
         jobs_ask(peers->options.jobs, answer_whom, question);
 }
 
+static struct peer_target blob_target(const struct peers *peers, const char *digest,
+                                      uint64_t size_bytes, uint64_t offset_bytes, bool may_fetch)
+{
+    struct peer_target target = PEER_TARGET("/shoal/v1/blobs");
+    peer_target_segment(&target, digest);
+    peer_target_number(&target, "offset", offset_bytes);
+    peer_target_number(&target, "size", size_bytes);
+    /* From the registry a blob comes to one first and to the others through it, in one order;
+     * what was loaded has no such order. */
+    if (peers->options.registry == NULL)
+        peer_target_query(&target, "complete", "1");
+    if (may_fetch)
+        peer_target_query(&target, "image", peers->options.image);
+    if (may_fetch && peers->options.secrets[0] != '\0')
+        peer_target_query(&target, "secrets", peers->options.secrets);
+    return target;
+}
+
 /* Returns 0 when a member has sent all of it, -1 when something was sent or refused (`error` says
  * what), 1 when nobody has it. */
 static int from_members(struct peers *peers, const char *digest, uint64_t size_bytes,
@@ -210,24 +229,18 @@ static int from_members(struct peers *peers, const char *digest, uint64_t size_b
     struct question question = {.digest = digest};
     struct transfer transfer = {.sink = sink};
     char running[IMAGE_DIGEST_BYTES_MAX];
-    char path[HTTP_TARGET_BYTES_MAX];
     ask_whom(peers, &question, running);
     for (size_t i = 0; i < question.count; i++) {
         uint64_t node = question.nodes[i];
         /* A manifest has no size here: the registry is asked for it directly. */
         bool may_fetch =
             i >= question.holders_count && peers->options.registry != NULL && size_bytes > 0;
-        const char *secrets = may_fetch ? peers->options.secrets : "";
         if (has_failed(peers, node))
             continue;
-        /* From the registry a blob comes to one first and to the others through it, in one order;
-         * what was loaded has no such order. */
-        (void)snprintf(path, sizeof(path), "/shoal/v1/blobs/%s?offset=%llu&size=%llu%s%s%s%s%s",
-                       digest, (unsigned long long)offset_bytes, (unsigned long long)size_bytes,
-                       peers->options.registry == NULL ? "&complete=1" : "",
-                       may_fetch ? "&image=" : "", may_fetch ? peers->options.image : "",
-                       secrets[0] != '\0' ? "&secrets=" : "", secrets);
-        if (ask(peers, node, path, &transfer, error) == 0)
+        struct peer_target target = blob_target(peers, digest, size_bytes, offset_bytes, may_fetch);
+        int result = ask(peers, node, &target, &transfer, error);
+        peer_target_fini(&target);
+        if (result == 0)
             return 0;
         if (transfer.refused)
             return -1;

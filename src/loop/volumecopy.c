@@ -27,7 +27,7 @@ struct volumecopy {
     struct agent *agent;
     uint64_t from;
     char volume[SPEC_NAME_CHARS_MAX + 1];
-    char target[HTTP_TARGET_BYTES_MAX]; /* of the request */
+    struct peer_target target; /* of the request */
     char *about;
     size_t about_bytes;
     atomic_bool cancelled;
@@ -120,7 +120,7 @@ static int ask(struct volumecopy *copy, struct http_exchange **ret_exchange)
 {
     for (int i = 0; i < ATTEMPTS_MAX && !atomic_load(&copy->cancelled); i++) {
         copy->error = ERROR_INIT;
-        if (member_get(copy->agent->jobs, copy->from, copy->target, HEAD_MS_MAX, &copy->cancelled,
+        if (member_get(copy->agent->jobs, copy->from, &copy->target, HEAD_MS_MAX, &copy->cancelled,
                        ret_exchange, &copy->error) == 0)
             return 0;
         (void)usleep(ATTEMPT_MS * 1000);
@@ -156,6 +156,7 @@ static void run(void *context)
 static void free_copy(struct volumecopy *copy)
 {
     mem_free(copy->about);
+    peer_target_fini(&copy->target);
     mem_free(copy);
 }
 
@@ -182,9 +183,11 @@ int volumecopy_begin(void *context, const struct api_volume_copy *wanted,
     *copy = (struct volumecopy){
         .agent = agent, .from = wanted->from, .error = ERROR_INIT, .done = done, .user = user};
     (void)snprintf(copy->volume, sizeof(copy->volume), "%s", wanted->volume);
-    (void)snprintf(copy->target, sizeof(copy->target),
-                   "/shoal/v1/volumes/data?claim=%s&to=%016" PRIx64, wanted->claim,
-                   agent->identity.id);
+    char self[17];
+    (void)snprintf(self, sizeof(self), "%016" PRIx64, agent->identity.id);
+    copy->target = PEER_TARGET("/shoal/v1/volumes/data");
+    peer_target_query(&copy->target, "claim", wanted->claim);
+    peer_target_query(&copy->target, "to", self);
     json_t *about = json_pack("{s:s, s:s}", "claim", wanted->claim, "uid",
                               spec_uid_format(wanted->claim_uid, uid));
     copy->about = spec_dump_made(about, &copy->about_bytes);

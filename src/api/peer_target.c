@@ -1,0 +1,60 @@
+#include "api/peer_target.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define UNRESERVED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~"
+
+/* The extra characters are common in digests, image names and keys, and delimit nothing. */
+static void append_encoded(struct buf *text, const char *part)
+{
+    for (; *part != '\0'; part++)
+        if (strchr(UNRESERVED ":@,/", *part) != NULL)
+            buf_append_byte(text, (uint8_t)*part);
+        else
+            buf_printf(text, "%%%02X", (unsigned int)(uint8_t)*part);
+}
+
+struct peer_target peer_target_of_literal(const char *path)
+{
+    struct peer_target target = {.text = BUF_INIT};
+    append_encoded(&target.text, path);
+    return target;
+}
+
+void peer_target_fini(struct peer_target *target)
+{
+    buf_fini(&target->text);
+}
+
+void peer_target_segment(struct peer_target *target, const char *segment)
+{
+    if (target->has_query || segment[0] == '\0' || strchr(segment, '/') != NULL ||
+        strcmp(segment, ".") == 0 || strcmp(segment, "..") == 0)
+        target->invalid = true;
+    buf_append_byte(&target->text, '/');
+    append_encoded(&target->text, segment);
+}
+
+void peer_target_query(struct peer_target *target, const char *name, const char *value)
+{
+    buf_append_text(&target->text, target->has_query ? "&" : "?");
+    target->has_query = true;
+    append_encoded(&target->text, name);
+    buf_append_byte(&target->text, '=');
+    append_encoded(&target->text, value);
+}
+
+void peer_target_number(struct peer_target *target, const char *name, uint64_t value)
+{
+    char text[24];
+    (void)snprintf(text, sizeof(text), "%" PRIu64, value);
+    peer_target_query(target, name, text);
+}
+
+const char *peer_target_text(const struct peer_target *target)
+{
+    const char *text = buf_text(&target->text);
+    return target->invalid || target->text.overflowed || text[0] != '/' ? NULL : text;
+}
