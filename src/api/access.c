@@ -4,12 +4,13 @@
 #include <string.h>
 
 #include "rbac.h"
-#include "route.h"
 
 /* ---- what is asked */
 
 static const char *verb_of(const struct request *request, bool one)
 {
+    if (request->rule == RULE_RESOURCE_CREATE)
+        return "create";
     switch (request->method) {
     case HTTP_POST:
         return "create";
@@ -20,36 +21,34 @@ static const char *verb_of(const struct request *request, bool one)
     case HTTP_DELETE:
         return one ? "delete" : "deletecollection";
     default:
-        return request_flag(request, "watch") ? "watch" : one ? "get" : "list";
+        return one ? "get" : "list";
     }
 }
 
-/* As route.c reads the path, of kinds that are not offered, too. */
-static struct access_wish wish_of(const struct request *request)
+struct access_wish access_wish_of(const struct request *request)
 {
-    char *const *parts = request->parts;
-    size_t count = request->parts_count;
-    struct access_wish wish = {.group = "", .subresource = "", .namespace_name = "", .name = ""};
-    bool core = count > 2 && strcmp(parts[0], "api") == 0;
-    size_t at = core ? 2 : 3;
-    if (!core && (count <= 3 || strcmp(parts[0], "apis") != 0)) {
-        wish.path = request->path;
-        wish.verb = verb_of(request, true);
-        return wish;
-    }
-    if (!core)
-        wish.group = parts[1];
-    if (strcmp(parts[at], "namespaces") == 0 && count > at + 1)
-        wish.namespace_name = parts[at + 1];
-    if (strcmp(parts[at], "namespaces") == 0 && count > at + 2 &&
-        subresource_find(&spec_kind_namespace, parts[at + 2]) == NULL)
-        at += 2;
-    wish.resource = parts[at];
-    if (count > at + 1)
-        wish.name = parts[at + 1];
-    if (count > at + 2)
-        wish.subresource = parts[at + 2];
-    wish.verb = verb_of(request, wish.name[0] != '\0');
+    const struct resource_url *url = &request->url;
+    if (url->resource == NULL ||
+        (request->rule != RULE_RESOURCE && request->rule != RULE_RESOURCE_CREATE))
+        return (struct access_wish){.verb = verb_of(request, true),
+                                    .path = request->path,
+                                    .rule = request->rule,
+                                    .group = "",
+                                    .subresource = "",
+                                    .namespace_name = "",
+                                    .name = ""};
+    struct access_wish wish = {.verb = verb_of(request, url->name[0] != '\0'),
+                               .group = url->group,
+                               .resource = url->resource,
+                               .subresource = url->subresource,
+                               .namespace_name = url->namespace_name,
+                               .name = url->name};
+    bool reads = strcmp(wish.verb, "get") == 0 || strcmp(wish.verb, "list") == 0;
+    if (reads && url->subresource[0] == '\0' && request_flag(request, "watch"))
+        wish.verb = "watch";
+    /* As in Kubernetes, a Namespace counts as being in itself. */
+    if (url->namespace_name[0] == '\0' && strcmp(url->resource, "namespaces") == 0)
+        wish.namespace_name = url->name;
     return wish;
 }
 
@@ -95,15 +94,23 @@ static bool may_not_impersonate(const struct api_connection *connection)
 
 bool access_is_allowed(struct api_connection *connection)
 {
-    struct access_wish wish = wish_of(&connection->request);
+    struct access_wish wish = access_wish_of(&connection->request);
     return !may_not_impersonate(connection) &&
            access_may(connection->api, &connection->user, &wish);
+}
+
+bool access_requires(struct api_connection *connection, const struct access_wish *wish)
+{
+    bool may = access_may(connection->api, &connection->user, wish);
+    if (!may)
+        refuse(connection, wish);
+    return may;
 }
 
 bool access_allows(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
-    struct access_wish wish = wish_of(request);
+    struct access_wish wish = access_wish_of(request);
     if (may_not_impersonate(connection) && connection->user.role != ACCESS_NOBODY) {
         respond_failure(connection, 403, "Forbidden", NULL,
                         "users \"%s\" is forbidden: User \"%s\" cannot impersonate it%s",
@@ -113,7 +120,7 @@ bool access_allows(struct api_connection *connection)
         return false;
     }
     if (access_is_allowed(connection)) {
-        if (wish.path != NULL && request->method != HTTP_GET && request->method != HTTP_HEAD)
+        if (wish.path != NULL && request->route != NULL && request->method != HTTP_GET)
             access_log(connection, http_method_str(request->method), request->path);
         return true;
     }

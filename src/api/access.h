@@ -21,10 +21,10 @@ json_t *access_token_claims(struct api *api, const char *token);
 bool access_has_audience(const json_t *claims, const char *audience);
 /* By its role or by a binding. */
 bool access_may(struct api *api, const struct access_user *user, const struct access_wish *wish);
-/* Whether the user may have pods and tokens of the service account: nobody becomes administrator of
- * the cluster through one. */
-bool access_may_use_account(struct api_connection *connection, const char *namespace_name,
-                            const char *name);
+/* Returns what the request asks for. The strings belong to the request. */
+struct access_wish access_wish_of(const struct request *request);
+/* Checks a permission that the request needs in addition. False: answered. */
+bool access_requires(struct api_connection *connection, const struct access_wish *wish);
 /* Whether the user may do what the request asks. */
 bool access_is_allowed(struct api_connection *connection);
 /* The same; false: answered. */
@@ -33,6 +33,24 @@ bool access_allows(struct api_connection *connection);
 void access_log(struct api_connection *connection, const char *verb, const char *what);
 /* For another member, which passes the request on no further; appended. */
 void access_format(const struct access_user *user, struct buf *text);
+
+/* ---- escalation.c: what must not be obtained indirectly. False: answered. */
+/* Checks that a pod or token of the service account gives the user no rights beyond the user's
+ * scope. */
+bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
+                               const char *name);
+/* Returns true if a token that the user requests for the account is valid in its namespace only. */
+bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
+                               const char *name);
+/* Checks the privileges and the service account of the pods of a canonical object. */
+bool escalation_allows_pods(struct api_connection *connection, const struct spec_key *key,
+                            struct bytes body);
+/* Checks that the user could have created the running pod that the request enters. Unless
+ * `sees_files`, its service account does not matter. */
+bool escalation_allows_entering(struct api_connection *connection, const struct wire_claim *claim,
+                                bool sees_files);
+/* Checks "escalate" for a role and "bind" for a binding. Other objects pass. */
+bool escalation_allows_rbac(struct api_connection *connection, const struct spec_object *object);
 
 /* ---- accesses.c, reviews.c */
 void accesses_list(struct api_connection *connection);
@@ -47,7 +65,7 @@ void subject_review_handle(struct api_connection *connection);
 void token_review_handle(struct api_connection *connection);
 
 /* ---- identity.c */
-/* An object has changed. */
+/* The object or pod with this key has changed. */
 void accesses_note(struct api *api, struct bytes key);
 void accesses_fini(struct accesses *accesses);
 /* When the access of a request under way must be looked at. */

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "kinds.h"
 #include "seal/digest.h"
+#include "spec/name.h"
 
 #define TOKEN_BYTES   32
 #define TTL_S_DEFAULT (30 * 24 * 3600)
@@ -19,6 +20,8 @@
 #define ENDED_MS_MAX     (7 * UINT64_C(86400000))
 #define ENDED_AT_ONCE    8
 #define ACCESS_KEY_BYTES (sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX)
+/* `shoal kubeconfig` uses the access of this name if none is given. */
+#define KUBECONFIG_NAME "admin"
 
 static wall_ms_t now_of(const struct api *api)
 {
@@ -64,7 +67,8 @@ static wall_ms_t ends_of(const json_t *access)
 static bool is_mine(const struct api_connection *connection, const char *namespace_name)
 {
     return access_is_owner(&connection->user) ||
-           strcmp(connection->user.namespace_name, namespace_name) == 0;
+           (namespace_name[0] != '\0' &&
+            strcmp(connection->user.namespace_name, namespace_name) == 0);
 }
 
 static const char *text_of(const json_t *json, const char *name)
@@ -245,19 +249,28 @@ struct wanted {
     json_int_t ttl_s;
 };
 
+/* The log uses these for clients without a token; older nodes use "member". Names that begin with
+ * "system:" are impossible, since a name has no colon. */
+static bool is_system_name(const char *name)
+{
+    return strcmp(name, "root") == 0 || strcmp(name, "member") == 0 ||
+           strcmp(name, "join-token") == 0;
+}
+
 /* What is wrong with it; NULL: nothing. */
 static const char *fault_of(const struct wanted *wanted)
 {
     enum access_role role = ACCESS_NOBODY;
-    struct spec_key key;
     size_t length = strlen(wanted->name);
     if (length == 0 || length > ACCESS_NAME_CHARS_MAX ||
         strspn(wanted->name, "abcdefghijklmnopqrstuvwxyz0123456789-.@_") != length)
         return "name: at most 63 of a-z, 0-9, '-', '.', '@' and '_'";
+    if (strcmp(wanted->name, ".") == 0 || strcmp(wanted->name, "..") == 0 ||
+        is_system_name(wanted->name))
+        return "name: this name is reserved; choose another one";
     if (!access_role_find(wanted->role, &role))
         return "role: admin, edit, view, or none for what bindings give";
-    if (wanted->namespace_name[0] != '\0' &&
-        !spec_key_set(&key, SPEC_KIND_POD, wanted->namespace_name, "x"))
+    if (wanted->namespace_name[0] != '\0' && !spec_is_namespace_name(wanted->namespace_name))
         return "namespace: this is no name";
     if (wanted->ttl_s < 1 || wanted->ttl_s > TTL_S_MAX)
         return "ttlSeconds: 1 second to 366 days";
@@ -281,6 +294,9 @@ void accesses_create(struct api_connection *connection)
         respond_failure(connection, 403, "Forbidden", NULL,
                         "%s is administrator of the namespace %s only", connection->user.name,
                         connection->user.namespace_name);
+    } else if (!access_is_owner(&connection->user) && strcmp(wanted.name, KUBECONFIG_NAME) == 0) {
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "the name %s is reserved for administrators of the cluster", wanted.name);
     } else if (before != NULL && ends_of(before) > now_of(connection->api)) {
         respond_failure(connection, 409, "AlreadyExists", NULL,
                         "there is an access %s already: revoke it first, or write another file for "

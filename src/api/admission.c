@@ -5,7 +5,6 @@
 
 #include "access.h"
 #include "kinds.h"
-#include "spec/pod.h"
 #include "spec/podsecurity.h"
 #include "spec/workload.h"
 
@@ -30,9 +29,30 @@ static struct bytes namespace_body(struct api *api, const char *name)
                : (struct bytes){.data = NULL};
 }
 
+/* Returns what decides how the pods run: the template, or the spec of a Pod. */
+static const json_t *template_of(const struct spec_kind_info *info, const json_t *object)
+{
+    for (const char *const *key = info->pod_keys; *key != NULL; key++)
+        object = json_object_get(object, *key);
+    return info->pod_keys[0] != NULL ? object : json_object_get(object, "spec");
+}
+
+/* Compares contents. The template hash is not collision resistant, so it must not decide this. */
+static bool same_template(const struct spec_kind_info *info, struct bytes before,
+                          struct bytes after)
+{
+    json_t *old = json_loadb((const char *)before.data, before.size_bytes, 0, NULL);
+    json_t *next = json_loadb((const char *)after.data, after.size_bytes, 0, NULL);
+    bool same = json_equal(template_of(info, old), template_of(info, next)) != 0;
+    json_decref(old);
+    json_decref(next);
+    return same;
+}
+
 /* A change that leaves the pods as they are, and makes no more of them, is nobody's business:
  * labels can be corrected, and what violates a newer level can be scaled down. */
-static bool makes_no_pods(struct bytes before, struct bytes after)
+static bool makes_no_pods(const struct spec_kind_info *info, struct bytes before,
+                          struct bytes after)
 {
     struct spec_workload old, next;
     struct error ignored = ERROR_INIT;
@@ -40,7 +60,7 @@ static bool makes_no_pods(struct bytes before, struct bytes after)
         return false;
     bool none = spec_workload_decode(after, &next, &ignored) == 0;
     if (none) {
-        none = old.template_hash == next.template_hash && next.replicas <= old.replicas &&
+        none = same_template(info, before, after) && next.replicas <= old.replicas &&
                next.first_ordinal == old.first_ordinal &&
                next.run.parallelism <= old.run.parallelism;
         spec_workload_fini(&next);
@@ -97,49 +117,6 @@ static void warn_of_existing(struct api_connection *connection, const struct spe
     }
 }
 
-/* ---- pods that are root on their machine */
-
-/* Its token would do the same. False: answered. */
-static bool may_use_account(struct api_connection *connection, const struct spec_object *object,
-                            struct bytes body)
-{
-    struct spec_pod pod;
-    struct error ignored = ERROR_INIT;
-    if (spec_pod_decode(body, &pod, &ignored) < 0)
-        return true; /* nor does a node run it */
-    bool may = access_may_use_account(connection, object->key.namespace_name, pod.service_account);
-    if (!may)
-        respond_failure(
-            connection, 403, "Forbidden", NULL,
-            "%s \"%s\" is forbidden: its service account \"%s\" is administrator of the "
-            "cluster, and User \"%s\" is not",
-            spec_kind_info(object->key.kind)->plural, object->key.name, pod.service_account,
-            connection->user.name);
-    spec_pod_fini(&pod);
-    return may;
-}
-
-/* Only administrators of the whole cluster may have them; others may publish a port of the machine.
- * False: answered. */
-static bool user_may_have(struct api_connection *connection, const struct spec_object *object,
-                          struct bytes body)
-{
-    spec_privileges_t wanted = spec_privileges_of(body) & ~spec_privilege_find("hostPort");
-    const struct access_user *user = &connection->user;
-    if (access_is_owner(user) || (wanted == 0 && may_use_account(connection, object, body)))
-        return true;
-    if (wanted == 0)
-        return false;
-    respond_failure(connection, 403, "Forbidden", NULL,
-                    "%s \"%s\" is forbidden: its pods have %s, which is root on a machine; User "
-                    "\"%s\" has the role %s%s%s",
-                    spec_kind_info(object->key.kind)->plural, object->key.name,
-                    spec_privilege_name(wanted), user->name, access_role_name(user->role),
-                    user->namespace_name[0] != '\0' ? " in the namespace " : "",
-                    user->namespace_name);
-    return false;
-}
-
 /* ---- an object with pods */
 
 static void warn_of_priority(struct api_connection *connection, struct bytes body)
@@ -181,7 +158,9 @@ bool admission_allows(struct api_connection *connection, const char *key,
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
     if (info->kind == SPEC_KIND_NAMESPACE)
         warn_of_existing(connection, object, after);
-    if (info->pod_keys != NULL && makes_no_pods(object_body(api, key), after))
+    if (!escalation_allows_rbac(connection, object))
+        return false;
+    if (info->pod_keys != NULL && makes_no_pods(info, object_body(api, key), after))
         return true;
     if (info->namespaced &&
         (!limitranges_allow(connection, object) || !quotas_allow(connection, key, object)))
@@ -190,7 +169,7 @@ bool admission_allows(struct api_connection *connection, const char *key,
         return jobs_are_allowed(connection, object);
     if (info->pod_keys == NULL)
         return true;
-    if (!user_may_have(connection, object, after))
+    if (!escalation_allows_pods(connection, &object->key, after))
         return false;
     const struct bytes namespace = namespace_body(api, object->key.namespace_name);
     const struct spec_pod_security enforced = spec_pod_security_of(namespace, "enforce");

@@ -107,13 +107,25 @@ struct resource_path {
     const char *subresource;    /* NULL: none */
 };
 
+/* A path below /api/VERSION or /apis/GROUP/VERSION, whether or not it is served. Authorization and
+ * handlers both read this, so they cannot disagree. Absent parts are "". */
+struct resource_url {
+    const char *resource; /* "pods"; NULL: the path has another form, and the rest is not set */
+    const char *group, *version, *namespace_name, *name, *subresource;
+};
+
 /* The request that a connection is busy with. */
 struct request {
     enum http_method method;
-    char *path;    /* decoded */
-    char *raw_url; /* as it came, for passing on */
+    char *path; /* `parts` joined by slashes */
+    /* Decoded. None is empty, "." or "..", or holds a slash or a control character. */
     char *parts[PATH_PARTS_MAX];
     size_t parts_count;
+    bool resolved; /* the following members up to `name` are set */
+    struct resource_url url;
+    const struct route *route; /* NULL: a resource, or nothing that is served */
+    bool other_method;         /* a route has this path, but not this method */
+    enum access_rule rule;
     const char *name; /* of the parts: the one that the route calls {name}; may be NULL */
     struct query *queries;
     size_t queries_count, queries_capacity;
@@ -128,7 +140,7 @@ struct request {
     char *subject_name; /* by the body, when the URL names none */
     struct buf body;
     bool too_large;
-    bool not_text; /* its URL, decoded, is not UTF-8, or holds a NUL */
+    const char *malformed; /* what is wrong with the URL; NULL: nothing */
     bool keep_alive;
 };
 
@@ -226,7 +238,8 @@ void respond_raw(struct api_connection *connection, struct bytes data);
 void respond_raw_end(struct api_connection *connection);
 
 /* ---- route.c */
-/* The headers are complete; may set connection->ongoing.body to take the body as a stream. */
+/* Finds the route once the headers are complete. May set connection->ongoing.body to take the body
+ * as a stream. */
 void route_headers(struct api_connection *connection);
 void route(struct api_connection *connection);
 
@@ -434,9 +447,8 @@ void events_own(struct api_connection *connection);
 void trace_handle(struct api_connection *connection);
 void traces_tick(struct api *api);
 boot_ms_t traces_deadline(const struct api *api);
-/* Passes the request on to another node and its answer back; of a WebSocket all that follows, too.
- * `who` ("the node of this pod") lives on.
- */
+/* Forwards the request to another node and returns its response; after a 101, all that follows in
+ * both directions, too. `who` ("the node of this pod") must outlive the request. */
 void relay(struct api_connection *connection, uint64_t node, const char *who);
 uint64_t relay_self(struct api *api);
 void keys_list(struct api_connection *connection);

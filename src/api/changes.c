@@ -94,14 +94,15 @@ static void note_claim(struct api *api, enum effect_change change, struct bytes 
         (void)change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
     if (!spec_key_set(&pod, SPEC_KIND_POD, key.namespace_name, name))
         return;
+    (void)spec_key_format(&pod, text);
+    accesses_note(api, (struct bytes){(const uint8_t *)text, strlen(text)});
     /* A Pod that nobody runs is there all the same; one of that name may run elsewhere by now. */
     struct wire_claim other;
     if ((key.kind == SPEC_KIND_POD && exists) ||
         (change == EFFECT_VANISHED && pods_in_slot(api, &claim.slot, name, &other)))
         change = EFFECT_CHANGED;
-    struct journal_entry *entry =
-        change_note(api, spec_key_format(&pod, text), change,
-                    change == EFFECT_VANISHED ? encoded : (struct bytes){.data = NULL});
+    struct journal_entry *entry = change_note(
+        api, text, change, change == EFFECT_VANISHED ? encoded : (struct bytes){.data = NULL});
     memcpy(entry->workload_uid, claim.slot.workload_uid, sizeof(entry->workload_uid));
     entry->ordinal = claim.slot.ordinal;
 }

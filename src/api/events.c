@@ -305,23 +305,26 @@ static const struct gather_handler watch_handler = {
 
 static void begin_round(struct api_connection *connection, struct reading *reading)
 {
-    const char *query = strchr(connection->request.raw_url, '?');
+    static const char *const selectors[] = {"labelSelector", "fieldSelector"};
     const char *namespace_name = reading->namespace_name;
     size_t of_peer_max = EVENTS_SHOWN_MAX / (members_count(connection->api) + 1);
-    struct buf path = BUF_INIT;
+    struct peer_target target = PEER_TARGET("/shoal/v1/events");
     if (of_peer_max < EVENTS_OF_PEER_MIN)
         of_peer_max = EVENTS_OF_PEER_MIN;
     if (reading->brief)
         of_peer_max = WATCH_LAST;
-    buf_printf(&path, "/shoal/v1/events/%s?last=%zu%s%s",
-               namespace_name[0] != '\0' ? namespace_name : "-", of_peer_max,
-               query != NULL ? "&" : "", query != NULL ? query + 1 : "");
+    peer_target_segment(&target, namespace_name[0] != '\0' ? namespace_name : "-");
+    peer_target_number(&target, "last", of_peer_max);
+    for (size_t i = 0; i < sizeof(selectors) / sizeof(selectors[0]); i++) {
+        const char *selector = request_query(&connection->request, selectors[i]);
+        if (selector != NULL)
+            peer_target_query(&target, selectors[i], selector);
+    }
     reading->events = json_array();
-    gather(connection, buf_text(&path),
+    gather(connection, target,
            own_events(connection->api, &reading->view.query, namespace_name,
                       reading->brief ? WATCH_LAST : EVENT_RING_COUNT_MAX),
            reading->known != NULL ? &watch_handler : &list_handler, reading);
-    buf_fini(&path);
 }
 
 void events_read(struct api_connection *connection, const struct resource_path *path)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "peer_request.h"
 
 /* Each costs a stream for a moment. */
 #define ASKED_AT_ONCE_MAX 16
@@ -20,7 +21,7 @@ struct gather {
     struct api_connection *connection;
     const struct gather_handler *handler;
     void *state;
-    char *path;
+    struct peer_target target;
     uint64_t *nodes; /* still to be asked */
     size_t nodes_count, nodes_capacity;
     struct asked asked[ASKED_AT_ONCE_MAX];
@@ -38,7 +39,7 @@ static void gather_free(void *context)
     }
     gather->handler->free(gather->state);
     mem_free(gather->nodes);
-    mem_free(gather->path);
+    peer_target_fini(&gather->target);
     mem_free(gather);
 }
 
@@ -87,21 +88,15 @@ static void on_closed(void *context, const struct error *error)
 
 static void ask(struct gather *gather, struct asked *asked, uint64_t node)
 {
-    const struct api_host *host = &gather->connection->api->host;
     struct error error = ERROR_INIT;
     const struct api_peer_callbacks callbacks = {
         .context = asked, .on_data = on_data, .on_closed = on_closed};
-    struct buf request = BUF_INIT;
-    buf_printf(&request, "GET %s HTTP/1.1\r\nHost: shoal\r\nConnection: close\r\n\r\n",
-               gather->path);
+    const struct peer_request request = {.target = &gather->target};
+    struct api *api = gather->connection->api;
     asked->gather = gather;
     buf_init(&asked->answer, ANSWER_BYTES_MAX);
-    if (host->peer_open(host->context, node, &callbacks, &asked->peer, &error) < 0)
+    if (peer_request_send(api, node, &request, &callbacks, &asked->peer, &error) < 0)
         asked->peer = NULL;
-    else
-        (void)host->peer_write(host->context, asked->peer,
-                               (struct bytes){request.data, request.size_bytes}, &error);
-    buf_fini(&request);
 }
 
 /* Asks the next members while there is room; ends when nobody is left. */
@@ -129,7 +124,7 @@ static bool note_node(void *context, const struct brain_member *member)
     return true;
 }
 
-void gather(struct api_connection *connection, const char *path, json_t *own,
+void gather(struct api_connection *connection, struct peer_target target, json_t *own,
             const struct gather_handler *handler, void *state)
 {
     struct api *api = connection->api;
@@ -137,7 +132,7 @@ void gather(struct api_connection *connection, const char *path, json_t *own,
     gather->connection = connection;
     gather->handler = handler;
     gather->state = state;
-    gather->path = mem_strdup(path);
+    gather->target = target;
     handler->take(state, own);
     json_decref(own);
     brain_each_member(api->host.brain(api->host.context), note_node, gather);

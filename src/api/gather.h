@@ -5,6 +5,7 @@
 #ifndef SHOAL_API_GATHER_H
 #define SHOAL_API_GATHER_H
 
+#include "api/peer_target.h"
 #include "api_internal.h"
 
 struct gather_handler {
@@ -15,8 +16,9 @@ struct gather_handler {
     void (*free)(void *state);
 };
 
-/* Asks all others GET `path`, and adds `own` (taken), which is this member's answer. */
-void gather(struct api_connection *connection, const char *path, json_t *own,
+/* Sends an anonymous GET of `target` (taken) to all other nodes, and adds `own` (taken), which is
+ * this node's response. The handler must show the client only what the client may see. */
+void gather(struct api_connection *connection, struct peer_target target, json_t *own,
             const struct gather_handler *handler, void *state);
 
 #endif

@@ -55,11 +55,11 @@ static void take_head(struct request *request, const struct http_head *head)
 {
     char *url = mem_strndup((const char *)head->target.data, head->target.size_bytes);
     size_t path_bytes = strcspn(url, "?");
-    request->raw_url = url;
     request->keep_alive = !head->closes;
     request_take_path(request, url, path_bytes);
     if (url[path_bytes] == '?')
         request_take_query(request, url + path_bytes + 1, strlen(url + path_bytes + 1));
+    mem_free(url);
     for (size_t i = 0; i < head->fields_count; i++)
         take_header(request, &head->fields[i]);
 }

@@ -1,8 +1,8 @@
 /*
  * Who asks. Accesses are replicated objects under ACCESS_PREFIX, one a name, which hold the hashes
  * of their tokens; tokens of service accounts are signed (api/token.h). This peer can check both
- * and needs nobody for it. A client without any has its rights from where it comes in: root on this
- * machine, other members, and holders of a join token, who could become members, are owners.
+ * and needs nobody for it. Root on this node and holders of a join token, who could add a node, are
+ * owners. A tunnel from another node has the user that its only request names, or none.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +11,7 @@
 
 #include "access.h"
 #include "api/token.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "kinds.h"
 #include "rbac.h"
@@ -120,6 +121,10 @@ void accesses_note(struct api *api, struct bytes key)
         api->accesses.known = false;
     if (rbac_note(api, key) || is_access || is_account)
         api->accesses.changed = true;
+    uint64_t hash = hash64(key.data, key.size_bytes, 0);
+    for (const struct api_connection *at = api->connections; at != NULL; at = at->next)
+        if (at->busy && at->user.bound_hash == hash)
+            api->accesses.changed = true;
 }
 
 /* ---- service accounts */
@@ -149,6 +154,27 @@ static bool is_current(struct api *api, const json_t *about)
            (uid[0] == '\0' || strcmp(uid, field_text(about, "serviceaccount.uid")) == 0);
 }
 
+/* A token that names a pod expires with it. */
+static bool has_pod(struct api *api, const json_t *about)
+{
+    const char *name = field_text(about, "pod.name");
+    return name[0] == '\0' ||
+           pods_exists(api, field_text(about, "namespace"), name, field_text(about, "pod.uid"));
+}
+
+static uint64_t bound_hash_of(const json_t *about)
+{
+    const char *pod = field_text(about, "pod.name");
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    if (!spec_key_set(&key, pod[0] != '\0' ? SPEC_KIND_POD : SPEC_KIND_SECRET,
+                      field_text(about, "namespace"),
+                      pod[0] != '\0' ? pod : field_text(about, "secret.name")))
+        return 0;
+    (void)spec_key_format(&key, text);
+    return hash64(text, strlen(text), 0);
+}
+
 json_t *access_token_claims(struct api *api, const char *token)
 {
     struct wire_ring_key authority;
@@ -157,9 +183,9 @@ json_t *access_token_claims(struct api *api, const char *token)
         return NULL;
     json_t *claims = token_open(&authority, token);
     explicit_bzero(&authority, sizeof(authority));
-    if (claims != NULL && field_number(claims, "exp", 0) > now_wall_s &&
-        is_current(api, json_object_get(claims, "kubernetes.io")) &&
-        secret_holds_token(api, claims))
+    const json_t *about = json_object_get(claims, "kubernetes.io");
+    if (claims != NULL && field_number(claims, "exp", 0) > now_wall_s && is_current(api, about) &&
+        has_pod(api, about) && secret_holds_token(api, claims))
         return claims;
     json_decref(claims);
     return NULL;
@@ -183,7 +209,12 @@ static bool find_account(struct api *api, const char *token, struct access_user 
     if (found) {
         *user = (struct access_user){
             .role = ACCESS_NONE, .ends_wall_ms = (wall_ms_t)field_number(claims, "exp", 0) * 1000};
+        const json_t *about = json_object_get(claims, "kubernetes.io");
         memcpy(user->name, subject, strlen(subject) + 1);
+        user->bound_hash = bound_hash_of(about);
+        if (json_is_true(json_object_get(claims, TOKEN_CONFINED)))
+            (void)snprintf(user->namespace_name, sizeof(user->namespace_name), "%s",
+                           field_text(about, "namespace"));
     }
     json_decref(claims);
     return found;
@@ -254,19 +285,6 @@ void access_promote(struct api *api, struct access_user *user)
     }
 }
 
-bool access_may_use_account(struct api_connection *connection, const char *namespace_name,
-                            const char *name)
-{
-    struct access_user account;
-    struct buf text = BUF_INIT;
-    if (access_is_owner(&connection->user))
-        return true;
-    buf_printf(&text, TOKEN_ACCOUNT "%s:%s", namespace_name, name);
-    access_find_name(connection->api, buf_text(&text), &account);
-    buf_fini(&text);
-    return !access_is_owner(&account);
-}
-
 static bool find_bearer(struct api *api, const char *authorization, struct access_user *user)
 {
     static const char scheme[] = "Bearer ";
@@ -292,19 +310,29 @@ static void impersonate(struct api_connection *connection)
         user->role = ACCESS_ADMIN;
 }
 
+/* The tunnel closes after this request, so nothing that follows can name another user. */
+static void take_from_peer(struct api_connection *connection)
+{
+    struct request *request = &connection->request;
+    request->keep_alive = false;
+    if (request->on_behalf.size_bytes > 0)
+        (void)parse_user(buf_text(&request->on_behalf), &connection->user);
+    else
+        connection->user = (struct access_user){.name = "system:anonymous", .is_node = true};
+}
+
 void access_take(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
     struct access_user *user = &connection->user;
     *user = (struct access_user){.role = ACCESS_NOBODY};
+    connection->acts_as_other = false;
     if (connection->transport.guarded)
         (void)find_bearer(connection->api, buf_text(&request->authorization), user);
-    else if (connection->from_peer && request->on_behalf.size_bytes > 0)
-        (void)parse_user(buf_text(&request->on_behalf), user);
+    else if (connection->from_peer)
+        take_from_peer(connection);
     else
-        set_owner(user, connection->transport.local ? "root"
-                        : connection->from_peer     ? "member"
-                                                    : "join-token");
+        set_owner(user, connection->transport.local ? "root" : "join-token");
     access_promote(connection->api, user);
     if (request->as_user.size_bytes > 0 || request->as_group.size_bytes > 0)
         impersonate(connection);

@@ -38,6 +38,8 @@ json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
 json_t *pods_spec(struct api *api, const struct wire_claim *claim);
 bool pods_claim(struct api *api, const char *namespace_name, const char *name,
                 struct wire_claim *ret_claim);
+/* Returns true if a pod has this name and UID. An empty `uid` matches any. */
+bool pods_exists(struct api *api, const char *namespace_name, const char *name, const char *uid);
 bool nodes_each(struct api *api, const char *namespace_name, struct list_place *place,
                 list_item add, void *context);
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name);

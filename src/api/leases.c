@@ -279,16 +279,10 @@ static void read_leases(struct asked *asked, const char *namespace_name)
 void leases_handle(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
-    size_t at = 3; /* behind apis, coordination.k8s.io, v1 */
-    const char *namespace_name = "";
-    if (request->parts_count > at + 2 && strcmp(request->parts[at], "namespaces") == 0) {
-        namespace_name = request->parts[at + 1];
-        at += 2;
-    }
-    const char *name = request->parts_count > at + 1 ? request->parts[at + 1] : "";
+    const char *namespace_name = request->url.namespace_name, *name = request->url.name;
     bool reads = request->method == HTTP_GET || request->method == HTTP_HEAD;
-    if (request->parts_count <= at || strcmp(request->parts[at], "leases") != 0 ||
-        request->parts_count > at + 2 || (name[0] != '\0' && namespace_name[0] == '\0')) {
+    if (strcmp(request->url.resource, "leases") != 0 || request->url.subresource[0] != '\0' ||
+        (name[0] != '\0' && namespace_name[0] == '\0')) {
         respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
     } else if (request_flag(request, "watch")) {
         respond_failure(connection, 405, "MethodNotAllowed", NULL,

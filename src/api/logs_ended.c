@@ -69,10 +69,9 @@ void logs_find_ended(struct api_connection *connection, const struct resource_pa
         logs_serve_ended(connection, path);
         return;
     }
-    /* Names of objects need no escaping (RFC 3986 2.3). */
-    struct buf url = BUF_INIT;
-    buf_printf(&url, "/shoal/v1/ended?namespace=%s&name=%s", path->namespace_name, path->name);
-    gather(connection, buf_text(&url), answer(connection->api, path->namespace_name, path->name),
-           &handler, MEM_NEW(struct search));
-    buf_fini(&url);
+    struct peer_target target = PEER_TARGET("/shoal/v1/ended");
+    peer_target_query(&target, "namespace", path->namespace_name);
+    peer_target_query(&target, "name", path->name);
+    gather(connection, target, answer(connection->api, path->namespace_name, path->name), &handler,
+           MEM_NEW(struct search));
 }

@@ -17,34 +17,24 @@ static const char *const role_names[] = {[ACCESS_NONE] = "none",
                                          [ACCESS_EDIT] = "edit",
                                          [ACCESS_ADMIN] = "admin"};
 
-/* Paths of no resource, with all below them; the first that matches counts. Others are for
- * owners. */
 static const struct {
-    const char *path;
-    enum level read, write;
-    bool whole; /* tells of the whole cluster: not for users of one namespace */
-} paths[] = {
-    {"/healthz", LEVEL_NOBODY, LEVEL_OWNER, false},
-    {"/livez", LEVEL_NOBODY, LEVEL_OWNER, false},
-    {"/readyz", LEVEL_NOBODY, LEVEL_OWNER, false},
-    {"/version", LEVEL_NOBODY, LEVEL_OWNER, false},
-    {"/api", LEVEL_NONE, LEVEL_OWNER, false},
-    {"/apis", LEVEL_NONE, LEVEL_OWNER, false},
-    {"/openapi", LEVEL_NONE, LEVEL_OWNER, false},
-    {"/metrics", LEVEL_VIEW, LEVEL_OWNER, true},
-    {"/shoal/v1/access", LEVEL_ADMIN, LEVEL_ADMIN, false},
-    {"/shoal/v1/servers", LEVEL_VIEW, LEVEL_OWNER, false},
-    {"/shoal/v1/bans", LEVEL_VIEW, LEVEL_OWNER, true},
-    {"/shoal/v1/gossip/trace", LEVEL_OWNER, LEVEL_OWNER, true},
-    {"/shoal/v1/gossip", LEVEL_VIEW, LEVEL_OWNER, true},
-    {"/shoal/v1/images", LEVEL_VIEW, LEVEL_OWNER, true},
-    {"/shoal/v1/volumes/data", LEVEL_OWNER, LEVEL_OWNER, true},
-    {"/shoal/v1/volumes", LEVEL_VIEW, LEVEL_OWNER, true},
-    {"/shoal/v1/requests", LEVEL_VIEW, LEVEL_OWNER, true},
-    {"/shoal/v1/usage", LEVEL_VIEW, LEVEL_OWNER, true},
-    {"/shoal/v1/ended", LEVEL_VIEW, LEVEL_OWNER, true},
-    {"/shoal/v1/keys", LEVEL_VIEW, LEVEL_OWNER, true},
-    {"/shoal/v1/leave", LEVEL_OWNER, LEVEL_OWNER, true},
+    enum level level;
+    bool whole;    /* not for users of one namespace */
+    bool nodes;    /* also for anonymous peer tunnels */
+    bool bindable; /* false for what reveals or grants as much as being an owner */
+} rules[] = {
+    [RULE_OWNER] = {LEVEL_OWNER, true, false, false},
+    [RULE_OWNER_OR_NODE] = {LEVEL_OWNER, true, true, false},
+    [RULE_ADMIN] = {LEVEL_ADMIN, false, false, false},
+    [RULE_CLUSTER_VIEWER] = {LEVEL_VIEW, true, false, true},
+    [RULE_CLUSTER_VIEWER_OR_NODE] = {LEVEL_VIEW, true, true, true},
+    [RULE_VIEWER] = {LEVEL_VIEW, false, false, true},
+    [RULE_AUTHENTICATED] = {LEVEL_NONE, false, false, true},
+    [RULE_PUBLIC] = {LEVEL_NOBODY, false, false, true},
+    [RULE_UNSERVED] = {LEVEL_OWNER, true, false, true},
+    /* These apply only if a route that is not below /api or /apis has such a rule by mistake. */
+    [RULE_RESOURCE] = {LEVEL_OWNER, true, false, false},
+    [RULE_RESOURCE_CREATE] = {LEVEL_OWNER, true, false, false},
 };
 
 /* Resources that differ from the rest, which `view` reads and `edit` writes. `resource` NULL: the
@@ -77,9 +67,6 @@ static const struct {
     {"authorization.k8s.io", "localsubjectaccessreviews", LEVEL_ADMIN, LEVEL_ADMIN, false},
 };
 
-/* These reach into a container, also by GET. */
-static const char *const entering[] = {"exec", "attach", "portforward", "proxy"};
-
 const char *access_role_name(enum access_role role)
 {
     return role_names[role];
@@ -108,28 +95,23 @@ static bool reaches(const struct access_user *user, enum level level)
 static bool reads(const struct access_wish *wish)
 {
     static const char *const verbs[] = {"get", "list", "watch"};
-    for (size_t i = 0; i < sizeof(entering) / sizeof(entering[0]); i++)
-        if (wish->path == NULL && strcmp(wish->subresource, entering[i]) == 0)
-            return false;
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
         if (strcmp(wish->verb, verbs[i]) == 0)
             return true;
     return false;
 }
 
-static bool is_below(const char *path, const char *top)
+bool access_rule_is_bindable(enum access_rule rule)
 {
-    size_t length = strlen(top);
-    return strncmp(path, top, length) == 0 && (path[length] == '\0' || path[length] == '/');
+    return rules[rule].bindable;
 }
 
-static bool permits_path(const struct access_user *user, const struct access_wish *wish)
+static bool permits_path(const struct access_user *user, enum access_rule rule)
 {
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
-        if (is_below(wish->path, paths[i].path))
-            return reaches(user, reads(wish) ? paths[i].read : paths[i].write) &&
-                   (!paths[i].whole || user->namespace_name[0] == '\0');
-    return access_is_owner(user);
+    if (user->is_node && rules[rule].nodes)
+        return true;
+    return reaches(user, rules[rule].level) &&
+           (!rules[rule].whole || user->namespace_name[0] == '\0');
 }
 
 bool access_permits(const struct access_user *user, const struct access_wish *wish)
@@ -137,7 +119,7 @@ bool access_permits(const struct access_user *user, const struct access_wish *wi
     bool reading = reads(wish);
     enum level needed = reading ? LEVEL_VIEW : LEVEL_EDIT;
     if (wish->path != NULL)
-        return permits_path(user, wish);
+        return permits_path(user, wish->rule);
     if (strcmp(wish->verb, "*") == 0 || strcmp(wish->resource, "*") == 0)
         return access_is_owner(user);
     for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {

@@ -382,6 +382,39 @@ bool pods_claim(struct api *api, const char *namespace_name, const char *name,
     return search.found;
 }
 
+struct uid_search {
+    const char *name, *uid;
+    bool found;
+};
+
+static bool match_uid(void *context, const struct wire_claim *claim)
+{
+    struct uid_search *search = context;
+    char uid[SPEC_UID_TEXT_BYTES];
+    search->found =
+        is_text(claim->pod_name, search->name) &&
+        (search->uid[0] == '\0' || strcmp(spec_uid_format(claim->pod_uid, uid), search->uid) == 0);
+    return !search->found;
+}
+
+bool pods_exists(struct api *api, const char *namespace_name, const char *name, const char *uid)
+{
+    const struct brain *brain = api->host.brain(api->host.context);
+    struct uid_search search = {.name = name, .uid = uid};
+    struct wire_claim claim;
+    struct spec_key key;
+    struct brain_object object;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    /* Two pods share a name while one replaces the other. */
+    if (pods_claim(api, namespace_name, name, &claim) && match_uid(&search, &claim))
+        brain_each_claim_like(brain, namespace_name, name, match_uid, &search);
+    /* Clients know a Pod that was applied by itself by the UID of its object. */
+    return search.found ||
+           (spec_key_set(&key, SPEC_KIND_POD, namespace_name, name) &&
+            brain_object(brain, spec_key_format(&key, text), &object) &&
+            (uid[0] == '\0' || strcmp(spec_uid_format(object.uid, text), uid) == 0));
+}
+
 json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
 {
     struct wire_claim claim;

@@ -12,6 +12,7 @@
 #define CLUSTER_ROLES         "clusterroles." GROUP "/"
 #define ROLE_BINDINGS         "rolebindings." GROUP "/"
 #define CLUSTER_ROLE_BINDINGS "clusterrolebindings." GROUP "/"
+#define EVERYONE              "system:authenticated"
 
 /* ---- objects, parsed when they are needed and kept until they change */
 
@@ -58,6 +59,18 @@ static bool lists(const json_t *rule, const char *field, const char *text)
     return false;
 }
 
+/* Unlike the other lists of a rule, resourceNames has no wildcard. */
+static bool lists_name(const json_t *rule, const char *name)
+{
+    const json_t *list = json_object_get(rule, "resourceNames");
+    for (size_t i = 0; i < json_array_size(list) && name[0] != '\0'; i++) {
+        const char *item = json_string_value(json_array_get(list, i));
+        if (item != NULL && strcmp(item, name) == 0)
+            return true;
+    }
+    return json_array_size(list) == 0;
+}
+
 /* "/healthz", "/logs/ *" and "*" (without the space). */
 static bool lists_path(const json_t *rule, const char *path)
 {
@@ -86,29 +99,14 @@ static bool lists_resource(const json_t *rule, const struct access_wish *wish)
     return found;
 }
 
-/* Whoever may write roles and bindings could give itself everything. As in Kubernetes it takes more
- * than the right to write them: the verb "escalate" or "bind", or all verbs. */
-static bool lists_verb(const json_t *rule, const struct access_wish *wish)
-{
-    static const char *const reading[] = {"get", "list", "watch"};
-    if (!lists(rule, "verbs", wish->verb))
-        return false;
-    for (size_t i = 0; i < sizeof(reading) / sizeof(reading[0]); i++)
-        if (strcmp(wish->verb, reading[i]) == 0)
-            return true;
-    return wish->path != NULL || strcmp(wish->group, GROUP) != 0 ||
-           lists(rule, "verbs", "escalate") || lists(rule, "verbs", "bind");
-}
-
 static bool rule_permits(const json_t *rule, const struct access_wish *wish)
 {
-    if (!lists_verb(rule, wish))
+    if (!lists(rule, "verbs", wish->verb))
         return false;
     if (wish->path != NULL)
         return lists_path(rule, wish->path);
     return lists(rule, "apiGroups", wish->group) && lists_resource(rule, wish) &&
-           (json_array_size(json_object_get(rule, "resourceNames")) == 0 ||
-            lists(rule, "resourceNames", wish->name));
+           lists_name(rule, wish->name);
 }
 
 static bool rules_permit(const json_t *rules, const struct access_wish *wish)
@@ -179,7 +177,7 @@ static bool is_in_group(const struct access_user *user, const char *group)
 {
     static const char accounts[] = "system:serviceaccounts";
     bool is_account = strncmp(user->name, TOKEN_ACCOUNT, strlen(TOKEN_ACCOUNT)) == 0;
-    if (strcmp(group, "system:authenticated") == 0)
+    if (strcmp(group, EVERYONE) == 0)
         return true;
     if (!is_account || strncmp(group, accounts, strlen(accounts)) != 0)
         return false;
@@ -204,6 +202,25 @@ static bool is_subject(const json_t *subject, const char *namespace_name,
     return same;
 }
 
+/* Which subjects of a binding count. */
+enum subjects { SUBJECTS_ALL, SUBJECTS_EVERYONE, SUBJECTS_NO_GROUPS };
+
+static bool names(const json_t *binding, const struct access_user *user, enum subjects which)
+{
+    const char *namespace_name = field_text(binding, "metadata.namespace");
+    const json_t *subjects = json_object_get(binding, "subjects");
+    for (size_t i = 0; i < json_array_size(subjects); i++) {
+        const json_t *subject = json_array_get(subjects, i);
+        bool is_group = strcmp(field_text(subject, "kind"), "Group") == 0;
+        bool counts = which == SUBJECTS_EVERYONE
+                          ? is_group && strcmp(field_text(subject, "name"), EVERYONE) == 0
+                          : which == SUBJECTS_ALL || !is_group;
+        if (counts && is_subject(subject, namespace_name, user))
+            return true;
+    }
+    return false;
+}
+
 static bool role_permits(struct api *api, const json_t *reference, const char *namespace_name,
                          const struct access_wish *wish)
 {
@@ -225,6 +242,7 @@ struct question {
     struct api *api;
     const struct access_user *user;
     const struct access_wish *wish;
+    enum subjects subjects;
     bool permitted;
 };
 
@@ -233,10 +251,7 @@ static bool ask_binding(void *context, const struct brain_object *object)
     struct question *question = context;
     const json_t *binding = parsed(question->api, object);
     const char *namespace_name = field_text(binding, "metadata.namespace");
-    const json_t *subjects = json_object_get(binding, "subjects");
-    bool named = false;
-    for (size_t i = 0; i < json_array_size(subjects) && !named; i++)
-        named = is_subject(json_array_get(subjects, i), namespace_name, question->user);
+    bool named = names(binding, question->user, question->subjects);
     question->permitted = named && role_permits(question->api, json_object_get(binding, "roleRef"),
                                                 namespace_name, question->wish);
     return !question->permitted;
@@ -256,16 +271,52 @@ bool rbac_permits(struct api *api, const struct access_user *user, const struct 
 {
     struct brain *brain = api->host.brain(api->host.context);
     struct question question = {.api = api, .user = user, .wish = wish};
-    if (user->role == ACCESS_NOBODY)
+    bool within = is_within_namespace(wish);
+    if (user->role == ACCESS_NOBODY || (wish->path != NULL && !access_rule_is_bindable(wish->rule)))
         return false;
+    /* The administrator of a namespace chooses the names of its credentials. Beyond what that
+     * administrator has, they get only what every user gets. */
+    if (user->namespace_name[0] != '\0' &&
+        (!within || strcmp(user->namespace_name, wish->namespace_name) != 0))
+        question.subjects = SUBJECTS_EVERYONE;
     brain_each_object(brain, CLUSTER_ROLE_BINDINGS, ask_binding, &question);
-    if (!question.permitted && is_within_namespace(wish)) {
+    if (!question.permitted && within) {
         struct buf prefix = BUF_INIT;
         buf_printf(&prefix, ROLE_BINDINGS "%s/", wish->namespace_name);
         brain_each_object(brain, buf_text(&prefix), ask_binding, &question);
         buf_fini(&prefix);
     }
     return question.permitted;
+}
+
+struct comparison {
+    struct api *api;
+    const struct access_user *account, *user;
+    const char *namespace_name;
+    struct buf *key;
+};
+
+static bool compare_binding(void *context, const struct brain_object *object)
+{
+    const struct comparison *comparison = context;
+    const json_t *binding = parsed(comparison->api, object);
+    bool confined = comparison->user->namespace_name[0] != '\0';
+    if (strcmp(field_text(binding, "metadata.namespace"), comparison->namespace_name) != 0 &&
+        names(binding, comparison->account, SUBJECTS_NO_GROUPS) &&
+        !names(binding, comparison->user, confined ? SUBJECTS_EVERYONE : SUBJECTS_ALL))
+        buf_append_text(comparison->key, object->key);
+    return comparison->key->size_bytes == 0;
+}
+
+bool rbac_find_outside(struct api *api, const struct access_user *account,
+                       const char *namespace_name, const struct access_user *user, struct buf *key)
+{
+    struct brain *brain = api->host.brain(api->host.context);
+    struct comparison comparison = {api, account, user, namespace_name, key};
+    brain_each_object(brain, CLUSTER_ROLE_BINDINGS, compare_binding, &comparison);
+    if (key->size_bytes == 0)
+        brain_each_object(brain, ROLE_BINDINGS, compare_binding, &comparison);
+    return key->size_bytes > 0;
 }
 
 /* ---- ClusterRoles, as clients see them */

@@ -11,6 +11,10 @@
 
 /* Whether a binding permits it. O(bindings). */
 bool rbac_permits(struct api *api, const struct access_user *user, const struct access_wish *wish);
+/* Looks for a binding outside of `namespace_name` that names `account` directly and does not apply
+ * to `user`. Returns true and appends its key to the empty `key` if there is one. O(bindings). */
+bool rbac_find_outside(struct api *api, const struct access_user *account,
+                       const char *namespace_name, const struct access_user *user, struct buf *key);
 /* An object has changed; false: it says nothing about rights. */
 bool rbac_note(struct api *api, struct bytes key);
 

@@ -1,34 +1,37 @@
-/* What only another node can answer: the request goes there as it is, the response comes back as
- * it is. */
-#include "access.h"
+/* Forwards a request that only another node can answer, and returns its response unchanged. What
+ * the client sends after the request reaches that node only once it has switched protocols. */
+#include <string.h>
+
 #include "base/memory.h"
-#include "upgrade.h"
+#include "peer_request.h"
+
+#define SWITCHING       "HTTP/1.1 101 "
+#define SWITCHING_BYTES (sizeof(SWITCHING) - 1)
+/* Clients wait for the 101, or send at most their first frames before it. */
+#define EARLY_BYTES_MAX ((size_t)64 << 10)
 
 struct relay {
     struct api_connection *connection;
     const char *who;
     void *peer;
-    bool answered;
-    bool paused; /* the client, until the node has taken what is on its way */
+    char status[SWITCHING_BYTES]; /* the beginning of the response */
+    size_t status_bytes;
+    struct buf early; /* from the client, before the status was known */
+    bool paused;      /* the client, until the node has taken what is on its way */
 };
+
+static void relay_free(struct relay *relay)
+{
+    buf_fini(&relay->early);
+    mem_free(relay);
+}
 
 static void relay_abandon(void *state)
 {
     struct relay *relay = state;
     struct api *api = relay->connection->api;
     api->host.peer_close(api->host.context, relay->peer);
-    mem_free(relay);
-}
-
-static void relay_on_data(void *context, struct bytes data)
-{
-    struct relay *relay = context;
-    struct api_connection *connection = relay->connection;
-    const struct api_host *host = &connection->api->host;
-    relay->answered = true;
-    respond_raw(connection, data);
-    if (connection->transport.queued_bytes(connection->transport.context) >= WRITE_AHEAD_BYTES)
-        host->peer_pause(host->context, relay->peer, true);
+    relay_free(relay);
 }
 
 static void relay_writable(void *state)
@@ -51,17 +54,43 @@ static void relay_on_writable(void *context)
     pause_client(context, false);
 }
 
-/* Of a WebSocket. What the tunnel cannot take any more would be a hole in the stream. */
+/* What the tunnel cannot take any more would be a hole in the stream. May free `relay`. */
 static void relay_input(void *state, struct bytes data)
 {
     struct relay *relay = state;
     struct api_connection *connection = relay->connection;
     const struct api_host *host = &connection->api->host;
     struct error error = ERROR_INIT;
+    if (relay->status_bytes < SWITCHING_BYTES) {
+        buf_append(&relay->early, data.data, data.size_bytes);
+        if (relay->early.overflowed)
+            connection->transport.abort(connection->transport.context);
+        return;
+    }
+    if (memcmp(relay->status, SWITCHING, SWITCHING_BYTES) != 0)
+        return; /* the connection closes after the response */
     if (host->peer_write(host->context, relay->peer, data, &error) < 0)
         connection->transport.abort(connection->transport.context);
     else if (!host->peer_is_writable(host->context, relay->peer))
         pause_client(relay, true);
+}
+
+static void relay_on_data(void *context, struct bytes data)
+{
+    struct relay *relay = context;
+    struct api_connection *connection = relay->connection;
+    const struct api_host *host = &connection->api->host;
+    for (size_t i = 0; i < data.size_bytes && relay->status_bytes < SWITCHING_BYTES; i++)
+        relay->status[relay->status_bytes++] = (char)data.data[i];
+    respond_raw(connection, data);
+    if (connection->transport.queued_bytes(connection->transport.context) >= WRITE_AHEAD_BYTES)
+        host->peer_pause(host->context, relay->peer, true);
+    if (relay->status_bytes == SWITCHING_BYTES && relay->early.size_bytes > 0) {
+        struct buf early = relay->early;
+        relay->early = BUF_INIT;
+        relay_input(relay, (struct bytes){early.data, early.size_bytes});
+        buf_fini(&early);
+    }
 }
 
 static void relay_on_closed(void *context, const struct error *error)
@@ -69,53 +98,55 @@ static void relay_on_closed(void *context, const struct error *error)
     struct relay *relay = context;
     struct api_connection *connection = relay->connection;
     connection->ongoing = (struct ongoing){.state = NULL};
-    if (relay->answered)
+    if (relay->status_bytes > 0)
         respond_raw_end(connection);
     else
         respond_failure(connection, 502, "BadGateway", NULL, "%s does not answer: %s", relay->who,
                         error != NULL ? error->message : "it closed the connection");
-    mem_free(relay);
+    relay_free(relay);
+}
+
+/* The other node gets the path that was authorized here, not the client's spelling of it. */
+static struct peer_target target_of(const struct request *request)
+{
+    struct peer_target target = PEER_TARGET("");
+    for (size_t i = 0; i < request->parts_count; i++)
+        peer_target_segment(&target, request->parts[i]);
+    for (size_t i = 0; i < request->queries_count; i++)
+        peer_target_query(&target, request->queries[i].name, request->queries[i].value);
+    return target;
 }
 
 void relay(struct api_connection *connection, uint64_t node, const char *who)
 {
-    struct api *api = connection->api;
     struct error error = ERROR_INIT;
+    if (connection->from_peer) {
+        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+                        "nodes disagree on which of them answers this request: try again");
+        return;
+    }
     struct relay *relay = MEM_NEW(struct relay);
     relay->connection = connection;
     relay->who = who;
+    buf_init(&relay->early, EARLY_BYTES_MAX);
     const struct api_peer_callbacks callbacks = {
         .context = relay,
         .on_data = relay_on_data,
         .on_writable = relay_on_writable,
         .on_closed = relay_on_closed,
     };
-    struct buf request = BUF_INIT;
-    const struct buf *body = &connection->request.body;
-    bool both_ways = upgrade_kind(&connection->request) != UPGRADE_NONE;
-    buf_printf(&request, "%s %s HTTP/1.1\r\nHost: shoal\r\n",
-               http_method_str(connection->request.method), connection->request.raw_url);
-    if (both_ways)
-        upgrade_format(&connection->request, &request);
-    else
-        buf_printf(&request, "Connection: close\r\nContent-Type: %s\r\nContent-Length: %zu\r\n",
-                   buf_text(&connection->request.content_type), body->size_bytes);
-    buf_append_text(&request, "Shoal-User: ");
-    access_format(&connection->user, &request);
-    buf_append_text(&request, "\r\n\r\n");
-    buf_append(&request, body->data, body->size_bytes);
-    if (api->host.peer_open(api->host.context, node, &callbacks, &relay->peer, &error) < 0) {
-        mem_free(relay);
+    struct peer_target target = target_of(&connection->request);
+    const struct peer_request request = {.target = &target, .client = connection};
+    if (peer_request_send(connection->api, node, &request, &callbacks, &relay->peer, &error) < 0) {
+        relay_free(relay);
         respond_error(connection, error.code, error.message);
     } else {
         connection->ongoing =
             (struct ongoing){.state = relay, .abandon = relay_abandon, .writable = relay_writable};
-        if (both_ways)
+        if (peer_request_upgrades(&connection->request))
             connection->ongoing.input = relay_input;
-        (void)api->host.peer_write(api->host.context, relay->peer,
-                                   (struct bytes){request.data, request.size_bytes}, &error);
     }
-    buf_fini(&request);
+    peer_target_fini(&target);
 }
 
 static bool find_self(void *context, const struct brain_member *member)

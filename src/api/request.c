@@ -9,7 +9,6 @@
 void request_clear(struct request *request)
 {
     mem_free(request->path);
-    mem_free(request->raw_url);
     mem_free(request->subject_name);
     for (size_t i = 0; i < request->parts_count; i++)
         mem_free(request->parts[i]);
@@ -58,23 +57,48 @@ static char *decode(struct request *request, const char *text, size_t size_bytes
         }
         decoded[length++] = c;
     }
-    bool is_text = wire_is_text((struct bytes){(const uint8_t *)decoded, length});
-    request->not_text = request->not_text || !is_text;
+    if (!wire_is_text((struct bytes){(const uint8_t *)decoded, length}))
+        request->malformed = "is not UTF-8 where it is %-encoded, or holds a NUL";
     return decoded;
+}
+
+/* Returns what is wrong with a decoded segment, or NULL. Nothing is normalized: a path has one
+ * meaning, or none. */
+static const char *segment_fault(const char *segment)
+{
+    if (segment[0] == '\0')
+        return "has two slashes in a row";
+    if (strcmp(segment, ".") == 0 || strcmp(segment, "..") == 0)
+        return "has a path segment \".\" or \"..\"";
+    for (; *segment != '\0'; segment++)
+        if (*segment == '/' || (uint8_t)*segment < ' ' || *segment == 0x7f)
+            return "has an encoded slash or a control character in its path";
+    return NULL;
 }
 
 void request_take_path(struct request *request, const char *path, size_t size_bytes)
 {
-    request->path = decode(request, path, size_bytes, false);
     const char *end = path + size_bytes;
-    while (path < end && request->parts_count < PATH_PARTS_MAX) {
-        const char *slash = memchr(path, '/', (size_t)(end - path));
-        const char *stop = slash != NULL ? slash : end;
-        if (stop > path)
-            request->parts[request->parts_count++] =
-                decode(request, path, (size_t)(stop - path), false);
-        path = stop + 1;
+    struct buf joined = BUF_INIT;
+    if (size_bytes == 0 || path[0] != '/')
+        request->malformed = "has a path that does not begin with a slash";
+    /* One slash at the end is ignored: the Python client requests "/version/" and "/apis/". */
+    while (request->malformed == NULL && end - path > 1) {
+        const char *begin = path + 1, *slash = memchr(begin, '/', (size_t)(end - begin));
+        path = slash != NULL ? slash : end;
+        if (request->parts_count == PATH_PARTS_MAX) {
+            request->malformed = "has too many path segments";
+            break;
+        }
+        char *segment = decode(request, begin, (size_t)(path - begin), false);
+        request->parts[request->parts_count++] = segment;
+        if (request->malformed == NULL)
+            request->malformed = segment_fault(segment);
+        buf_printf(&joined, "/%s", segment);
     }
+    bool usable = request->malformed == NULL && joined.size_bytes > 0;
+    request->path = mem_strdup(usable ? buf_text(&joined) : "/");
+    buf_fini(&joined);
 }
 
 void request_take_query(struct request *request, const char *query, size_t size_bytes)

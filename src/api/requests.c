@@ -50,6 +50,6 @@ static void release(void *state)
 void requests_list(struct api_connection *connection)
 {
     static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
-    gather(connection, "/shoal/v1/requests/here", own_requests(&connection->api->host), &handler,
-           json_array());
+    gather(connection, PEER_TARGET("/shoal/v1/requests/here"), own_requests(&connection->api->host),
+           &handler, json_array());
 }

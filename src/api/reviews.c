@@ -4,6 +4,7 @@
 
 #include "access.h"
 #include "api/token.h"
+#include "route.h"
 #include "spec/field.h"
 
 /* "authorization.k8s.io/v1" of the path, with the `spec` that was sent; new reference. */
@@ -12,7 +13,7 @@ static json_t *begin(const struct api_connection *connection, const char *kind, 
     const struct request *request = &connection->request;
     json_t *review =
         json_pack("{s:s, s:o, s:{}}", "kind", kind, "apiVersion",
-                  json_sprintf("%s/%s", request->parts[1], request->parts[2]), "metadata");
+                  json_sprintf("%s/%s", request->url.group, request->url.version), "metadata");
     if (spec != NULL)
         (void)json_object_set(review, "spec", spec);
     return review;
@@ -41,9 +42,14 @@ static bool is_allowed(struct api *api, const struct access_user *user, const js
                                .namespace_name = field_text(resource, "namespace"),
                                .name = field_text(resource, "name")};
     const struct spec_kind_info *kind = kind_of(wish.group, wish.resource);
+    const struct subresource *subresource =
+        kind != NULL ? subresource_find(kind, wish.subresource) : NULL;
+    if (subresource != NULL && subresource->rule == RULE_RESOURCE_CREATE)
+        wish.verb = "create";
     if (!json_is_object(resource)) {
         wish.verb = field_text(other, "verb");
         wish.path = field_text(other, "path");
+        wish.rule = route_rule_of(wish.verb, wish.path);
     } else if (kind != NULL && !kind->namespaced) { /* kubectl names its namespace all the same */
         wish.namespace_name = kind->kind == SPEC_KIND_NAMESPACE ? wish.name : "";
     }
@@ -81,21 +87,24 @@ void subject_review_handle(struct api_connection *connection)
     json_t *document = body_document(connection);
     if (document == NULL)
         return;
-    bool local = request->parts_count > 4;
+    bool local = request->url.namespace_name[0] != '\0';
     json_t *spec = json_object_get(document, "spec");
     const char *name = field_text(spec, "user");
     const char *asked = field_text(spec, "resourceAttributes.namespace");
     if (name[0] == '\0') {
         respond_failure(connection, 422, "Invalid", NULL, "spec.user: is required");
-    } else if (local && strcmp(asked, request->parts[4]) != 0) {
+    } else if (local && strcmp(asked, request->url.namespace_name) != 0) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         "spec.resourceAttributes.namespace: must be %s, the namespace of the URL",
-                        request->parts[4]);
+                        request->url.namespace_name);
     } else {
         json_t *review =
             begin(connection, local ? "LocalSubjectAccessReview" : "SubjectAccessReview", spec);
         access_find_name(connection->api, name, &user);
-        (void)json_object_set_new(review, "status", verdict_of(connection->api, &user, spec));
+        json_t *verdict = verdict_of(connection->api, &user, spec);
+        if (local) /* the reason names the user's own namespace, which may be another tenant's */
+            (void)json_object_del(verdict, "reason");
+        (void)json_object_set_new(review, "status", verdict);
         respond_json(connection, 201, review);
     }
     json_decref(document);

@@ -6,73 +6,83 @@
 #include "kinds.h"
 #include "route.h"
 #include "spec/absent.h"
+#include "spec/name.h"
 
 static const struct route routes[] = {
-    {HTTP_GET, "/healthz", health_handle, NULL},
-    {HTTP_GET, "/livez", health_handle, NULL},
-    {HTTP_GET, "/readyz", health_handle, NULL},
-    {HTTP_GET, "/version", version_handle, NULL},
-    {HTTP_GET, "/metrics", metrics_handle, NULL},
-    {HTTP_GET, "/api", core_versions_handle, NULL},
-    {HTTP_GET, "/api/v1", resources_handle, NULL},
-    {HTTP_GET, "/apis", groups_handle, NULL},
-    {HTTP_GET, "/apis/{name}", group_handle, NULL},
-    {HTTP_GET, "/apis/{group}/{version}", resources_handle, NULL},
-    {HTTP_GET, "/openapi/v2", openapi_handle, NULL},
-    {HTTP_GET, "/apis/metrics.k8s.io/v1beta1/...", usage_all_handle, NULL},
-    {HTTP_GET, "/openapi/v3", openapi_v3_list, NULL},
-    {HTTP_GET, "/openapi/v3/api/{version}", openapi_v3_document, NULL},
-    {HTTP_GET, "/openapi/v3/apis/{group}/{version}", openapi_v3_document, NULL},
+    {HTTP_GET, "/healthz", health_handle, NULL, RULE_PUBLIC},
+    {HTTP_GET, "/livez", health_handle, NULL, RULE_PUBLIC},
+    {HTTP_GET, "/readyz", health_handle, NULL, RULE_PUBLIC},
+    {HTTP_GET, "/version", version_handle, NULL, RULE_PUBLIC},
+    {HTTP_GET, "/metrics", metrics_handle, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP_GET, "/api", core_versions_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP_GET, "/api/v1", resources_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP_GET, "/apis", groups_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP_GET, "/apis/{name}", group_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP_GET, "/apis/{group}/{version}", resources_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP_GET, "/openapi/v2", openapi_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP_GET, "/apis/metrics.k8s.io/v1beta1/...", usage_all_handle, NULL, RULE_RESOURCE},
+    {HTTP_GET, "/openapi/v3", openapi_v3_list, NULL, RULE_AUTHENTICATED},
+    {HTTP_GET, "/openapi/v3/api/{version}", openapi_v3_document, NULL, RULE_AUTHENTICATED},
+    {HTTP_GET, "/openapi/v3/apis/{group}/{version}", openapi_v3_document, NULL, RULE_AUTHENTICATED},
     {HTTP_GET, "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}",
-     nodes_lease_handle, NULL},
-    {HTTP_GET, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL},
-    {HTTP_HEAD, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL},
-    {HTTP_POST, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL},
-    {HTTP_PUT, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL},
-    {HTTP_PATCH, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL},
-    {HTTP_DELETE, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL},
+     nodes_lease_handle, NULL, RULE_RESOURCE},
+    {HTTP_GET, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP_HEAD, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP_POST, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP_PUT, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP_PATCH, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
+    {HTTP_DELETE, "/apis/coordination.k8s.io/v1/...", leases_handle, NULL, RULE_RESOURCE},
     {HTTP_POST, "/apis/authentication.k8s.io/{version}/selfsubjectreviews", self_review_handle,
-     NULL},
-    {HTTP_POST, "/apis/authentication.k8s.io/v1/tokenreviews", token_review_handle, NULL},
-    {HTTP_POST, "/apis/authorization.k8s.io/v1/subjectaccessreviews", subject_review_handle, NULL},
+     NULL, RULE_RESOURCE},
+    {HTTP_POST, "/apis/authentication.k8s.io/v1/tokenreviews", token_review_handle, NULL,
+     RULE_RESOURCE},
+    {HTTP_POST, "/apis/authorization.k8s.io/v1/subjectaccessreviews", subject_review_handle, NULL,
+     RULE_RESOURCE},
     {HTTP_POST, "/apis/authorization.k8s.io/v1/namespaces/{name}/localsubjectaccessreviews",
-     subject_review_handle, NULL},
+     subject_review_handle, NULL, RULE_RESOURCE},
     {HTTP_POST, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", access_review_handle,
-     NULL},
-    {HTTP_POST, "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", rules_review_handle, NULL},
-    {HTTP_GET, "/shoal/v1/access", accesses_list, NULL},
-    {HTTP_POST, "/shoal/v1/access", accesses_create, NULL},
-    {HTTP_DELETE, "/shoal/v1/access/{name}", accesses_delete, NULL},
-    {HTTP_POST, "/shoal/v1/access/{name}/token", accesses_give, NULL},
-    {HTTP_GET, "/shoal/v1/backup", backup_handle, NULL},
-    {HTTP_GET, "/shoal/v1/bans", bans_list, NULL},
-    {HTTP_GET, "/shoal/v1/blobs/{name}", blobs_handle, NULL},
-    {HTTP_GET, "/shoal/v1/events/{name}", events_own, NULL},
-    {HTTP_GET, "/shoal/v1/gossip", gossip_handle, NULL},
-    {HTTP_GET, "/shoal/v1/gossip/trace", trace_handle, NULL},
-    {HTTP_GET, "/shoal/v1/images", images_list, NULL},
-    {HTTP_POST, "/shoal/v1/images", NULL, images_load_begin},
-    {HTTP_DELETE, "/shoal/v1/images", images_remove, NULL},
-    {HTTP_DELETE, "/shoal/v1/images/unused", images_remove_unused, NULL},
-    {HTTP_POST, "/shoal/v1/images/pull", images_pull, NULL},
-    {HTTP_GET, "/shoal/v1/keys", keys_list, NULL},
-    {HTTP_POST, "/shoal/v1/keys", keys_step, NULL},
-    {HTTP_POST, "/shoal/v1/leave", leave_handle, NULL},
-    {HTTP_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL},
-    {HTTP_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL},
-    {HTTP_DELETE, "/shoal/v1/nodes/{name}/ban", bans_delete, NULL},
-    {HTTP_GET, "/shoal/v1/requests", requests_list, NULL},
-    {HTTP_GET, "/shoal/v1/requests/here", requests_here, NULL},
-    {HTTP_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL},
-    {HTTP_GET, "/shoal/v1/servers", servers_handle, NULL},
-    {HTTP_GET, "/shoal/v1/usage", usage_handle, NULL},
-    {HTTP_GET, "/shoal/v1/volumes", volumes_list, NULL},
-    {HTTP_GET, "/shoal/v1/volumes/here", volumes_here, NULL},
-    {HTTP_POST, "/shoal/v1/volumes/move", volumes_move, NULL},
-    {HTTP_POST, "/shoal/v1/volumes/copy", volumes_copy, NULL},
-    {HTTP_GET, "/shoal/v1/volumes/data", volumes_data, NULL},
-    {HTTP_GET, "/shoal/v1/ended", logs_ended_handle, NULL},
+     NULL, RULE_RESOURCE},
+    {HTTP_POST, "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", rules_review_handle, NULL,
+     RULE_RESOURCE},
+    {HTTP_GET, "/shoal/v1/access", accesses_list, NULL, RULE_ADMIN},
+    {HTTP_POST, "/shoal/v1/access", accesses_create, NULL, RULE_ADMIN},
+    {HTTP_DELETE, "/shoal/v1/access/{name}", accesses_delete, NULL, RULE_ADMIN},
+    {HTTP_POST, "/shoal/v1/access/{name}/token", accesses_give, NULL, RULE_ADMIN},
+    {HTTP_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_OWNER},
+    {HTTP_GET, "/shoal/v1/bans", bans_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP_GET, "/shoal/v1/blobs/{name}", blobs_handle, NULL, RULE_OWNER_OR_NODE},
+    {HTTP_GET, "/shoal/v1/events/{name}", events_own, NULL, RULE_OWNER_OR_NODE},
+    {HTTP_GET, "/shoal/v1/gossip", gossip_handle, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP_GET, "/shoal/v1/gossip/trace", trace_handle, NULL, RULE_OWNER},
+    {HTTP_GET, "/shoal/v1/images", images_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP_POST, "/shoal/v1/images", NULL, images_load_begin, RULE_OWNER},
+    {HTTP_DELETE, "/shoal/v1/images", images_remove, NULL, RULE_OWNER},
+    {HTTP_DELETE, "/shoal/v1/images/unused", images_remove_unused, NULL, RULE_OWNER},
+    {HTTP_POST, "/shoal/v1/images/pull", images_pull, NULL, RULE_OWNER},
+    {HTTP_GET, "/shoal/v1/keys", keys_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP_POST, "/shoal/v1/keys", keys_step, NULL, RULE_OWNER},
+    {HTTP_POST, "/shoal/v1/leave", leave_handle, NULL, RULE_OWNER},
+    {HTTP_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL, RULE_OWNER},
+    {HTTP_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL, RULE_OWNER},
+    {HTTP_DELETE, "/shoal/v1/nodes/{name}/ban", bans_delete, NULL, RULE_OWNER},
+    {HTTP_GET, "/shoal/v1/requests", requests_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP_GET, "/shoal/v1/requests/here", requests_here, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
+    {HTTP_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},
+    {HTTP_GET, "/shoal/v1/usage", usage_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP_GET, "/shoal/v1/volumes", volumes_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP_GET, "/shoal/v1/volumes/here", volumes_here, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP_POST, "/shoal/v1/volumes/move", volumes_move, NULL, RULE_OWNER},
+    {HTTP_POST, "/shoal/v1/volumes/copy", volumes_copy, NULL, RULE_OWNER},
+    {HTTP_GET, "/shoal/v1/volumes/data", volumes_data, NULL, RULE_OWNER_OR_NODE},
+    {HTTP_GET, "/shoal/v1/ended", logs_ended_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
 };
+#define ROUTES_COUNT (sizeof(routes) / sizeof(routes[0]))
+
+const struct route *route_at(size_t index)
+{
+    return index < ROUTES_COUNT ? &routes[index] : NULL;
+}
 
 /* ---- subresources */
 
@@ -104,14 +114,23 @@ static void status_handle(struct api_connection *connection, const struct resour
     objects_handle(connection, &whole);
 }
 
+/* A rule for the status of all resources must not reveal Secrets. */
 static bool has_status(const struct spec_kind_info *kind)
 {
-    return kind->writable || is_pod(kind) || kind->kind == SPEC_KIND_NODE;
+    return (kind->writable && !kind->sealed) || is_pod(kind) || kind->kind == SPEC_KIND_NODE;
 }
 
 static const struct subresource subresources[] = {
-    {"log", is_pod, logs_handle, {HTTP_GET}, 1, "", "", "Pod"},
-    {"exec", is_pod, exec_handle, {HTTP_POST, HTTP_GET}, 2, "", "", "PodExecOptions"},
+    {"log", is_pod, logs_handle, {HTTP_GET}, 1, "", "", "Pod", RULE_RESOURCE},
+    {"exec",
+     is_pod,
+     exec_handle,
+     {HTTP_POST, HTTP_GET},
+     2,
+     "",
+     "",
+     "PodExecOptions",
+     RULE_RESOURCE_CREATE},
     {"ephemeralcontainers",
      is_pod,
      ephemeral_handle,
@@ -119,8 +138,17 @@ static const struct subresource subresources[] = {
      3,
      "",
      "",
-     "Pod"},
-    {"attach", is_pod, attach_handle, {HTTP_POST, HTTP_GET}, 2, "", "", "PodAttachOptions"},
+     "Pod",
+     RULE_RESOURCE},
+    {"attach",
+     is_pod,
+     attach_handle,
+     {HTTP_POST, HTTP_GET},
+     2,
+     "",
+     "",
+     "PodAttachOptions",
+     RULE_RESOURCE_CREATE},
     {"portforward",
      is_pod,
      portforward_handle,
@@ -128,7 +156,8 @@ static const struct subresource subresources[] = {
      2,
      "",
      "",
-     "PodPortForwardOptions"},
+     "PodPortForwardOptions",
+     RULE_RESOURCE_CREATE},
     {"scale",
      is_scalable,
      scale_handle,
@@ -136,7 +165,8 @@ static const struct subresource subresources[] = {
      3,
      "autoscaling",
      "v1",
-     "Scale"},
+     "Scale",
+     RULE_RESOURCE},
     {"token",
      is_account,
      serviceaccounts_token_handle,
@@ -144,12 +174,13 @@ static const struct subresource subresources[] = {
      1,
      "authentication.k8s.io",
      "v1",
-     "TokenRequest"},
-    {"eviction", is_pod, evict_handle, {HTTP_POST}, 1, "policy", "v1", "Eviction"},
-    {"status", has_status, status_handle, {HTTP_GET}, 1, "", "", NULL},
-    {"plan", spec_kind_is_workload, plan_handle, {HTTP_POST}, 1, "", "", NULL},
-    {"why", spec_kind_is_workload, why_handle, {HTTP_GET}, 1, "", "", NULL},
-    {"history", is_writable, history_handle, {HTTP_GET}, 1, "", "", NULL},
+     "TokenRequest",
+     RULE_RESOURCE},
+    {"eviction", is_pod, evict_handle, {HTTP_POST}, 1, "policy", "v1", "Eviction", RULE_RESOURCE},
+    {"status", has_status, status_handle, {HTTP_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"plan", spec_kind_is_workload, plan_handle, {HTTP_POST}, 1, "", "", NULL, RULE_RESOURCE},
+    {"why", spec_kind_is_workload, why_handle, {HTTP_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"history", is_writable, history_handle, {HTTP_GET}, 1, "", "", NULL, RULE_RESOURCE},
 };
 #define SUBRESOURCES_COUNT (sizeof(subresources) / sizeof(subresources[0]))
 
@@ -190,65 +221,78 @@ static void serve_subresource(struct api_connection *connection, const struct re
 
 /* ---- objects: /api/v1/..., /apis/GROUP/VERSION/... */
 
-static void serve_resource(struct api_connection *connection, const struct resource_path *path)
-{
-    connection->request.subject = *path;
-    if (path->subresource != NULL)
-        serve_subresource(connection, path);
-    else
-        objects_handle(connection, path);
-}
-
 static bool is(const struct request *request, size_t index, const char *text)
 {
     return index < request->parts_count && strcmp(request->parts[index], text) == 0;
 }
 
-/* {plural}[/{name}[/{sub}]] or namespaces/{ns}/{plural}[/{name}[/{sub}]] below the version. */
-static bool parse_resource(const struct request *request, const char *group, const char *version,
-                           size_t at, struct resource_path *path)
+static const char *part_at(const struct request *request, size_t index)
 {
-    *path = (struct resource_path){.namespace_name = ""};
+    return index < request->parts_count ? request->parts[index] : "";
+}
+
+/* Parses [namespaces/{namespace}/]{resource}[/{name}[/{subresource}]] below the version. */
+static void parse_url(struct request *request)
+{
+    bool core = is(request, 0, "api");
+    size_t at = core ? 2 : 3;
+    if ((!core && !is(request, 0, "apis")) || request->parts_count <= at)
+        return;
+    struct resource_url url = {.group = core ? "" : request->parts[1],
+                               .version = request->parts[at - 1],
+                               .namespace_name = ""};
     /* A namespace has subresources, too; there are no kinds of their names. */
     if (is(request, at, "namespaces") && request->parts_count >= at + 3 &&
         subresource_find(&spec_kind_namespace, request->parts[at + 2]) == NULL) {
-        path->namespace_name = request->parts[at + 1];
+        url.namespace_name = request->parts[at + 1];
         at += 2;
     }
-    if (at >= request->parts_count)
-        return false;
-    path->kind = spec_kind_find_resource(group, version, request->parts[at]);
-    if (at + 1 < request->parts_count)
-        path->name = request->parts[at + 1];
-    if (at + 2 < request->parts_count)
-        path->subresource = request->parts[at + 2];
-    /* Rights in a namespace must not reach what belongs to the whole cluster. */
-    return path->kind != NULL && request->parts_count <= at + 3 &&
-           (path->kind->namespaced || path->namespace_name[0] == '\0');
+    url.resource = request->parts[at];
+    url.name = part_at(request, at + 1);
+    url.subresource = part_at(request, at + 2);
+    request->url = url;
+    if (request->parts_count > at + 3)
+        request->malformed = "continues after a subresource";
+    else if (url.namespace_name[0] != '\0' && !spec_is_namespace_name(url.namespace_name))
+        request->malformed = "has a namespace that is not a valid name";
 }
 
-static bool resource_of(const struct request *request, struct resource_path *path)
+/* Returns NULL if the URL names no kind that is served. */
+static const struct spec_kind_info *kind_of(const struct resource_url *url)
 {
-    if (is(request, 0, "api") && is(request, 1, "v1"))
-        return parse_resource(request, "", "v1", 2, path);
-    if (is(request, 0, "apis") && request->parts_count > 3)
-        return parse_resource(request, request->parts[1], request->parts[2], 3, path);
-    return false;
+    const struct spec_kind_info *kind =
+        url->resource != NULL ? spec_kind_find_resource(url->group, url->version, url->resource)
+                              : NULL;
+    /* Rights in a namespace must not reach what belongs to the whole cluster. */
+    return kind != NULL && (kind->namespaced || url->namespace_name[0] == '\0') ? kind : NULL;
+}
+
+static void serve_resource(struct api_connection *connection, const struct spec_kind_info *kind)
+{
+    const struct resource_url *url = &connection->request.url;
+    const struct resource_path path = {
+        .kind = kind,
+        .namespace_name = url->namespace_name,
+        .name = url->name[0] != '\0' ? url->name : NULL,
+        .subresource = url->subresource[0] != '\0' ? url->subresource : NULL,
+    };
+    connection->request.subject = path;
+    if (path.subresource == NULL)
+        objects_handle(connection, &path);
+    else if (spec_may_be_name(kind, path.name))
+        serve_subresource(connection, &path);
+    else
+        respond_not_found(connection, kind, path.name);
 }
 
 /* A kind that Kubernetes has is not unknown, but not offered yet. */
 static void refuse_path(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
-    bool core = is(request, 0, "api");
-    size_t at = core ? 2 : 3;
-    if (is(request, at, "namespaces") && request->parts_count > at + 2)
-        at += 2;
+    const struct resource_url *url = &request->url;
     const struct spec_absent *absent =
-        request->parts_count > at
-            ? spec_absent_find_resource(core ? "" : request->parts[1], request->parts[core ? 1 : 2],
-                                        request->parts[at])
-            : NULL;
+        url->resource != NULL ? spec_absent_find_resource(url->group, url->version, url->resource)
+                              : NULL;
     const char *instead = absent != NULL ? spec_absent_instead(absent->name) : NULL;
     if (instead != NULL)
         respond_failure(connection, 404, "NotFound", NULL, "Shoal does not offer %s: %s",
@@ -285,25 +329,69 @@ static bool matches(struct request *request, const char *path)
     return index == request->parts_count;
 }
 
-/* NULL: none. `ret_path_known`: there is one with another method. */
-static const struct route *route_find(struct request *request, bool *ret_path_known)
+static void find_route(struct request *request)
 {
-    *ret_path_known = false;
-    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++)
-        if (matches(request, routes[i].path)) {
-            if (routes[i].method == request->method)
-                return &routes[i];
-            *ret_path_known = true;
-        }
-    return NULL;
+    for (size_t i = 0; i < ROUTES_COUNT && request->route == NULL; i++) {
+        if (!matches(request, routes[i].path))
+            continue;
+        if (routes[i].method == request->method)
+            request->route = &routes[i];
+        else
+            request->other_method = true;
+    }
+}
+
+static enum access_rule rule_of(const struct request *request)
+{
+    const struct spec_kind_info *kind = kind_of(&request->url);
+    const struct subresource *subresource =
+        kind != NULL ? subresource_find(kind, request->url.subresource) : NULL;
+    if (request->route != NULL)
+        return request->route->rule;
+    if (request->url.resource != NULL)
+        return subresource != NULL ? subresource->rule : RULE_RESOURCE;
+    /* Clients probe for API versions, and expect a 404 for those that do not exist. */
+    bool discovers = request->method == HTTP_GET &&
+                     (is(request, 0, "api") || is(request, 0, "apis") || is(request, 0, "openapi"));
+    return discovers ? RULE_AUTHENTICATED : RULE_UNSERVED;
+}
+
+/* Sets the request's url, route and rule. A malformed URL has no route: users get a 400. */
+static void resolve(struct request *request)
+{
+    if (request->resolved)
+        return;
+    request->resolved = true;
+    if (request->malformed == NULL)
+        parse_url(request);
+    if (request->malformed == NULL)
+        find_route(request);
+    request->rule = request->malformed == NULL ? rule_of(request) : RULE_AUTHENTICATED;
+}
+
+enum access_rule route_rule_of(const char *verb, const char *path)
+{
+    static const struct {
+        const char *verb;
+        enum http_method method;
+    } verbs[] = {{"get", HTTP_GET}, {"post", HTTP_POST},  {"create", HTTP_POST},
+                 {"put", HTTP_PUT}, {"update", HTTP_PUT}, {"delete", HTTP_DELETE}};
+    struct request request = {.method = HTTP_PATCH}; /* no non-resource path has this method */
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
+        if (strcmp(verbs[i].verb, verb) == 0)
+            request.method = verbs[i].method;
+    request_take_path(&request, path, strlen(path));
+    resolve(&request);
+    bool is_path = request.malformed == NULL && request.url.resource == NULL;
+    enum access_rule rule = is_path ? request.rule : RULE_UNSERVED;
+    request_clear(&request);
+    return rule;
 }
 
 void route_headers(struct api_connection *connection)
 {
-    bool path_known = false;
-    if (connection->request.not_text)
-        return;
-    const struct route *found = route_find(&connection->request, &path_known);
+    resolve(&connection->request);
+    const struct route *found = connection->request.route;
     if (found != NULL && found->begin != NULL && access_is_allowed(connection))
         found->begin(connection);
 }
@@ -311,24 +399,22 @@ void route_headers(struct api_connection *connection)
 void route(struct api_connection *connection)
 {
     struct request *request = &connection->request;
-    struct resource_path path;
-    bool path_known = false;
-    const struct route *found = route_find(request, &path_known);
+    resolve(request);
+    const struct spec_kind_info *kind = kind_of(&request->url);
     if (!access_allows(connection))
         return;
     if (request->too_large)
         respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
                         "a request body is at most %zu bytes", API_BODY_BYTES_MAX);
-    else if (request->not_text)
-        respond_failure(connection, 400, "BadRequest", NULL,
-                        "the URL is not UTF-8 where it is %%-encoded, or holds a NUL");
-    else if (found != NULL && found->handle != NULL)
-        found->handle(connection);
-    else if (path_known)
+    else if (request->malformed != NULL)
+        respond_failure(connection, 400, "BadRequest", NULL, "the URL %s", request->malformed);
+    else if (request->route != NULL && request->route->handle != NULL)
+        request->route->handle(connection);
+    else if (request->other_method)
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
                         http_method_str(request->method));
-    else if (resource_of(request, &path))
-        serve_resource(connection, &path);
+    else if (kind != NULL)
+        serve_resource(connection, kind);
     else
         refuse_path(connection);
 }

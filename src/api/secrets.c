@@ -36,14 +36,9 @@ static bool make_token(struct api_connection *connection, const char *namespace_
     struct wire_ring_key key;
     struct buf token = BUF_INIT, authority = BUF_INIT;
     uint64_t now_wall_s = host->now(host->context).wall_ms / 1000;
-    if (!access_may_use_account(connection, namespace_name, account_of(secret))) {
-        respond_failure(
-            connection, 403, "Forbidden", NULL,
-            "serviceaccounts \"%s\" is administrator of the cluster, and User \"%s\" is "
-            "not",
-            account_of(secret), connection->user.name);
+    if (!escalation_allows_account(connection, namespace_name, account_of(secret)))
         return false;
-    }
+    bool confined = escalation_confines_token(connection, namespace_name, account_of(secret));
     if (!host->authority(host->context, &authority) ||
         !host->key_secret(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key)) {
         buf_fini(&authority);
@@ -56,6 +51,7 @@ static bool make_token(struct api_connection *connection, const char *namespace_
                                         .account = account_of(secret),
                                         .account_uid = field_text(account, "metadata.uid"),
                                         .secret_name = field_text(secret, "metadata.name"),
+                                        .confined = confined,
                                         .issued_wall_s = now_wall_s,
                                         .expires_wall_s = now_wall_s + TTL_S},
                  &token);

@@ -101,16 +101,25 @@ static bool is_well_asked(struct api_connection *connection, const json_t *spec,
     return problem == NULL;
 }
 
-/* An account that is administrator of the cluster would make one of whoever has its token. */
-static bool may_have(struct api_connection *connection, const struct resource_path *path)
+/* Fills in the UID of the pod that the token is bound to, if any. False: answered. */
+static bool bind_pod(struct api_connection *connection, const struct resource_path *path,
+                     json_t *spec)
 {
-    if (access_may_use_account(connection, path->namespace_name, path->name))
+    const char *name = pod_of(spec), *uid = field_text(spec, "boundObjectRef.uid");
+    if (name == NULL)
         return true;
-    respond_failure(connection, 403, "Forbidden", NULL,
-                    "serviceaccounts \"%s\" is forbidden: it is administrator of the cluster, and "
-                    "User \"%s\" is not",
-                    path->name, connection->user.name);
-    return false;
+    json_t *pod = pods_find(connection->api, path->namespace_name, name);
+    const char *own = field_text(pod, "metadata.uid");
+    bool same = pod != NULL && (uid[0] == '\0' || strcmp(uid, own) == 0);
+    if (same)
+        (void)json_object_set_new(json_object_get(spec, "boundObjectRef"), "uid", json_string(own));
+    else if (pod == NULL)
+        respond_not_found(connection, &spec_kind_pod, name);
+    else
+        respond_failure(connection, 409, "Conflict", NULL,
+                        "spec.boundObjectRef.uid: the pod \"%s\" has the UID %s", name, own);
+    json_decref(pod);
+    return same;
 }
 
 static void give_token(struct api_connection *connection, const struct resource_path *path,
@@ -123,7 +132,9 @@ static void give_token(struct api_connection *connection, const struct resource_
     json_t *audiences = json_object_get(spec, "audiences");
     int64_t ttl_s = field_number(spec, "expirationSeconds", 3600);
     wall_ms_t now_wall_ms = host->now(host->context).wall_ms;
-    if (!is_well_asked(connection, spec, ttl_s) || !may_have(connection, path))
+    if (!is_well_asked(connection, spec, ttl_s) ||
+        !escalation_allows_account(connection, path->namespace_name, path->name) ||
+        !bind_pod(connection, path, spec))
         return;
     if (!host->key_secret(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
@@ -137,6 +148,7 @@ static void give_token(struct api_connection *connection, const struct resource_
         .pod_name = pod_of(spec),
         .pod_uid = field_text(spec, "boundObjectRef.uid"),
         .audiences = json_array_size(audiences) > 0 ? audiences : NULL,
+        .confined = escalation_confines_token(connection, path->namespace_name, path->name),
         .issued_wall_s = now_wall_ms / 1000,
         .expires_wall_s = now_wall_ms / 1000 + (uint64_t)ttl_s,
     };

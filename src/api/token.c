@@ -64,12 +64,15 @@ static json_t *payload_of(const struct token_claims *claims)
             json_pack("{s:s, s:s}", "name", claims->pod_name, "uid", claims->pod_uid));
     if (claims->secret_name != NULL)
         (void)json_object_set_new(about, "secret", json_pack("{s:s}", "name", claims->secret_name));
-    return json_pack("{s:s, s:o, s:I, s:I, s:I, s:o, s:o}", "iss", TOKEN_ISSUER, "aud", audiences,
-                     "iat", (json_int_t)claims->issued_wall_s, "nbf",
-                     (json_int_t)claims->issued_wall_s, "exp", (json_int_t)claims->expires_wall_s,
-                     "sub",
-                     json_sprintf(TOKEN_ACCOUNT "%s:%s", claims->namespace_name, claims->account),
-                     "kubernetes.io", about);
+    json_t *payload = json_pack(
+        "{s:s, s:o, s:I, s:I, s:I, s:o, s:o}", "iss", TOKEN_ISSUER, "aud", audiences, "iat",
+        (json_int_t)claims->issued_wall_s, "nbf", (json_int_t)claims->issued_wall_s, "exp",
+        (json_int_t)claims->expires_wall_s, "sub",
+        json_sprintf(TOKEN_ACCOUNT "%s:%s", claims->namespace_name, claims->account),
+        "kubernetes.io", about);
+    if (claims->confined)
+        (void)json_object_set_new(payload, TOKEN_CONFINED, json_true());
+    return payload;
 }
 
 void token_format(const struct wire_ring_key *authority, const struct token_claims *claims,

@@ -56,19 +56,6 @@ void upgrade_accept(struct api_connection *connection, const char *protocol)
     buf_fini(&head);
 }
 
-void upgrade_format(const struct request *request, struct buf *headers)
-{
-    const char *subprotocols = buf_text(&request->subprotocols);
-    buf_append_text(headers, "Connection: Upgrade\r\n");
-    if (upgrade_kind(request) == UPGRADE_SPDY)
-        buf_printf(headers, "Upgrade: SPDY/3.1\r\nX-Stream-Protocol-Version: %s\r\n", subprotocols);
-    else
-        buf_printf(headers,
-                   "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n"
-                   "Sec-WebSocket-Protocol: %s\r\n",
-                   buf_text(&request->websocket_key), subprotocols);
-}
-
 void upgrade_lead(struct api_connection *connection, const struct resource_path *path,
                   const char *verb, const char *so,
                   void (*serve)(struct api_connection *connection, const struct wire_claim *claim))
@@ -78,6 +65,9 @@ void upgrade_lead(struct api_connection *connection, const struct resource_path 
         pods_refuse_unplaced(connection, path, so);
         return;
     }
+    if (!escalation_allows_entering(connection, &claim,
+                                    strcmp(path->subresource, "portforward") != 0))
+        return;
     if (!connection->from_peer)
         access_log(connection, verb, connection->request.path);
     if (claim.node == relay_self(connection->api))

@@ -12,8 +12,6 @@ const char *upgrade_choose(const struct request *request, const char *const *pro
                            size_t count);
 /* 101; from now on connection->ongoing.input takes what comes. */
 void upgrade_accept(struct api_connection *connection, const char *protocol);
-/* The headers that ask for it, for the member that is to answer. */
-void upgrade_format(const struct request *request, struct buf *headers);
 
 /* Hands the request on to the node of the pod, and there to `serve`. `verb` is for the log; `so`
  * says what follows when there is no node. */

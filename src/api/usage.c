@@ -228,33 +228,22 @@ static void finish(void *state, struct api_connection *connection)
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = wanted_free};
 
-/* Names of objects need no escaping (RFC 3986 2.3); nothing else has an hour. */
-static bool is_name(const char *text)
-{
-    return text[0] != '\0' &&
-           text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                             "0123456789.-_")] == '\0';
-}
-
 static void ask_all(struct api_connection *connection, struct wanted *wanted)
 {
-    struct past past = {.seconds = seconds_of(&connection->request)};
-    struct buf path = BUF_INIT;
-    bool is_node = wanted->kind->kind == SPEC_KIND_NODE;
-    buf_append_text(&path, "/shoal/v1/usage");
-    if (!is_name(wanted->name) || (!is_node && !is_name(wanted->namespace_name)))
-        past.seconds = 0;
-    if (past.seconds > 0 && is_node) {
+    struct past past = {.seconds = wanted->name[0] != '\0' ? seconds_of(&connection->request) : 0};
+    struct peer_target target = PEER_TARGET("/shoal/v1/usage");
+    if (past.seconds > 0)
+        peer_target_number(&target, "sinceSeconds", past.seconds);
+    if (past.seconds > 0 && wanted->kind->kind == SPEC_KIND_NODE) {
         past.node = wanted->name;
-        buf_printf(&path, "?sinceSeconds=%" PRIu64 "&node=%s", past.seconds, wanted->name);
+        peer_target_query(&target, "node", past.node);
     } else if (past.seconds > 0) {
         past.pod = wanted->name;
         past.namespace_name = wanted->namespace_name;
-        buf_printf(&path, "?sinceSeconds=%" PRIu64 "&namespace=%s&pod=%s", past.seconds,
-                   wanted->namespace_name, wanted->name);
+        peer_target_query(&target, "namespace", past.namespace_name);
+        peer_target_query(&target, "pod", past.pod);
     }
-    gather(connection, buf_text(&path), usage_own(connection->api, &past), &handler, wanted);
-    buf_fini(&path);
+    gather(connection, target, usage_own(connection->api, &past), &handler, wanted);
 }
 
 /* nodes[/NAME], pods, namespaces/NS/pods[/NAME] behind /apis/metrics.k8s.io/v1beta1. One pod or
@@ -262,22 +251,18 @@ static void ask_all(struct api_connection *connection, struct wanted *wanted)
 void usage_all_handle(struct api_connection *connection)
 {
     struct request *request = &connection->request;
-    char *const *parts = request->parts + 3;
-    size_t count = request->parts_count - 3;
+    const struct resource_url *url = &request->url;
     struct error error = ERROR_INIT;
-    bool in_namespace = count >= 3 && strcmp(parts[0], "namespaces") == 0;
-    const char *namespace_name = in_namespace ? parts[1] : "";
-    parts += in_namespace ? 2 : 0;
-    count -= in_namespace ? 2 : 0;
-    bool is_nodes = strcmp(parts[0], "nodes") == 0;
-    if (count > 2 || (!is_nodes && strcmp(parts[0], "pods") != 0) || (is_nodes && in_namespace)) {
+    bool is_nodes = strcmp(url->resource, "nodes") == 0;
+    if (url->subresource[0] != '\0' || (!is_nodes && strcmp(url->resource, "pods") != 0) ||
+        (is_nodes && url->namespace_name[0] != '\0')) {
         respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
         return;
     }
     struct wanted *wanted = MEM_NEW(struct wanted);
     wanted->kind = is_nodes ? &spec_kind_node : &spec_kind_pod;
-    wanted->namespace_name = mem_strdup(namespace_name);
-    wanted->name = mem_strdup(count > 1 ? parts[1] : "");
+    wanted->namespace_name = mem_strdup(url->namespace_name);
+    wanted->name = mem_strdup(url->name);
     wanted->items = json_array();
     if (spec_query_parse(wanted->kind, request_query(request, "labelSelector"),
                          request_query(request, "fieldSelector"), &wanted->query, &error) < 0) {

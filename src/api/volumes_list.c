@@ -47,7 +47,7 @@ static void on_measured(void *user, json_t *volumes)
     else if (listing->only_here)
         respond_json(connection, 200, volumes);
     else
-        gather(connection, "/shoal/v1/volumes/here", volumes, &handler, json_array());
+        gather(connection, PEER_TARGET("/shoal/v1/volumes/here"), volumes, &handler, json_array());
     mem_free(listing);
 }
 

@@ -278,6 +278,13 @@ void write_checked(struct api_connection *connection, const struct resource_path
                         path->kind->plural, object->key.name);
         return;
     }
+    /* As in Kubernetes, a server-side apply that creates the object also needs "create". */
+    struct access_wish create = access_wish_of(&connection->request);
+    create.verb = "create";
+    if (request->verb == BRAIN_APPLY && !kind->implied &&
+        !brain_object(connection->api->host.brain(connection->api->host.context), key, &current) &&
+        !access_requires(connection, &create))
+        return;
     if (kind->implied && request->verb == BRAIN_REPLACE &&
         !brain_object(connection->api->host.brain(connection->api->host.context), key, &current)) {
         request->verb = BRAIN_APPLY;

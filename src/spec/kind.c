@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "names.h"
+#include "spec/name.h"
 #include "spec/nearest.h"
 
 static const struct spec_kind_info *const kinds[SPEC_KINDS_COUNT] = {
@@ -108,6 +110,19 @@ const char *spec_kind_suggest(const char *typed)
             spec_nearest_offer(&nearest, kinds[i]->short_name);
     }
     return nearest.best;
+}
+
+bool spec_is_namespace_name(const char *text)
+{
+    return spec_format_fits(SPEC_FORMAT_LABEL_NAME, text);
+}
+
+/* Names that Shoal derives, such as those of pods, need not be well-formed subdomains. */
+bool spec_may_be_name(const struct spec_kind_info *info, const char *text)
+{
+    if (info->name_is_segment || !info->writable)
+        return spec_format_fits(SPEC_FORMAT_PATH_SEGMENT, text);
+    return text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-.")] == '\0';
 }
 
 bool spec_key_set(struct spec_key *key, enum spec_kind kind, const char *namespace_name,

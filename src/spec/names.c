@@ -267,6 +267,9 @@ static bool is_file_path(const char *text)
 static bool is_path_segment(const char *text)
 {
     size_t length = strlen(text);
+    for (size_t i = 0; i < length; i++)
+        if ((unsigned char)text[i] < ' ' || text[i] == 0x7f)
+            return false; /* the API rejects such a URL */
     return length > 0 && length <= SPEC_NAME_CHARS_MAX && strcmp(text, ".") != 0 &&
            strcmp(text, "..") != 0 && strpbrk(text, "/%") == NULL;
 }

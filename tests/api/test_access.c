@@ -323,6 +323,9 @@ static const char *const nonsense[] = {
     "{\"name\":\"x\"}",
     "{\"name\":\"\",\"role\":\"view\"}",
     "{\"name\":\"a b\",\"role\":\"view\"}",
+    "{\"name\":\"root\",\"role\":\"view\"}",
+    "{\"name\":\"system:node\",\"role\":\"view\"}",
+    "{\"name\":\"x\",\"role\":\"view\",\"namespace\":\"*\"}",
     "{\"name\":\"a/b\",\"role\":\"view\"}",
     "{\"name\":\"x\",\"role\":\"root\"}",
     "{\"name\":\"x\",\"role\":\"view\",\"namespace\":\"A/b\"}",
@@ -398,7 +401,7 @@ START_TEST(a_member_that_passes_a_request_on_says_whose_it_is)
     static const struct {
         const char *header;
         int status;
-    } table[] = {{"", 200},
+    } table[] = {{"", 401},
                  {"Shoal-User: view * alice\r\n", 200},
                  {"Shoal-User: edit default alice\r\n", 200},
                  {"Shoal-User: view shop alice\r\n", 403},

@@ -39,7 +39,7 @@ static int as(const char *token, const char *method, const char *url, const char
 static int as_user(const char *user, const char *method, const char *url, const char *body)
 {
     char token[65], header[200];
-    again("POST", "/shoal/v1/access", "{\"name\":\"root\",\"role\":\"admin\",\"ttlSeconds\":1}",
+    again("POST", "/shoal/v1/access", "{\"name\":\"owner\",\"role\":\"admin\",\"ttlSeconds\":1}",
           200);
     (void)snprintf(token, sizeof(token), "%s", at(&answer, "token"));
     (void)snprintf(header, sizeof(header), "Impersonate-User: %s\r\n", user);
@@ -69,6 +69,8 @@ static const char *token_of(const char *account)
 
 /* ---- what rules say */
 
+#define GRANT BINDING("g", USER("joe"), ROLE_REF("ClusterRole", "admin"))
+
 static const struct {
     const char *rule, *method, *url;
     int status;
@@ -92,6 +94,12 @@ static const struct {
      "GET", PODS "/y", 403},
     {"\"verbs\":[\"create\"],\"apiGroups\":[\"*\"],\"resources\":[\"rolebindings\"]", "POST",
      RBAC "/namespaces/default/rolebindings", 403},
+    {"\"verbs\":[\"*\"],\"apiGroups\":[\"*\"],\"resources\":[\"rolebindings\"]", "POST",
+     RBAC "/namespaces/default/rolebindings", 403},
+    {"\"verbs\":[\"*\"],\"apiGroups\":[\"*\"],\"resources\":[\"rolebindings\",\"roles\"]", "POST",
+     RBAC "/namespaces/default/rolebindings", 201},
+    {"\"verbs\":[\"get\"],\"apiGroups\":[\"\"],\"resources\":[\"pods\"],\"resourceNames\":[\"*\"]",
+     "GET", PODS "/x", 403},
 };
 
 START_TEST(a_role_permits_what_its_rules_say)
@@ -100,14 +108,14 @@ START_TEST(a_role_permits_what_its_rules_say)
     (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"r\"},\"rules\":[{%s}]}",
                    rules[_i].rule);
     again("POST", RBAC "/namespaces/default/roles", body, 201);
-    ck_assert_int_eq(as_user("jane", rules[_i].method, rules[_i].url, "{}"), 403);
+    ck_assert_int_eq(as_user("jane", rules[_i].method, rules[_i].url, GRANT), 403);
     again("POST", RBAC "/namespaces/default/rolebindings",
           BINDING("b", USER("jane"), ROLE_REF("Role", "r")), 201);
-    int status = as_user("jane", rules[_i].method, rules[_i].url, "{}");
+    int status = as_user("jane", rules[_i].method, rules[_i].url, GRANT);
     ck_assert_msg(status == rules[_i].status, "%s %s by {%s}: %d\n%s", rules[_i].method,
                   rules[_i].url, rules[_i].rule, status, answer.text);
     again("DELETE", RBAC "/namespaces/default/rolebindings/b", NULL, 200);
-    ck_assert_int_eq(as_user("jane", rules[_i].method, rules[_i].url, "{}"), 403);
+    ck_assert_int_eq(as_user("jane", rules[_i].method, rules[_i].url, GRANT), 403);
 }
 END_TEST
 

@@ -11,10 +11,11 @@
 #include "base/buf.h"
 #include "wire/wire.h"
 
-#define TOKEN_ISSUER  "https://kubernetes.default.svc.cluster.local"
-#define TOKEN_TTL_S   3607 /* as the kubelet asks for */
-#define TOKEN_MIN_S   600
-#define TOKEN_ACCOUNT "system:serviceaccount:" /* NAMESPACE:NAME, in `sub` */
+#define TOKEN_ISSUER   "https://kubernetes.default.svc.cluster.local"
+#define TOKEN_TTL_S    3607 /* as the kubelet asks for */
+#define TOKEN_MIN_S    600
+#define TOKEN_ACCOUNT  "system:serviceaccount:" /* NAMESPACE:NAME, in `sub` */
+#define TOKEN_CONFINED "shoal.dev/confined"     /* a claim, true or absent */
 
 struct token_claims {
     const char *namespace_name, *account;
@@ -22,6 +23,7 @@ struct token_claims {
     const char *pod_name, *pod_uid; /* NULL: it is for no pod */
     const char *secret_name;        /* that holds it, and with which it ends; NULL: none */
     const json_t *audiences;        /* array of texts; NULL: the API alone */
+    bool confined;                  /* the account's bindings count in its own namespace only */
     uint64_t issued_wall_s, expires_wall_s;
 };
 

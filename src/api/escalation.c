@@ -1,0 +1,195 @@
+/*
+ * Requests that a user's role permits, but whose effect would give the user more than that role:
+ * pods that are root on a node, service accounts with wider rights, and roles and bindings. See
+ * docs/adr/0053-credentials-stay-in-their-namespace.md.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "access.h"
+#include "api/token.h"
+#include "kinds.h"
+#include "rbac.h"
+#include "spec/field.h"
+#include "spec/podsecurity.h"
+
+/* ---- service accounts */
+
+static void find_account(struct api *api, const char *namespace_name, const char *name,
+                         struct access_user *ret_account)
+{
+    struct buf text = BUF_INIT;
+    buf_printf(&text, TOKEN_ACCOUNT "%s:%s", namespace_name, name);
+    access_find_name(api, buf_text(&text), ret_account);
+    buf_fini(&text);
+}
+
+/* Returns true if the user may make this request in every namespace, as operators may. */
+static bool is_cluster_wide(const struct api_connection *connection)
+{
+    struct access_wish wish = access_wish_of(&connection->request);
+    wish.namespace_name = "*"; /* no namespace has this name, so no RoleBinding counts */
+    return access_may(connection->api, &connection->user, &wish);
+}
+
+bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
+                               const char *name)
+{
+    const struct access_user *user = &connection->user;
+    struct access_user account;
+    struct buf binding = BUF_INIT;
+    if (access_is_owner(user))
+        return true;
+    find_account(connection->api, namespace_name, name, &account);
+    if (access_is_owner(&account)) {
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "the service account \"%s\" is administrator of the cluster, and User "
+                        "\"%s\" is not",
+                        name, user->name);
+        return false;
+    }
+    bool wider = !is_cluster_wide(connection) &&
+                 rbac_find_outside(connection->api, &account, namespace_name, user, &binding);
+    if (wider)
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "the service account \"%s\" has rights outside of the namespace %s (%s) "
+                        "that User \"%s\" does not have: use another service account, or ask an "
+                        "administrator of the cluster",
+                        name, namespace_name, buf_text(&binding), user->name);
+    buf_fini(&binding);
+    return !wider;
+}
+
+/* The account may be bound to more later, so checking its present rights is not enough. */
+bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
+                               const char *name)
+{
+    const struct access_user *user = &connection->user;
+    struct access_user account;
+    find_account(connection->api, namespace_name, name, &account);
+    bool renews = user->namespace_name[0] == '\0' && strcmp(user->name, account.name) == 0;
+    return !access_is_owner(user) && !renews;
+}
+
+/* ---- pods */
+
+/* Anyone may publish a port of the node. */
+static bool allows_privileges(struct api_connection *connection, const struct spec_key *key,
+                              struct bytes body)
+{
+    spec_privileges_t wanted = spec_privileges_of(body) & ~spec_privilege_find("hostPort");
+    const struct access_user *user = &connection->user;
+    if (wanted != 0)
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "%s \"%s\" is forbidden: its pods have %s, which is root on a machine; "
+                        "User \"%s\" has the role %s%s%s",
+                        spec_kind_info(key->kind)->plural, key->name, spec_privilege_name(wanted),
+                        user->name, access_role_name(user->role),
+                        user->namespace_name[0] != '\0' ? " in the namespace " : "",
+                        user->namespace_name);
+    return wanted == 0;
+}
+
+bool escalation_allows_pods(struct api_connection *connection, const struct spec_key *key,
+                            struct bytes body)
+{
+    if (access_is_owner(&connection->user))
+        return true;
+    if (!allows_privileges(connection, key, body))
+        return false;
+    json_t *object = json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    const json_t *template = object;
+    for (const char *const *at = spec_kind_info(key->kind)->pod_keys; *at != NULL; at++)
+        template = json_object_get(template, *at);
+    const char *account = field_text(template, "spec.serviceAccountName");
+    bool allowed = escalation_allows_account(connection, key->namespace_name,
+                                             account[0] != '\0' ? account : "default");
+    json_decref(object);
+    return allowed;
+}
+
+/* Returns the running pod as the text of a Pod whose containers include the ephemeral ones, or NULL
+ * if its version is no longer stored. The caller frees it with free(). */
+static char *pod_text(struct api *api, const struct wire_claim *claim)
+{
+    json_t *stored = pods_spec(api, claim);
+    json_t *spec = json_deep_copy(stored);
+    json_decref(stored);
+    if (spec == NULL)
+        return NULL;
+    ephemeral_show(claim, spec);
+    (void)json_array_extend(json_object_get(spec, "containers"),
+                            json_object_get(spec, "ephemeralContainers"));
+    json_t *pod = json_pack("{s:s, s:s, s:o}", "apiVersion", "v1", "kind", "Pod", "spec", spec);
+    char *text = json_dumps(pod, JSON_COMPACT);
+    json_decref(pod);
+    return text;
+}
+
+bool escalation_allows_entering(struct api_connection *connection, const struct wire_claim *claim,
+                                bool sees_files)
+{
+    const struct resource_url *url = &connection->request.url;
+    struct spec_key key;
+    if (access_is_owner(&connection->user))
+        return true;
+    char *text = spec_key_set(&key, SPEC_KIND_POD, url->namespace_name, url->name)
+                     ? pod_text(connection->api, claim)
+                     : NULL;
+    if (text == NULL) {
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "pods \"%s\" is forbidden: its spec is not known on this node, so only an "
+                        "administrator of the cluster may enter it",
+                        url->name);
+        return false;
+    }
+    const struct bytes body = {(const uint8_t *)text, strlen(text)};
+    bool allowed = sees_files ? escalation_allows_pods(connection, &key, body)
+                              : allows_privileges(connection, &key, body);
+    free(text);
+    return allowed;
+}
+
+/* ---- roles and bindings */
+
+static struct access_wish rbac_wish(const char *verb, const struct spec_kind_info *kind,
+                                    const char *namespace_name, const char *name)
+{
+    return (struct access_wish){.verb = verb,
+                                .group = kind->group,
+                                .resource = kind->plural,
+                                .subresource = "",
+                                .namespace_name = namespace_name,
+                                .name = name};
+}
+
+static bool allows_binding(struct api_connection *connection, const struct spec_object *object)
+{
+    const char *namespace_name = object->key.namespace_name;
+    /* A RoleBinding grants at most what the administrator of its namespace has, and whoever may
+     * write any Role there can grant that anyway. */
+    const struct access_wish any_role = rbac_wish("escalate", &spec_kind_role, namespace_name, "");
+    if (namespace_name[0] != '\0' && access_may(connection->api, &connection->user, &any_role))
+        return true;
+    json_t *binding = json_loadb(object->canonical, object->size_bytes, 0, NULL);
+    bool is_role = strcmp(field_text(binding, "roleRef.kind"), "Role") == 0;
+    const struct access_wish bind =
+        rbac_wish("bind", is_role ? &spec_kind_role : &spec_kind_clusterrole, namespace_name,
+                  field_text(binding, "roleRef.name"));
+    bool allowed = access_requires(connection, &bind);
+    json_decref(binding);
+    return allowed;
+}
+
+/* Kubernetes also lets users grant permissions that they hold themselves. Shoal does not. */
+bool escalation_allows_rbac(struct api_connection *connection, const struct spec_object *object)
+{
+    const struct spec_key *key = &object->key;
+    if (key->kind == SPEC_KIND_ROLEBINDING || key->kind == SPEC_KIND_CLUSTERROLEBINDING)
+        return allows_binding(connection, object);
+    if (key->kind != SPEC_KIND_ROLE && key->kind != SPEC_KIND_CLUSTERROLE)
+        return true;
+    const struct access_wish escalate =
+        rbac_wish("escalate", spec_kind_info(key->kind), key->namespace_name, key->name);
+    return access_requires(connection, &escalate);
+}
