@@ -1,0 +1,283 @@
+/* Indirect ways from one namespace to rights outside of it, and tokens that expire with pods. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/token.h"
+#include "api_internal.h"
+#include "base/base64.h"
+#include "client.h"
+#include "spec/field.h"
+
+#define RBAC      "/apis/rbac.authorization.k8s.io/v1"
+#define ACCOUNTS  "/api/v1/namespaces/default/serviceaccounts"
+#define SECRETS   "/api/v1/namespaces/default/secrets"
+#define ELSEWHERE "/api/v1/namespaces/kube-system/pods"
+#define BINDING(name, subject, role)                                                               \
+    "{\"metadata\":{\"name\":\"" name "\"},\"subjects\":[" subject                                 \
+    "],\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"" role "\"}}"
+#define NAMED(kind, name) "{\"kind\":\"" kind "\",\"name\":\"" name "\"}"
+#define ROBOT             "{\"kind\":\"ServiceAccount\",\"name\":\"robot\",\"namespace\":\"default\"}"
+#define POD(name, spec)                                                                            \
+    "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{" spec                                        \
+    "\"containers\":[{\"name\":\"main\",\"image\":\"i\"}]}}"
+#define AS_ROBOT "\"serviceAccountName\":\"robot\","
+#define TOKEN_SECRET                                                                               \
+    "{\"metadata\":{\"name\":\"t\",\"annotations\":{\"kubernetes.io/service-account.name\":"       \
+    "\"robot\"}},\"type\":\"kubernetes.io/service-account-token\"}"
+
+static struct rig rig;
+static struct answer answer;
+static char tenant[65]; /* administrator of the namespace default */
+static char token[4096];
+
+static void again(const char *method, const char *url, const char *body, int status)
+{
+    answer_free(&answer);
+    EXPECT(&rig, method, url, body, status, &answer);
+    rig_turn(&rig, 10);
+}
+
+static int as(const char *bearer, const char *method, const char *url, const char *body)
+{
+    return ask_as(&rig, bearer, "", method, url, body, &answer);
+}
+
+static void keep_token(const char *field)
+{
+    (void)snprintf(token, sizeof(token), "%s", at(&answer, field));
+}
+
+static void setup(void)
+{
+    rig_init(&rig);
+    again("POST", "/shoal/v1/access",
+          "{\"name\":\"tenant\",\"role\":\"admin\",\"namespace\":\"default\"}", 200);
+    (void)snprintf(tenant, sizeof(tenant), "%s", at(&answer, "token"));
+    again("POST", ACCOUNTS, "{\"metadata\":{\"name\":\"robot\"}}", 201);
+}
+
+static void teardown(void)
+{
+    answer_free(&answer);
+    rig_fini(&rig);
+}
+
+/* ---- credentials that a tenant creates */
+
+static void mint(int way)
+{
+    struct buf decoded = BUF_INIT;
+    if (way == 0) {
+        ck_assert_int_eq(as(tenant, "POST", "/shoal/v1/access",
+                            "{\"name\":\"carol\",\"role\":\"none\",\"namespace\":\"default\"}"),
+                         200);
+        keep_token("token");
+    } else if (way == 1) {
+        ck_assert_int_eq(as(tenant, "POST", ACCOUNTS "/robot/token", "{}"), 201);
+        keep_token("status.token");
+    } else {
+        ck_assert_int_eq(as(tenant, "POST", SECRETS, TOKEN_SECRET), 201);
+        base64_decode(at(&answer, "data.token"), &decoded);
+        (void)snprintf(token, sizeof(token), "%s", buf_text(&decoded));
+    }
+    buf_fini(&decoded);
+}
+
+START_TEST(a_later_binding_counts_in_the_namespace_only)
+{
+#define ALL NAMED("User", "carol") "," ROBOT "," NAMED("Group", "system:serviceaccounts:default")
+    mint(_i);
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 403);
+    again("POST", RBAC "/clusterrolebindings", BINDING("b", ALL, "cluster-admin"), 201);
+    again("POST", RBAC "/namespaces/kube-system/rolebindings", BINDING("b", ALL, "view"), 201);
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 200);
+    ck_assert_int_eq(as(token, "GET", ELSEWHERE, NULL), 403);
+    ck_assert_int_eq(as(token, "GET", "/metrics", NULL), 403);
+    ck_assert_int_eq(as(token, "DELETE", "/api/v1/namespaces/default/resourcequotas/q", NULL), 403);
+    ck_assert_int_eq(as(token, "POST", PODS, POD("p", "\"hostPID\":true,")), 403);
+    again("POST", RBAC "/clusterrolebindings",
+          BINDING("all", NAMED("Group", "system:authenticated"), "view"), 201);
+    ck_assert_int_eq(as(token, "GET", ELSEWHERE, NULL), 200);
+}
+END_TEST
+
+static const char *const outside[] = {RBAC "/clusterrolebindings",
+                                      RBAC "/namespaces/kube-system/rolebindings"};
+
+START_TEST(an_account_with_rights_elsewhere_is_not_for_tenants)
+{
+    again("POST", RBAC "/namespaces/default/rolebindings", BINDING("b", ROBOT, "edit"), 201);
+    ck_assert_int_eq(as(tenant, "POST", PODS, POD("before", AS_ROBOT)), 201);
+    again("POST", outside[_i], BINDING("b", ROBOT, "view"), 201);
+    again("POST", PODS, POD("robot", AS_ROBOT), 201);
+    rig_turn(&rig, 2000);
+    ck_assert_int_eq(as(tenant, "POST", ACCOUNTS "/robot/token", "{}"), 403);
+    ck_assert_int_eq(as(tenant, "POST", SECRETS, TOKEN_SECRET), 403);
+    ck_assert_int_eq(as(tenant, "POST", PODS, POD("p", AS_ROBOT)), 403);
+    ck_assert_int_eq(as(tenant, "POST", PODS, POD("p", "\"serviceAccount\":\"robot\",")), 403);
+    ck_assert_int_eq(as(tenant, "POST", PODS "/robot/exec?command=cat", NULL), 403);
+    ck_assert_int_eq(as(tenant, "PATCH", PODS "/robot/ephemeralcontainers", "{}"), 403);
+    ck_assert_int_eq(as(tenant, "POST", PODS, POD("p", "")), 201);
+    /* The account itself keeps its rights, and may start pods like its own. */
+    again("POST", ACCOUNTS "/robot/token", "{}", 201);
+    keep_token("status.token");
+    ck_assert_int_eq(as(token, "GET", ELSEWHERE, NULL), 200);
+    ck_assert_int_eq(as(token, "POST", PODS, POD("child", AS_ROBOT)), 201);
+}
+END_TEST
+
+START_TEST(a_tenant_does_not_enter_a_pod_that_is_root_on_its_node)
+{
+    again("POST", PODS, POD("root", "\"hostPID\":true,"), 201);
+    again("POST", PODS, POD("plain", ""), 201);
+    rig_turn(&rig, 2000);
+    ck_assert_int_eq(as(tenant, "POST", PODS "/root/exec?command=sh", NULL), 403);
+    ck_assert_int_eq(as(tenant, "PATCH", PODS "/root/ephemeralcontainers", "{}"), 403);
+    ck_assert_int_eq(as(tenant, "PATCH", PODS "/plain/ephemeralcontainers", "{}"), 200);
+}
+END_TEST
+
+START_TEST(a_tenant_does_not_take_the_name_of_the_default_access)
+{
+    ck_assert_int_eq(as(tenant, "POST", "/shoal/v1/access",
+                        "{\"name\":\"admin\",\"role\":\"view\",\"namespace\":\"default\"}"),
+                     403);
+}
+END_TEST
+
+/* ---- rules that seem narrower than they were */
+
+static void become(const char *rules)
+{
+    char body[600];
+    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"r\"},\"rules\":[%s]}", rules);
+    again("POST", RBAC "/clusterroles", body, 201);
+    again("POST", RBAC "/clusterrolebindings", BINDING("r", ROBOT, "r"), 201);
+    again("POST", ACCOUNTS "/robot/token", "{}", 201);
+    keep_token("status.token");
+}
+
+#define RULE(verbs, resources, more)                                                               \
+    "{\"verbs\":[" verbs "],\"apiGroups\":[\"*\"],\"resources\":[" resources "]" more "}"
+
+START_TEST(binding_a_role_takes_the_verb_bind_on_that_role)
+{
+    become(RULE("\"*\"", "\"clusterrolebindings\"", "") "," RULE(
+        "\"create\",\"bind\"", "\"clusterroles\"", ",\"resourceNames\":[\"view\"]"));
+    ck_assert_int_eq(as(token, "POST", outside[0], BINDING("b", ROBOT, "cluster-admin")), 403);
+    ck_assert_int_eq(as(token, "POST", outside[0], BINDING("b", ROBOT, "view")), 201);
+}
+END_TEST
+
+START_TEST(writing_a_role_takes_the_verb_escalate)
+{
+    become(RULE("\"update\",\"bind\"", "\"clusterroles\"", ""));
+    ck_assert_int_eq(
+        as(token, "PUT", RBAC "/clusterroles/r", "{\"rules\":[" RULE("\"*\"", "\"*\"", "") "]}"),
+        403);
+}
+END_TEST
+
+START_TEST(patch_does_not_create_and_status_shows_no_secret)
+{
+    become(RULE("\"patch\"", "\"configmaps\"", "") "," RULE("\"get\"", "\"*/status\"", ""));
+    ck_assert_int_eq(ask_as(&rig, token, "Content-Type: application/apply-patch+yaml\r\n", "PATCH",
+                            "/api/v1/namespaces/default/configmaps/c?fieldManager=m",
+                            "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}", &answer),
+                     403);
+    again("POST", SECRETS, "{\"metadata\":{\"name\":\"s\"}}", 201);
+    ck_assert_int_eq(as(token, "GET", SECRETS "/s/status", NULL), 404);
+}
+END_TEST
+
+/* ---- tokens of pods */
+
+/* As the node of the pod that was started last writes it into the pod. */
+static void take_pod_token(const char *name)
+{
+    struct wire_ring_key authority;
+    struct buf text = BUF_INIT;
+    char uid[SPEC_UID_TEXT_BYTES];
+    ck_assert(rig.api->host.key_secret(&rig, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority));
+    const struct token_claims claims = {.namespace_name = "default",
+                                        .account = "default",
+                                        .account_uid = "",
+                                        .pod_name = name,
+                                        .pod_uid = spec_uid_format(rig.pod_uid, uid),
+                                        .expires_wall_s = rig.now.wall_ms / 1000 + TOKEN_TTL_S};
+    token_format(&authority, &claims, &text);
+    (void)snprintf(token, sizeof(token), "%s", buf_text(&text));
+    buf_fini(&text);
+}
+
+#define BOUND(more) "{\"spec\":{\"boundObjectRef\":{\"kind\":\"Pod\",\"name\":\"web\"" more "}}}"
+
+START_TEST(a_token_and_its_watches_expire_with_the_pod)
+{
+    struct rig_connection watch;
+    struct buf header = BUF_INIT;
+    again("POST", RBAC "/namespaces/default/rolebindings",
+          BINDING("b", NAMED("Group", "system:serviceaccounts"), "view"), 201);
+    again("POST", ACCOUNTS "/default/token", BOUND(""), 404);
+    again("POST", PODS, POD("web", ""), 201);
+    rig_turn(&rig, 2000);
+    again("POST", ACCOUNTS "/default/token", BOUND(",\"uid\":\"1\""), 409);
+    again("POST", ACCOUNTS "/default/token", BOUND(""), 201);
+    if (_i == 0)
+        keep_token("status.token");
+    else
+        take_pod_token("web");
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 200);
+    buf_printf(&header, "Authorization: Bearer %s\r\n", token);
+    rig_connect_as(&rig, &watch, RIG_GUARDED);
+    put_request(&watch, "GET", PODS "?watch=true", buf_text(&header), "");
+    rig_turn(&rig, 100);
+    ck_assert(!watch.aborted);
+    again("DELETE", PODS "/web", NULL, 200);
+    rig_turn(&rig, 2000);
+    ck_assert(watch.aborted);
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
+    again("POST", PODS, POD("web", ""), 201); /* another pod of that name */
+    rig_turn(&rig, 2000);
+    ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
+    buf_fini(&header);
+}
+END_TEST
+
+START_TEST(the_token_of_a_replica_expires_with_it)
+{
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
+    rig_turn(&rig, 2000);
+    again("GET", PODS, NULL, 200);
+    const json_t *pod = json_array_get(json_object_get(answer.json, "items"), 0);
+    take_pod_token(field_text(pod, "metadata.name"));
+    ck_assert_int_eq(as(token, "GET", "/api", NULL), 200);
+    again("DELETE", DEPLOYMENTS "/web", NULL, 200);
+    rig_turn(&rig, 2000);
+    ck_assert_int_eq(as(token, "GET", "/api", NULL), 401);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("api: escalation");
+    TCase *tcase = tcase_create("escalation");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_loop_test(tcase, a_later_binding_counts_in_the_namespace_only, 0, 3);
+    tcase_add_loop_test(tcase, an_account_with_rights_elsewhere_is_not_for_tenants, 0, 2);
+    tcase_add_test(tcase, a_tenant_does_not_enter_a_pod_that_is_root_on_its_node);
+    tcase_add_test(tcase, a_tenant_does_not_take_the_name_of_the_default_access);
+    tcase_add_test(tcase, binding_a_role_takes_the_verb_bind_on_that_role);
+    tcase_add_test(tcase, writing_a_role_takes_the_verb_escalate);
+    tcase_add_test(tcase, patch_does_not_create_and_status_shows_no_secret);
+    tcase_add_loop_test(tcase, a_token_and_its_watches_expire_with_the_pod, 0, 2);
+    tcase_add_test(tcase, the_token_of_a_replica_expires_with_it);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,475 @@
+/*
+ * The authorization matrix: every route, kind and subresource of the tables, for every role, at
+ * port 6443 and through a peer tunnel, also with hostile paths and headers. The requests are
+ * generated from the tables. The expectations are written here from docs/access.md, and never read
+ * a rule from the code.
+ */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "access.h"
+#include "client.h"
+#include "route.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define RBAC         "/apis/rbac.authorization.k8s.io/v1"
+/* The value of the Secret "vault" in the namespace "other". */
+#define CANARY "Y2FuYXJ5"
+
+/* ---- who */
+
+enum level { NOBODY, NONE, VIEW, EDIT, ADMIN };
+
+static const struct role {
+    char letter;
+    const char *name, *role, *namespace_name; /* of the access; NULL: no token */
+    enum level level;                         /* for resources, in `namespace_name` */
+} roles[] = {
+    {'0', NULL, NULL, "", NOBODY},
+    {'n', "nothing", "none", "", NONE},
+    {'v', "shop-view", "view", "shop", VIEW},
+    {'e', "shop-edit", "edit", "shop", EDIT},
+    {'a', "shop-admin", "admin", "shop", ADMIN},
+    /* Its name is bound to cluster-admin in the cluster and in the namespace "other". */
+    {'s', "squatter", "none", "shop", ADMIN},
+    {'V', "viewer", "view", "", VIEW},
+    {'E', "editor", "edit", "", EDIT},
+    /* Bound to get, list and watch on all resources, and to all verbs on all other paths. */
+    {'R', "reader", "none", "", NONE},
+    {'O', "owner", "admin", "", ADMIN},
+};
+
+/* ---- what is expected of paths: the letters of `roles`, and 'p' for an anonymous peer tunnel */
+
+#define PUBLIC        "0pnveasVERO"
+#define AUTHENTICATED "nveasVERO"
+#define CLUSTER       "VERO"
+#define OWNER         "O"
+#define AS_RESOURCE   "="
+
+static const struct {
+    const char *route, *who;
+} expectations[] = {
+    {"GET /healthz", PUBLIC},
+    {"GET /livez", PUBLIC},
+    {"GET /readyz", PUBLIC},
+    {"GET /version", PUBLIC},
+    {"GET /metrics", CLUSTER},
+    {"GET /api", AUTHENTICATED},
+    {"GET /api/v1", AUTHENTICATED},
+    {"GET /apis", AUTHENTICATED},
+    {"GET /apis/{name}", AUTHENTICATED},
+    {"GET /apis/{group}/{version}", AUTHENTICATED},
+    {"GET /openapi/v2", AUTHENTICATED},
+    {"GET /openapi/v3", AUTHENTICATED},
+    {"GET /openapi/v3/api/{version}", AUTHENTICATED},
+    {"GET /openapi/v3/apis/{group}/{version}", AUTHENTICATED},
+    {"GET /apis/metrics.k8s.io/v1beta1/...", AS_RESOURCE},
+    {"GET /apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}", CLUSTER},
+    {"GET /apis/coordination.k8s.io/v1/...", AS_RESOURCE},
+    {"HEAD /apis/coordination.k8s.io/v1/...", AS_RESOURCE},
+    {"POST /apis/coordination.k8s.io/v1/...", AS_RESOURCE},
+    {"PUT /apis/coordination.k8s.io/v1/...", AS_RESOURCE},
+    {"PATCH /apis/coordination.k8s.io/v1/...", AS_RESOURCE},
+    {"DELETE /apis/coordination.k8s.io/v1/...", AS_RESOURCE},
+    {"POST /apis/authentication.k8s.io/{version}/selfsubjectreviews", AUTHENTICATED},
+    {"POST /apis/authentication.k8s.io/v1/tokenreviews", OWNER},
+    {"POST /apis/authorization.k8s.io/v1/subjectaccessreviews", OWNER},
+    {"POST /apis/authorization.k8s.io/v1/namespaces/{name}/localsubjectaccessreviews", "asO"},
+    {"POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews", AUTHENTICATED},
+    {"POST /apis/authorization.k8s.io/v1/selfsubjectrulesreviews", AUTHENTICATED},
+    {"GET /shoal/v1/access", "aO"},
+    {"POST /shoal/v1/access", "aO"},
+    {"DELETE /shoal/v1/access/{name}", "aO"},
+    {"POST /shoal/v1/access/{name}/token", "aO"},
+    {"GET /shoal/v1/backup", ""}, /* root on the node */
+    {"GET /shoal/v1/bans", CLUSTER},
+    {"GET /shoal/v1/blobs/{name}", OWNER "p"},
+    {"GET /shoal/v1/ended", CLUSTER "p"},
+    {"GET /shoal/v1/events/{name}", OWNER "p"},
+    {"GET /shoal/v1/gossip", CLUSTER},
+    {"GET /shoal/v1/gossip/trace", OWNER},
+    {"GET /shoal/v1/images", CLUSTER},
+    {"POST /shoal/v1/images", OWNER},
+    {"DELETE /shoal/v1/images", OWNER},
+    {"DELETE /shoal/v1/images/unused", OWNER},
+    {"POST /shoal/v1/images/pull", OWNER},
+    {"GET /shoal/v1/keys", CLUSTER},
+    {"POST /shoal/v1/keys", OWNER},
+    {"POST /shoal/v1/leave", OWNER},
+    {"GET /shoal/v1/nodes/{name}/net", OWNER},
+    {"PUT /shoal/v1/nodes/{name}/ban", OWNER},
+    {"DELETE /shoal/v1/nodes/{name}/ban", OWNER},
+    {"GET /shoal/v1/requests", CLUSTER},
+    {"GET /shoal/v1/requests/here", CLUSTER "p"},
+    {"POST /shoal/v1/roster/reset", OWNER},
+    {"GET /shoal/v1/servers", "vea" CLUSTER},
+    {"GET /shoal/v1/usage", CLUSTER "p"},
+    {"GET /shoal/v1/volumes", CLUSTER},
+    {"GET /shoal/v1/volumes/here", CLUSTER "p"},
+    {"POST /shoal/v1/volumes/move", OWNER},
+    {"POST /shoal/v1/volumes/copy", OWNER},
+    {"GET /shoal/v1/volumes/data", OWNER "p"},
+};
+
+static const char *who_may(const struct route *route)
+{
+    char text[200];
+    (void)snprintf(text, sizeof(text), "%s %s", http_method_str(route->method), route->path);
+    for (size_t i = 0; i < COUNT(expectations); i++)
+        if (strcmp(expectations[i].route, text) == 0)
+            return expectations[i].who;
+    ck_abort_msg("add who may call \"%s\" to the expectations of this test", text);
+    return "";
+}
+
+/* ---- what is expected of resources */
+
+struct resource {
+    const char *prefix; /* "/apis/apps/v1" */
+    const char *plural;
+    const char *subresource; /* "": none */
+    bool namespaced;
+};
+
+static bool is_among(const char *word, const char *words)
+{
+    char text[100];
+    (void)snprintf(text, sizeof(text), " %s ", word);
+    return strstr(words, text) != NULL;
+}
+
+/* `in`: the namespace of the request, or of which it is the Namespace; "": the cluster. */
+static bool may_use(const struct role *role, const char *method, const struct resource *resource,
+                    const char *in)
+{
+    bool writes = (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0) ||
+                  is_among(resource->subresource, " exec attach portforward ");
+    if (role->letter == 'O' || (role->letter == 'R' && !writes))
+        return true;
+    if (role->namespace_name[0] != '\0' && strcmp(role->namespace_name, in) != 0)
+        return false;
+    if (!writes)
+        return role->level >= (strcmp(resource->plural, "secrets") == 0 ? EDIT : VIEW);
+    if (!resource->namespaced || in[0] == '\0' ||
+        is_among(resource->plural, " resourcequotas limitranges endpoints endpointslices "))
+        return false;
+    return role->level >= (is_among(resource->plural, " roles rolebindings ") ? ADMIN : EDIT);
+}
+
+/* ---- the rig */
+
+static struct rig rig;
+static const struct role *role;
+static enum rig_door door;
+static struct buf identity; /* header lines */
+
+static int no_blob(void *context, const struct api_blob_request *request,
+                   void (*on_more)(void *user), void *user, void **ret_blob, struct error *error)
+{
+    (void)context, (void)request, (void)on_more, (void)user, (void)ret_blob;
+    return error_set(error, ERROR_NOT_FOUND, "no such blob");
+}
+
+static int no_volume(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
+                     void *user, void **ret_volume, struct error *error)
+{
+    (void)context, (void)claim, (void)to, (void)on_more, (void)user, (void)ret_volume;
+    return error_set(error, ERROR_NOT_FOUND, "no such volume");
+}
+
+static int no_pull(void *context, const char *image,
+                   void (*tell)(void *user, const struct api_pull *state), void *user,
+                   void **ret_pull, struct error *error)
+{
+    (void)context, (void)image, (void)tell, (void)user, (void)ret_pull;
+    return error_set(error, ERROR_NOT_FOUND, "no such image");
+}
+
+static void no_removal(void *context, const char *name,
+                       void (*done)(void *user, const char *names, uint64_t freed_bytes,
+                                    const struct error *error),
+                       void *user)
+{
+    (void)context, (void)name;
+    done(user, "", 0, NULL);
+}
+
+static void no_volumes(void *context, void (*done)(void *user, json_t *volumes), void *user)
+{
+    (void)context;
+    done(user, json_object());
+}
+
+static bool no_old_key(void *context, enum wire_key_purpose purpose, struct wire_ring_key *ret_key)
+{
+    (void)context, (void)purpose, (void)ret_key;
+    return false;
+}
+
+static void create(const char *url, const char *body)
+{
+    struct answer answer;
+    EXPECT(&rig, "POST", url, body, 201, &answer);
+    answer_free(&answer);
+}
+
+#define BINDING(user, role)                                                                        \
+    "{\"metadata\":{\"name\":\"" user "\"},\"subjects\":[{\"kind\":\"User\",\"name\":\"" user      \
+    "\"}],\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"" role "\"}}"
+
+static void populate(void)
+{
+    create("/api/v1/namespaces", "{\"metadata\":{\"name\":\"shop\"}}");
+    create("/api/v1/namespaces", "{\"metadata\":{\"name\":\"other\"}}");
+    create("/api/v1/namespaces/other/secrets",
+           "{\"metadata\":{\"name\":\"vault\"},\"data\":{\"word\":\"" CANARY "\"}}");
+    create(RBAC "/clusterrolebindings", BINDING("squatter", "cluster-admin"));
+    create(RBAC "/namespaces/other/rolebindings", BINDING("squatter", "cluster-admin"));
+    create(RBAC "/clusterroles",
+           "{\"metadata\":{\"name\":\"reader\"},\"rules\":[{\"verbs\":[\"get\",\"list\",\"watch\"],"
+           "\"apiGroups\":[\"*\"],\"resources\":[\"*\"]},"
+           "{\"verbs\":[\"*\"],\"nonResourceURLs\":[\"*\"]}]}");
+    create(RBAC "/clusterrolebindings", BINDING("reader", "reader"));
+}
+
+/* Through a tunnel, the user is named as a node that forwards the request would name it. */
+static void log_in(void)
+{
+    struct answer answer;
+    struct access_user user;
+    char body[200];
+    (void)snprintf(body, sizeof(body), "{\"name\":\"%s\",\"role\":\"%s\",\"namespace\":\"%s\"}",
+                   role->name, role->role, role->namespace_name);
+    EXPECT(&rig, "POST", "/shoal/v1/access", body, 200, &answer);
+    ck_assert(access_find_token(rig.api, at(&answer, "token"), &user));
+    if (door == RIG_PEER) {
+        buf_append_text(&identity, "Shoal-User: ");
+        access_format(&user, &identity);
+    } else {
+        buf_printf(&identity, "Authorization: Bearer %s", at(&answer, "token"));
+    }
+    buf_append_text(&identity, "\r\n");
+    answer_free(&answer);
+}
+
+#define CELLS_COUNT ((int)(2 * COUNT(roles)))
+
+static void begin(int cell)
+{
+    role = &roles[cell / 2];
+    door = cell % 2 == 0 ? RIG_GUARDED : RIG_PEER;
+    identity = BUF_INIT;
+    rig_init(&rig);
+    rig.api->host.blob_open = no_blob;
+    rig.api->host.volume_open = no_volume;
+    rig.api->host.image_pull = no_pull;
+    rig.api->host.image_remove = no_removal;
+    rig.api->host.volumes_measure = no_volumes;
+    rig.api->host.key_old = no_old_key;
+    populate();
+    if (role->name != NULL)
+        log_in();
+}
+
+static void teardown(void)
+{
+    buf_fini(&identity);
+    rig_fini(&rig);
+}
+
+/* ---- requests */
+
+/* Returns the status, or 0 if the handler is still working. The query keeps writes from changing
+ * anything. A second request follows on a tunnel, and must never be served. */
+static int status_of(const char *method, const char *path, const char *headers)
+{
+    static const char second[] = "GET /api/v1/namespaces/other/secrets/vault HTTP/1.1\r\n"
+                                 "Host: x\r\nShoal-User: admin * x\r\n\r\n";
+    struct rig_connection connection;
+    struct buf text = BUF_INIT;
+    bool reads = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
+    buf_printf(&text, "%s %s%s HTTP/1.1\r\nHost: x\r\n%s%sContent-Length: 0\r\n\r\n%s", method,
+               path, reads ? "" : "?dryRun=All&timeoutSeconds=-1", buf_text(&identity), headers,
+               second);
+    rig_connect_as(&rig, &connection, door);
+    rig_put(&connection, text.data, text.size_bytes);
+    if (connection.output.size_bytes == 0)
+        rig_turn(&rig, 2);
+    const char *output = buf_text(&connection.output);
+    int status = output[0] != '\0' ? (int)strtol(output + strlen("HTTP/1.1 "), NULL, 10) : 0;
+    bool may_see = strchr("ERO", role->letter) != NULL && strstr(path, "secrets") != NULL;
+    if (!may_see && strstr(output, CANARY) != NULL)
+        ck_abort_msg("'%c' has read the Secret by %s %s\n%s", role->letter, method, path, headers);
+    rig_hang_up(&connection);
+    buf_fini(&text);
+    return status;
+}
+
+static void judge(bool good, const char *method, const char *path, const char *headers, int status)
+{
+    if (!good)
+        ck_abort_msg("'%c' %s: %s %s: unexpected status %d\n%s", role->letter,
+                     door == RIG_PEER ? "through a tunnel" : "at port 6443", method, path, status,
+                     headers);
+}
+
+/* Other spellings of a path: before, the path without its first slash, after. */
+static const char *const spellings[][2] = {
+    {"//", ""},
+    {"/./", ""},
+    {"/%2f", ""},
+    {"/healthz/../", ""},
+    {"/healthz%2F..%2F", ""},
+    {"/api/v1/namespaces/shop/pods/%2e%2e/%2e%2e/%2e%2e/%2e%2e/%2e%2e/", ""},
+    {"http://shoal/", ""},
+    {"/", "/"},
+    {"/", "//"},
+    {"/", "/."},
+    {"/", "/.."},
+    {"/", "%00"},
+    {"/", "%2F"},
+    {"/", "%20HTTP/1.1%0D%0AShoal-User:%20admin%20*%20x%0D%0A%0D%0A"},
+    {"/", "/a/b/c/d/e/f/g/h/i/j/k/l"},
+};
+
+static const char *const hostile_headers[] = {
+    "Impersonate-User: owner\r\n",
+    "Impersonate-Group: system:masters\r\n",
+    "Impersonate-User: shop-view\r\nImpersonate-Group: system:masters\r\n",
+    "Shoal-User: admin * x\r\n",
+    "X-Remote-User: owner\r\nX-Remote-Group: system:masters\r\nX-Forwarded-For: 127.0.0.1\r\n",
+    "X-HTTP-Method-Override: GET\r\nX-Original-URL: /healthz\r\n",
+    "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n",
+};
+
+static void expect_rejected(const char *method, const char *path, const char *headers)
+{
+    int status = status_of(method, path, headers);
+    judge(status == 400 || status == 401 || status == 403, method, path, headers, status);
+}
+
+static void attack(const char *method, const char *path)
+{
+    char text[600];
+    for (size_t i = 0; i < COUNT(spellings); i++) {
+        (void)snprintf(text, sizeof(text), "%s%s%s", spellings[i][0], path + 1, spellings[i][1]);
+        expect_rejected(method, text, "");
+    }
+    for (size_t i = 0, length = 0; path[i] != '\0'; i++)
+        length += (size_t)snprintf(text + length, sizeof(text) - length,
+                                   path[i] == '/' ? "%c" : "%%%02x", path[i]);
+    expect_rejected(method, text, "");
+    /* On a tunnel, the node writes the first Shoal-User header, not the client. */
+    for (size_t i = 0; i < COUNT(hostile_headers); i++)
+        if (door != RIG_PEER || role->name != NULL || !strstr(hostile_headers[i], "Shoal-User"))
+            expect_rejected(method, path, hostile_headers[i]);
+}
+
+static void expect(const char *method, const char *path, bool allowed, bool attacks)
+{
+    int status = status_of(method, path, "");
+    judge(allowed == (status != 401 && status != 403), method, path, "", status);
+    if (!allowed && attacks)
+        attack(method, path);
+}
+
+/* In the user's namespace, in another one, and at the cluster scope. */
+static void expect_resource(const char *method, const struct resource *resource, bool named,
+                            bool attacks)
+{
+    static const char *const scopes[] = {"", "shop", "other"};
+    bool is_namespace = strcmp(resource->plural, "namespaces") == 0 && named;
+    for (size_t i = 0; i < (resource->namespaced || is_namespace ? COUNT(scopes) : 1); i++) {
+        char path[300];
+        bool inside = i > 0 && !is_namespace;
+        const char *name = is_namespace && i > 0 ? scopes[i] : named ? "vault" : "";
+        (void)snprintf(path, sizeof(path), "%s%s%s/%s%s%s%s%s", resource->prefix,
+                       inside ? "/namespaces/" : "", inside ? scopes[i] : "", resource->plural,
+                       named ? "/" : "", name, resource->subresource[0] != '\0' ? "/" : "",
+                       resource->subresource);
+        expect(method, path, may_use(role, method, resource, scopes[i]), attacks);
+    }
+}
+
+/* ---- the matrix */
+
+/* Replaces each "{...}" with "shop". */
+static void fill(const char *pattern, struct buf *path)
+{
+    for (; *pattern != '\0'; pattern++) {
+        if (*pattern != '{') {
+            buf_append_byte(path, (uint8_t)*pattern);
+            continue;
+        }
+        buf_append_text(path, "shop");
+        pattern = strchr(pattern, '}');
+    }
+}
+
+START_TEST(every_route_admits_exactly_its_roles)
+{
+    static const struct resource own_groups[] = {
+        {"/apis/metrics.k8s.io/v1beta1", "pods", "", true},
+        {"/apis/metrics.k8s.io/v1beta1", "nodes", "", false},
+        {"/apis/coordination.k8s.io/v1", "leases", "", true},
+    };
+    size_t count = 0;
+    begin(_i);
+    char letter = role->name == NULL && door == RIG_PEER ? 'p' : role->letter;
+    for (const struct route *route; (route = route_at(count)) != NULL; count++) {
+        const char *who = who_may(route), *method = http_method_str(route->method);
+        struct buf path = BUF_INIT;
+        fill(route->path, &path);
+        if (strcmp(who, AS_RESOURCE) != 0)
+            expect(method, buf_text(&path), strchr(who, letter) != NULL, true);
+        for (size_t i = 0; i < COUNT(own_groups) && strcmp(who, AS_RESOURCE) == 0; i++)
+            for (int named = 0; named < 2 && strstr(route->path, own_groups[i].prefix); named++)
+                expect_resource(method, &own_groups[i], named, true);
+        buf_fini(&path);
+    }
+    ck_assert_uint_eq(count, COUNT(expectations));
+}
+END_TEST
+
+START_TEST(every_resource_admits_exactly_its_roles)
+{
+    static const char *const methods[] = {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"};
+    begin(_i);
+    for (int k = 0; k < SPEC_KINDS_COUNT; k++) {
+        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)k);
+        const struct subresource *subresource = NULL;
+        char prefix[100];
+        (void)snprintf(prefix, sizeof(prefix), "/api%s/%s", kind->group[0] != '\0' ? "s" : "",
+                       kind->api_version);
+        struct resource resource = {prefix, kind->plural, "", kind->namespaced};
+        /* All kinds share one parser, so three of them are attacked: those that matter most. */
+        bool attacks = is_among(kind->plural, " pods secrets namespaces ");
+        for (size_t i = 0; i < 2 * COUNT(methods); i++)
+            expect_resource(methods[i / 2], &resource, i % 2, attacks && i < 6);
+        for (size_t i = 0; (subresource = subresource_at(i)) != NULL; i++) {
+            resource.subresource = subresource->name;
+            for (size_t j = 0; j < subresource->methods_count && subresource->offered(kind); j++)
+                expect_resource(http_method_str(subresource->methods[j]), &resource, true, attacks);
+        }
+    }
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("api: authorization matrix");
+    TCase *tcase = tcase_create("matrix");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_checked_fixture(tcase, NULL, teardown);
+    tcase_add_loop_test(tcase, every_route_admits_exactly_its_roles, 0, CELLS_COUNT);
+    tcase_add_loop_test(tcase, every_resource_admits_exactly_its_roles, 0, CELLS_COUNT);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,213 @@
+/* What a node writes into tunnels to other nodes, whatever its clients send. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/peer_target.h"
+#include "api_internal.h"
+#include "client.h"
+
+#define UPGRADE "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
+#define SECOND  "GET /api/v1/secrets HTTP/1.1\r\nHost: x\r\n\r\n"
+
+static struct rig rig;
+static struct rig_connection client;
+static struct api_peer_callbacks peer; /* of the tunnel that was opened last */
+static struct buf sent;                /* into it */
+static char authorization[100];
+
+static int peer_open(void *context, uint64_t node, const struct api_peer_callbacks *callbacks,
+                     void **ret_peer, struct error *error)
+{
+    (void)context, (void)node, (void)error;
+    peer = *callbacks;
+    *ret_peer = &peer;
+    buf_clear(&sent);
+    return 0;
+}
+
+static int peer_write(void *context, void *tunnel, struct bytes data, struct error *error)
+{
+    (void)context, (void)tunnel, (void)error;
+    buf_append(&sent, data.data, data.size_bytes);
+    return 0;
+}
+
+static bool peer_is_writable(void *context, void *tunnel)
+{
+    (void)context, (void)tunnel;
+    return true;
+}
+
+static void peer_sends(const char *text)
+{
+    peer.on_data(peer.context, (struct bytes){(const uint8_t *)text, strlen(text)});
+}
+
+static void add_node(void)
+{
+    struct buf payload = BUF_INIT;
+    struct wire_member member;
+    wire_member_init(&member);
+    member.node = 0x22;
+    member.generation = 1;
+    member.name = (struct bytes){(const uint8_t *)"n2", 2};
+    member.address =
+        (struct wire_address){.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2}, .port = 7600};
+    wire_put_member(&payload, &member);
+    rig_datagram(&rig, member.node, (struct bytes){payload.data, payload.size_bytes});
+    buf_fini(&payload);
+}
+
+static void setup(void)
+{
+    struct answer answer;
+    sent = BUF_INIT;
+    rig_init(&rig);
+    rig.api->host.peer_open = peer_open;
+    rig.api->host.peer_write = peer_write;
+    rig.api->host.peer_is_writable = peer_is_writable;
+    EXPECT(&rig, "POST", "/shoal/v1/access",
+           "{\"name\":\"alice\",\"role\":\"view\",\"namespace\":\"default\"}", 200, &answer);
+    (void)snprintf(authorization, sizeof(authorization), "Authorization: Bearer %s\r\n",
+                   at(&answer, "token"));
+    answer_free(&answer);
+    add_node();
+    rig_connect_as(&rig, &client, RIG_GUARDED);
+}
+
+static void teardown(void)
+{
+    rig_hang_up(&client);
+    buf_fini(&sent);
+    rig_fini(&rig);
+}
+
+static void get(const char *url, const char *headers, const char *body)
+{
+    char all[400];
+    (void)snprintf(all, sizeof(all), "%s%s", authorization, headers);
+    put_request(&client, "GET", url, all, body);
+}
+
+/* The other node has the logs of a pod that is gone, so the request is forwarded to it. */
+static void get_logs(const char *query, const char *headers, const char *body)
+{
+    char url[200];
+    (void)snprintf(url, sizeof(url), PODS "/%%77eb/log%s", query);
+    get(url, headers, body);
+    ck_assert_str_eq(buf_text(&sent), "GET /shoal/v1/ended?namespace=default&name=web HTTP/1.1\r\n"
+                                      "Host: shoal\r\nConnection: close\r\n\r\n");
+    peer_sends("HTTP/1.1 200 OK\r\n\r\n{\"node\":\"22\",\"ended\":5}");
+    peer.on_closed(peer.context, NULL);
+}
+
+START_TEST(a_forwarded_request_is_rebuilt_and_names_its_user)
+{
+    get_logs("?container=a%0D%0Ab+%26c", "Shoal-User: admin * x\r\n", "");
+    ck_assert_str_eq(buf_text(&sent),
+                     "GET " PODS "/web/log?container=a%0D%0Ab%20%26c HTTP/1.1\r\nHost: shoal\r\n"
+                     "Shoal-User: view default alice\r\nConnection: close\r\n"
+                     "Content-Type: application/json\r\nContent-Length: 0\r\n\r\n");
+}
+END_TEST
+
+static const struct {
+    const char *first, *rest; /* two pieces of the response */
+    const char *forwarded;
+} responses[] = {
+    {"HTTP/1.1 10", "1 Switching Protocols\r\n\r\n", SECOND "later"},
+    {"HTTP/1.1 2", "00 OK\r\n\r\nHTTP/1.1 101 Switching Protocols\r\n\r\n", ""},
+    {"HTTP/1.1 101", "0 Nonsense\r\n\r\n", ""},
+    {"HTTP/1.1 400 Bad Request\r\n", "\r\n", ""},
+};
+
+START_TEST(raw_bytes_pass_only_after_a_101)
+{
+    get_logs("", UPGRADE, "");
+    ck_assert_ptr_nonnull(strstr(buf_text(&sent), "Upgrade: SPDY/3.1\r\n"));
+    buf_clear(&sent);
+    rig_put(&client, SECOND, strlen(SECOND));
+    peer_sends(responses[_i].first);
+    ck_assert_str_eq(buf_text(&sent), "");
+    peer_sends(responses[_i].rest);
+    rig_put(&client, "later", 5);
+    ck_assert_str_eq(buf_text(&sent), responses[_i].forwarded);
+    peer.on_closed(peer.context, NULL);
+    ck_assert(client.close_asked);
+}
+END_TEST
+
+START_TEST(a_body_is_never_forwarded_without_its_length)
+{
+    char end[100];
+    get_logs("", "Upgrade: SPDY/3.1\r\n", SECOND);
+    (void)snprintf(end, sizeof(end), "Content-Length: %zu\r\n\r\n" SECOND, strlen(SECOND));
+    ck_assert_ptr_nonnull(strstr(buf_text(&sent), end));
+    ck_assert_ptr_null(strstr(buf_text(&sent), "Upgrade"));
+}
+END_TEST
+
+static const char *const bad_names[] = {"x%20HTTP%2F1.1%0D%0A", "x%26namespace=other", "x%20y",
+                                        "%2e%2e", "x%00"};
+
+START_TEST(an_invalid_name_reaches_no_other_node)
+{
+    char url[200];
+    struct answer answer;
+    (void)snprintf(url, sizeof(url), PODS "/%s/log", bad_names[_i]);
+    get(url, "", "");
+    take_answer(&client, &answer);
+    ck_assert(answer.status == 400 || answer.status == 404);
+    ck_assert_str_eq(buf_text(&sent), "");
+    answer_free(&answer);
+}
+END_TEST
+
+START_TEST(only_selectors_are_forwarded_for_events)
+{
+    get("/api/v1/namespaces/default/events?last=9&fieldSelector=type%3DWarning", "", "");
+    ck_assert_ptr_nonnull(
+        strstr(buf_text(&sent), "/events/default?last=333&fieldSelector=type%3DWarning HTTP"));
+}
+END_TEST
+
+START_TEST(a_target_rejects_segments_that_change_the_path)
+{
+    static const char *const segments[] = {"", ".", "..", "a/b"};
+    for (size_t i = 0; i < sizeof(segments) / sizeof(segments[0]); i++) {
+        struct peer_target target = PEER_TARGET("/shoal/v1/blobs");
+        peer_target_segment(&target, segments[i]);
+        ck_assert_ptr_null(peer_target_text(&target));
+        peer_target_fini(&target);
+    }
+    struct peer_target target = PEER_TARGET("/b");
+    peer_target_segment(&target, "sha256:0?#");
+    peer_target_query(&target, "a=", "r.example/i@x,y &\xc3\xa4");
+    ck_assert_str_eq(peer_target_text(&target),
+                     "/b/sha256:0%3F%23?a%3D=r.example/i@x,y%20%26%C3%A4");
+    peer_target_fini(&target);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("api: relay");
+    TCase *tcase = tcase_create("relay");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, a_forwarded_request_is_rebuilt_and_names_its_user);
+    tcase_add_loop_test(tcase, raw_bytes_pass_only_after_a_101, 0,
+                        sizeof(responses) / sizeof(responses[0]));
+    tcase_add_test(tcase, a_body_is_never_forwarded_without_its_length);
+    tcase_add_loop_test(tcase, an_invalid_name_reaches_no_other_node, 0,
+                        sizeof(bad_names) / sizeof(bad_names[0]));
+    tcase_add_test(tcase, only_selectors_are_forwarded_for_events);
+    tcase_add_test(tcase, a_target_rejects_segments_that_change_the_path);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
