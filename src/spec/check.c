@@ -5,7 +5,11 @@
 #include "base/assert.h"
 #include "json.h"
 #include "names.h"
+#include "spec/bounds.h"
 #include "spec/nearest.h"
+
+/* The walk stops after this many errors. Few of them are shown, and suggestions are expensive. */
+#define ERRORS_MAX 200
 
 struct spec_check_frame {
     const struct spec_check_frame *parent;
@@ -24,8 +28,10 @@ const json_t *spec_check_given(const struct spec_checker *checker, const char *n
 {
     for (const struct spec_check_frame *at = checker->frame; at != NULL; at = at->parent) {
         const struct spec_schema_field *field = spec_schema_find(at->schema, name);
-        if (field != NULL && field->support == SPEC_SUPPORTED)
-            return json_object_get(at->given, name);
+        if (field == NULL || field->support != SPEC_SUPPORTED)
+            continue;
+        const json_t *given = json_object_get(at->given, name);
+        return json_array_size(given) <= spec_schema_items_max(field) ? given : NULL;
     }
     return NULL;
 }
@@ -42,6 +48,39 @@ const struct spec_path *spec_check_pod_path(const struct spec_kind_info *info,
     }
     parts[count] = *SPEC_PATH_KEY(&parts[count - 1], "spec");
     return &parts[count];
+}
+
+/* --- limits --- */
+
+static bool is_abandoned(const struct spec_checker *checker)
+{
+    return checker->errors_count >= ERRORS_MAX || checker->values_count > SPEC_OBJECT_VALUES_MAX;
+}
+
+/* Counts values against the limit for one object. Returns false if the walk must stop. */
+static bool count_values(struct spec_checker *checker, size_t count, const struct spec_path *path)
+{
+    if (is_abandoned(checker))
+        return false;
+    checker->values_count += count;
+    if (checker->values_count > SPEC_OBJECT_VALUES_MAX)
+        spec_check_report(checker, path, SPEC_REASON_TOO_MANY,
+                          "the object has more than %d values; split it, or move data into a "
+                          "ConfigMap",
+                          SPEC_OBJECT_VALUES_MAX);
+    return !is_abandoned(checker);
+}
+
+/* Returns true if a list or map has no more entries than its field allows. */
+static bool check_size(struct spec_checker *checker, const struct spec_schema_field *field,
+                       const json_t *json, const struct spec_path *path)
+{
+    size_t count = json_array_size(json) + json_object_size(json);
+    uint32_t items_max = spec_schema_items_max(field);
+    if (count > items_max)
+        spec_check_report(checker, path, SPEC_REASON_TOO_MANY, "at most %u items, not %zu",
+                          items_max, count);
+    return count <= items_max && count_values(checker, count, path);
 }
 
 /* --- fields that nobody knows here --- */
@@ -106,6 +145,10 @@ static void report_unknown(struct spec_checker *checker, const struct stray *str
                            const struct spec_path *path)
 {
     struct spec_nearest nearest;
+    if (!spec_check_is_shown(checker, SPEC_REASON_UNKNOWN_FIELD)) {
+        spec_check_report(checker, path, SPEC_REASON_UNKNOWN_FIELD, "unknown field");
+        return;
+    }
     spec_nearest_init(&nearest, stray->name);
     const struct spec_schema_object *schema = checker->frame->schema;
     for (size_t i = 0; i < schema->fields_count; i++)
@@ -176,6 +219,18 @@ static bool equals_harmless(const struct spec_schema_field *field, json_t *json)
     return equal;
 }
 
+/* Copies a value that the schema does not describe. It still counts against the limits. */
+static json_t *copy_opaque(struct spec_checker *checker, const struct spec_schema_field *field,
+                           const json_t *json, const struct spec_path *path)
+{
+    struct error ignored = ERROR_INIT; /* count_values reports it */
+    size_t count = 0;
+    (void)spec_measure(json, 0, SPEC_OBJECT_VALUES_MAX, &count, &ignored);
+    if (!check_size(checker, field, json, path) || !count_values(checker, count, path))
+        return NULL;
+    return json_deep_copy(json);
+}
+
 /* Refused fields only pass with a value that says what happens anyway; ignored ones are kept as
  * they came, since their owner may rely on finding them again and a later version may follow them.
  */
@@ -193,7 +248,7 @@ static json_t *check_unsupported(struct spec_checker *checker,
         return NULL;
     }
     json_t *kept = field->type == SPEC_TYPE_ANY || field->shape != SPEC_SHAPE_SINGLE
-                       ? json_deep_copy(json)
+                       ? copy_opaque(checker, field, json, path)
                        : spec_check_scalar(checker, field, json, path);
     if (kept != NULL && !equals_harmless(field, json))
         spec_check_warn(checker, path, "ignored: %s", field->reason);
@@ -228,19 +283,14 @@ static json_t *check_list(struct spec_checker *checker, const struct spec_schema
         report_shape(checker, path, json, "a list (lines that begin with \"- \")");
         return NULL;
     }
-    if (field->items_max > 0 && json_array_size(json) > field->items_max) {
-        spec_check_report(checker, path, SPEC_REASON_TOO_MANY, "at most %u items, not %zu",
-                          field->items_max, json_array_size(json));
+    if (!check_size(checker, field, json, path))
         return NULL;
-    }
     json_t *list = spec_json_made(json_array());
-    for (size_t i = 0; i < json_array_size(json); i++) {
+    for (size_t i = 0; i < json_array_size(json) && !is_abandoned(checker); i++) {
         json_t *item =
             check_single(checker, field, json_array_get(json, i), SPEC_PATH_INDEX(path, i));
-        /* A wrong item keeps its place, so that later complaints count right. */
-        spec_json_push(list, item != NULL                      ? item
-                             : field->type == SPEC_TYPE_OBJECT ? json_object()
-                                                               : json_null());
+        if (item != NULL)
+            spec_json_push(list, item);
     }
     return list;
 }
@@ -252,6 +302,8 @@ static json_t *check_map(struct spec_checker *checker, const struct spec_schema_
         report_shape(checker, path, json, "a map (lines of \"key: value\")");
         return NULL;
     }
+    if (!check_size(checker, field, json, path))
+        return NULL;
     json_t *map = spec_json_made(json_object());
     const char *key;
     json_t *value;
@@ -298,6 +350,8 @@ static void check_known(struct spec_checker *checker, json_t *json, json_t *obje
     json_t *value;
     json_object_foreach(json, key, value)
     {
+        if (!count_values(checker, 1, path))
+            return;
         const struct spec_path *at = SPEC_PATH_KEY(path, key);
         const struct spec_schema_field *field = spec_schema_find(checker->frame->schema, key);
         if (field == NULL) {
@@ -308,7 +362,8 @@ static void check_known(struct spec_checker *checker, json_t *json, json_t *obje
         json_t *checked = spec_check_field(checker, field, value, at);
         if (checked != NULL)
             spec_json_put(object, key, checked);
-        else if (field->required && checker->errors_count == errors_before)
+        else if (field->required && checker->errors_count == errors_before &&
+                 !is_abandoned(checker))
             spec_check_report(checker, at, SPEC_REASON_REQUIRED, "must not be empty");
     }
 }
@@ -357,8 +412,10 @@ json_t *spec_check_object(struct spec_checker *checker, const struct spec_schema
     checker->frame = &frame;
     json_t *object = spec_json_made(json_object());
     check_known(checker, json, object, path);
-    add_missing(checker, json, object, path);
-    if (schema->check != NULL)
+    if (!is_abandoned(checker))
+        add_missing(checker, json, object, path);
+    /* Cross-field checks may rely on the table: required fields are present, and all are valid. */
+    if (schema->check != NULL && spec_check_clean(checker) && !is_abandoned(checker))
         schema->check(checker, object, path);
     checker->frame = frame.parent;
     return object;

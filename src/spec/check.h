@@ -23,7 +23,9 @@ struct spec_checker {
     size_t issues_first; /* where those of this document begin */
     /* Of this document, in the list. Each has its own limit: warnings must not hide errors. */
     size_t errors_kept, warnings_kept;
-    size_t errors_count; /* of this document */
+    size_t errors_count;  /* of this document */
+    size_t values_count;  /* walked so far; see SPEC_OBJECT_VALUES_MAX */
+    size_t process_bytes; /* of the containers checked so far; see POD_PROCESSES_BYTES_MAX */
     enum spec_kind kind;
     enum spec_unknown unknown;
     const struct spec_check_frame *frame; /* the object being walked, for hints */
@@ -43,6 +45,11 @@ void spec_check_report(struct spec_checker *checker, const struct spec_path *pat
 void spec_check_warn(struct spec_checker *checker, const struct spec_path *path, const char *format,
                      ...) __attribute__((format(printf, 3, 4)));
 
+/* Returns true if an issue with this reason would still be kept, so a suggestion is worthwhile. */
+bool spec_check_is_shown(const struct spec_checker *checker, enum spec_reason reason);
+/* Validates an object that a controller will make from the one being checked. Its containers count
+ * against the same limit. `ret_issues` is always set. */
+void spec_check_derived(struct spec_checker *checker, json_t *json, struct spec_issues *ret_issues);
 /* Whether nothing was wrong so far with the object whose check is running: a check for what is
  * missing must not complain about what was there but wrong. */
 bool spec_check_clean(const struct spec_checker *checker);

@@ -273,6 +273,7 @@ static void check_mounts(struct spec_checker *checker, json_t *container,
 {
     const struct spec_path *at = SPEC_PATH_KEY(path, "volumeMounts");
     json_t *mounts = json_object_get(container, "volumeMounts");
+    json_t *seen = spec_json_made(json_object());
     for (size_t i = 0; i < json_array_size(mounts); i++) {
         json_t *mount = json_array_get(mounts, i);
         const char *mount_path = spec_json_text(mount, "mountPath");
@@ -286,18 +287,14 @@ static void check_mounts(struct spec_checker *checker, json_t *container,
                               "%s cannot be covered unless securityContext.privileged is true; "
                               "mount the volume below another path, for example /host/dev",
                               clean);
-        for (size_t j = 0; j < i; j++) {
-            const char *earlier = spec_json_text(json_array_get(mounts, j), "mountPath");
-            if (earlier != NULL && strcmp(earlier, clean) == 0) {
-                spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "mountPath"),
-                                  SPEC_REASON_INVALID,
-                                  "'%.*s' is the path of volumeMounts[%zu] too",
-                                  SPEC_SHOWN_CHARS_MAX, clean, j);
-                break;
-            }
-        }
+        size_t first = first_with(seen, clean, i);
+        if (first != i)
+            spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "mountPath"),
+                              SPEC_REASON_INVALID, "'%.*s' is the path of volumeMounts[%zu] too",
+                              SPEC_SHOWN_CHARS_MAX, clean, first);
         mem_free(clean);
     }
+    json_decref(seen);
 }
 
 /* The last one counts, as in Kubernetes, which only warns. A set keeps thousands of variables

@@ -6,29 +6,6 @@
 #include "decode.h"
 #include "json.h"
 #include "names.h"
-#include "spec/workload.h"
-
-#define ANNOTATIONS_BYTES_MAX ((size_t)256 << 10) /* Kubernetes' TotalAnnotationSizeLimitB */
-
-/* A slip in what only Shoal reads would go unnoticed. */
-static void check_annotations(struct spec_checker *checker, const json_t *object,
-                              const struct spec_path *path)
-{
-    static const struct {
-        const char *name, *values[2];
-    } known[] = {{SPEC_ANNOTATION_PLACEMENT, {"spread", "pack"}},
-                 {SPEC_ANNOTATION_REBALANCE, {"always", "never"}}};
-    const json_t *annotations = json_object_get(object, "annotations");
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
-        const char *value = spec_json_text(annotations, known[i].name);
-        if (value != NULL && strcmp(value, known[i].values[0]) != 0 &&
-            strcmp(value, known[i].values[1]) != 0)
-            spec_check_report(checker,
-                              SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "annotations"), known[i].name),
-                              SPEC_REASON_NOT_SUPPORTED, "'%.*s' is not one of %s or %s",
-                              SPEC_SHOWN_CHARS_MAX, value, known[i].values[0], known[i].values[1]);
-    }
-}
 
 void spec_check_object_meta(struct spec_checker *checker, json_t *object,
                             const struct spec_path *path)
@@ -43,7 +20,6 @@ void spec_check_object_meta(struct spec_checker *checker, json_t *object,
                           "'%.*s' is not valid: must be %s", SPEC_SHOWN_CHARS_MAX, name,
                           spec_format_expected(format));
     spec_check_meta(checker, object, path);
-    check_annotations(checker, object, path);
 }
 
 void spec_check_meta(struct spec_checker *checker, json_t *object, const struct spec_path *path)
@@ -53,9 +29,11 @@ void spec_check_meta(struct spec_checker *checker, json_t *object, const struct 
     json_t *value;
     json_object_foreach(json_object_get(object, "annotations"), key, value) total_bytes +=
         strlen(key) + json_string_length(value);
-    if (total_bytes > ANNOTATIONS_BYTES_MAX)
+    if (total_bytes > SPEC_ANNOTATIONS_BYTES_MAX)
         spec_check_report(checker, SPEC_PATH_KEY(path, "annotations"), SPEC_REASON_TOO_LONG,
-                          "%zu bytes in all; at most %zu", total_bytes, ANNOTATIONS_BYTES_MAX);
+                          "%zu bytes in all; at most %zu", total_bytes, SPEC_ANNOTATIONS_BYTES_MAX);
+    else
+        spec_check_annotations(checker, object, path);
 }
 
 /* --- selectors --- */

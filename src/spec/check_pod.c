@@ -126,6 +126,9 @@ static void check_mount_names(struct spec_checker *checker, const json_t *contai
 
 /* --- host ports --- */
 
+/* Of one pod. A node compares each with the ports of its other pods. */
+#define HOST_PORTS_MAX POD_PORTS_MAX
+
 static void check_host_port(struct spec_checker *checker, const json_t *port, bool host_network,
                             json_t *taken, const struct spec_path *path)
 {
@@ -173,6 +176,15 @@ static void check_host_ports(struct spec_checker *checker, const json_t *spec,
             check_host_port(checker, json_array_get(ports, j), host_network, taken,
                             SPEC_PATH_INDEX(at, j));
     }
+    size_t count = json_object_size(taken);
+    if (host_network) { /* every port is one of the host */
+        count = 0;
+        for (size_t i = 0; i < json_array_size(containers); i++)
+            count += json_array_size(json_object_get(json_array_get(containers, i), "ports"));
+    }
+    if (count > HOST_PORTS_MAX)
+        spec_check_report(checker, list, SPEC_REASON_TOO_MANY,
+                          "a pod has at most %d host ports, not %zu", HOST_PORTS_MAX, count);
     json_decref(taken);
 }
 

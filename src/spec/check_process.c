@@ -3,7 +3,6 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "check.h"
 #include "spec/pod.h"
@@ -23,14 +22,13 @@ static void report(struct spec_checker *checker, const struct spec_path *contain
                       reason, "%s", error->message);
 }
 
-/* Returns the bytes of the containers' processes, or SIZE_MAX after a complaint. */
-static size_t check_list(struct spec_checker *checker, const struct spec_pod *pod,
-                         const struct spec_container *containers, size_t count,
-                         const struct spec_pod_facts *facts, const struct spec_path *path)
+/* Adds the size of the containers' processes to the checker's total, up to the first error. */
+static void check_list(struct spec_checker *checker, const struct spec_pod *pod,
+                       const struct spec_container *containers, size_t count,
+                       const struct spec_pod_facts *facts, const struct spec_path *path)
 {
     static const struct spec_process_image no_image = {.env = {.count = 0}};
-    size_t total_bytes = 0;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && checker->process_bytes <= POD_PROCESSES_BYTES_MAX; i++) {
         struct arena arena;
         struct error error = ERROR_INIT;
         struct spec_process process;
@@ -47,11 +45,10 @@ static size_t check_list(struct spec_checker *checker, const struct spec_pod *po
         arena_fini(&arena);
         if (built < 0) {
             report(checker, SPEC_PATH_INDEX(path, i), &fault, &error);
-            return SIZE_MAX;
+            return;
         }
-        total_bytes += process.size_bytes;
+        checker->process_bytes += process.size_bytes;
     }
-    return total_bytes;
 }
 
 void spec_check_processes(struct spec_checker *checker, const struct spec_object *object)
@@ -76,17 +73,18 @@ void spec_check_processes(struct spec_checker *checker, const struct spec_object
     };
     struct spec_pod pod;
     struct error error = ERROR_INIT;
-    int decoded = spec_pod_decode(canonical, &pod, &error);
-    ASSERT(decoded == 0);
-    size_t init_bytes = check_list(checker, &pod, pod.init_containers, pod.init_containers_count,
-                                   &facts, SPEC_PATH_KEY(pod_spec, "initContainers"));
-    size_t main_bytes = check_list(checker, &pod, pod.containers, pod.containers_count, &facts,
-                                   SPEC_PATH_KEY(pod_spec, "containers"));
-    if (init_bytes != SIZE_MAX && main_bytes != SIZE_MAX &&
-        init_bytes + main_bytes > POD_PROCESSES_BYTES_MAX)
+    if (spec_pod_decode(canonical, &pod, &error) < 0) {
+        spec_check_report(checker, pod_spec, SPEC_REASON_INVALID, "%s", error.message);
+        return;
+    }
+    check_list(checker, &pod, pod.init_containers, pod.init_containers_count, &facts,
+               SPEC_PATH_KEY(pod_spec, "initContainers"));
+    check_list(checker, &pod, pod.containers, pod.containers_count, &facts,
+               SPEC_PATH_KEY(pod_spec, "containers"));
+    if (checker->process_bytes > POD_PROCESSES_BYTES_MAX)
         spec_check_report(checker, SPEC_PATH_KEY(pod_spec, "containers"), SPEC_REASON_TOO_LONG,
                           "arguments and variables of all containers, with $(NAME) replaced, have "
-                          "%zu bytes; at most %zu",
-                          init_bytes + main_bytes, POD_PROCESSES_BYTES_MAX);
+                          "more than %zu bytes",
+                          POD_PROCESSES_BYTES_MAX);
     spec_pod_fini(&pod);
 }

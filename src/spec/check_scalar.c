@@ -304,6 +304,11 @@ static json_t *check_quantity(struct spec_checker *checker, const struct spec_sc
 json_t *spec_check_scalar(struct spec_checker *checker, const struct spec_schema_field *field,
                           json_t *json, const struct spec_path *path)
 {
+    if (json_string_length(json) > spec_schema_bytes_max(field)) {
+        spec_check_report(checker, path, SPEC_REASON_TOO_LONG, "has %zu bytes; at most %u",
+                          json_string_length(json), spec_schema_bytes_max(field));
+        return NULL;
+    }
     switch (field->type) {
     case SPEC_TYPE_STRING:
         return check_text(checker, field, json, path);

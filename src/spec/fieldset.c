@@ -7,6 +7,8 @@
 #include "json.h"
 
 #define SELF "."
+/* JSON values in the name of a list item: a map with at most two keys. */
+#define STEP_VALUES_MAX 3
 
 enum fieldset_kind fieldset_kind_of(const struct spec_schema_field *field, const json_t *value)
 {
@@ -54,31 +56,12 @@ static json_t *keys_of(const struct spec_schema_field *field, const json_t *item
     return keys;
 }
 
-/* A key that is missing has its default. */
-static bool same_key(const struct spec_schema_field *field, const char *name, const json_t *a,
-                     const json_t *b)
+size_t fieldset_find_item(struct list_index *index, const json_t *list, const json_t *item,
+                          size_t guess)
 {
-    const json_t *ours = json_object_get(a, name), *theirs = json_object_get(b, name);
-    if (ours != NULL && theirs != NULL)
-        return json_equal(ours, theirs);
-    const struct spec_schema_field *member = spec_schema_find(field->object, name);
-    const char *text = json_string_value(ours != NULL ? ours : theirs);
-    return ours == theirs || (member != NULL && member->fallback != NULL && text != NULL &&
-                              strcmp(member->fallback, text) == 0);
-}
-
-size_t fieldset_find_item(const json_t *list, const struct spec_schema_field *field,
-                          const json_t *item, size_t guess)
-{
-    size_t count = json_array_size(list);
-    for (size_t i = 0; i < count; i++) {
-        size_t at = (guess + i) % count;
-        const json_t *other = json_array_get(list, at);
-        if (same_key(field, field->merge_key, other, item) &&
-            (field->merge_also == NULL || same_key(field, field->merge_also, other, item)))
-            return at;
-    }
-    return SIZE_MAX;
+    const json_t *other = json_array_get(list, guess);
+    return other != NULL && list_index_same(index, other, item) ? guess
+                                                                : list_index_find(index, item);
 }
 
 static void put_name(struct buf *name, const char *prefix, const json_t *keys)
@@ -122,11 +105,14 @@ static void changed_items(json_t *set, const json_t *before, json_t *after,
 {
     struct spec_schema_field single = root_of(field->object);
     struct buf name = BUF_INIT;
+    struct list_index index;
+    list_index_init(&index, before, field, LIST_KEYS_ALL);
     for (size_t i = 0; i < json_array_size(after); i++) {
-        json_t *item = json_array_get(after, i), *keys = keys_of(field, item);
-        json_t *child = spec_json_made(json_object());
-        size_t at = fieldset_find_item(before, field, item, i);
-        const json_t *old = at != SIZE_MAX ? json_array_get(before, at) : NULL;
+        json_t *item = json_array_get(after, i);
+        const json_t *old = json_array_get(before, fieldset_find_item(&index, before, item, i));
+        if (json_equal(old, item))
+            continue;
+        json_t *keys = keys_of(field, item), *child = spec_json_made(json_object());
         changed_fields(child, old, item, &single);
         if (old == NULL)
             spec_json_put(child, SELF, spec_json_made(json_object()));
@@ -137,27 +123,23 @@ static void changed_items(json_t *set, const json_t *before, json_t *after,
             json_decref(child);
         json_decref(keys);
     }
+    list_index_fini(&index);
     buf_fini(&name);
-}
-
-static bool has_text(const json_t *list, const json_t *text)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (json_equal(json_array_get(list, i), text))
-            return true;
-    return false;
 }
 
 static void changed_texts(json_t *set, const json_t *before, const json_t *after)
 {
     struct buf name = BUF_INIT;
+    struct list_index index;
+    list_index_init(&index, before, NULL, LIST_KEYS_ALL);
     for (size_t i = 0; i < json_array_size(after); i++) {
         const json_t *text = json_array_get(after, i);
-        if (has_text(before, text))
+        if (list_index_find(&index, text) != SIZE_MAX)
             continue;
         put_name(&name, "v:", text);
         spec_json_put(set, buf_text(&name), spec_json_made(json_object()));
     }
+    list_index_fini(&index);
     buf_fini(&name);
 }
 
@@ -204,7 +186,7 @@ static bool is_step(const char *name)
         return true;
     if (strncmp(name, "k:", 2) != 0 && strncmp(name, "v:", 2) != 0)
         return false;
-    json_t *value = json_loads(name + 2, JSON_DECODE_ANY, NULL);
+    json_t *value = spec_json_parse(name + 2, STEP_VALUES_MAX);
     bool good = value != NULL && (name[0] == 'v' || json_is_object(value));
     json_decref(value);
     return good;
@@ -281,7 +263,7 @@ json_t *fieldset_common(json_t *a, json_t *b)
 
 static void spare_item(json_t *item, const char *name)
 {
-    json_t *keys = json_loads(name + 2, 0, NULL), *value = NULL;
+    json_t *keys = spec_json_parse(name + 2, STEP_VALUES_MAX), *value = NULL;
     const char *key = NULL;
     struct buf field = BUF_INIT;
     (void)json_object_del(item, SELF);
@@ -323,36 +305,47 @@ static bool is_empty(const json_t *value)
            (json_is_array(value) && json_array_size(value) == 0);
 }
 
-static void remove_item(json_t *list, const char *name, json_t *set,
-                        const struct spec_schema_field *field)
+/* Applies the "k:" and "v:" steps of `set` to a list. */
+static void remove_items(json_t *list, json_t *set, const struct spec_schema_field *field)
 {
-    json_t *keys = json_loads(name + 2, JSON_DECODE_ANY, NULL);
-    if (name[0] == 'v') {
-        for (size_t i = json_array_size(list); i-- > 0;)
-            if (json_equal(json_array_get(list, i), keys))
-                (void)json_array_remove(list, i);
-    } else if (field != NULL && field->object != NULL && field->merge_key != NULL) {
-        const struct spec_schema_field single = root_of(field->object);
-        size_t at = fieldset_find_item(list, field, keys, 0);
-        if (at != SIZE_MAX && json_object_get(set, SELF) != NULL)
-            (void)json_array_remove(list, at);
-        else if (at != SIZE_MAX)
-            remove_fields(json_array_get(list, at), set, &single);
+    const struct spec_schema_field single = root_of(field != NULL ? field->object : NULL);
+    struct list_index index, removed;
+    const char *name = NULL;
+    json_t *child = NULL;
+    bool *visited = MEM_NEW_ARRAY(bool, json_array_size(list) + 1);
+    list_index_init(&index, list, field, LIST_KEYS_ALL);
+    list_index_init(&removed, NULL, field, LIST_KEYS_ALL);
+    bool has_keys = index.keys[0] != NULL;
+    json_object_foreach(set, name, child)
+    {
+        if (strncmp(name, has_keys ? "k:" : "v:", 2) != 0)
+            continue;
+        json_t *keys = spec_json_parse(name + 2, STEP_VALUES_MAX);
+        size_t at = list_index_find(&index, keys);
+        if (at != SIZE_MAX && (!has_keys || json_object_get(child, SELF) != NULL)) {
+            list_index_add(&removed, keys, at);
+        } else if (at != SIZE_MAX && !visited[at]) { /* a client can spell one name in many ways */
+            visited[at] = true;
+            remove_fields(json_array_get(list, at), child, &single);
+        }
+        json_decref(keys);
     }
-    json_decref(keys);
+    list_index_remove_from(&removed, list);
+    list_index_fini(&removed);
+    list_index_fini(&index);
+    mem_free(visited);
 }
 
 static void remove_fields(json_t *value, json_t *set, const struct spec_schema_field *field)
 {
     const char *name = NULL;
     json_t *child = NULL;
+    if (json_is_array(value))
+        remove_items(value, set, field);
     json_object_foreach(set, name, child)
     {
-        if (strncmp(name, "f:", 2) != 0) {
-            if (strcmp(name, SELF) != 0 && json_is_array(value))
-                remove_item(value, name, child, field);
+        if (strncmp(name, "f:", 2) != 0)
             continue;
-        }
         json_t *member = json_object_get(value, name + 2);
         if (member != NULL && json_object_size(child) > 0)
             remove_fields(member, child, fieldset_member(field, name + 2));
@@ -377,7 +370,7 @@ static void append_step(struct buf *path, const char *name)
         buf_printf(path, plain ? ".%s" : "[\"%s\"]", name + 2);
         return;
     }
-    json_t *keys = json_loads(name + 2, JSON_DECODE_ANY, NULL), *value = NULL;
+    json_t *keys = spec_json_parse(name + 2, STEP_VALUES_MAX), *value = NULL;
     const char *key = NULL;
     bool first = true;
     buf_append_text(path, "[");

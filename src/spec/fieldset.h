@@ -10,6 +10,7 @@
 #include <jansson.h>
 
 #include "base/buf.h"
+#include "list_index.h"
 #include "schema.h"
 
 /* The fields of `after` that are not in `before` or have another value there; `before` NULL: all.
@@ -39,8 +40,8 @@ void fieldset_each(json_t *set, void (*each)(void *context, const char *path), v
 
 /* The index of the item of `list` with the same keys as `item`; SIZE_MAX: none. Looks at `guess`
  * first. */
-size_t fieldset_find_item(const json_t *list, const struct spec_schema_field *field,
-                          const json_t *item, size_t guess);
+size_t fieldset_find_item(struct list_index *index, const json_t *list, const json_t *item,
+                          size_t guess);
 
 /* How clients own and merge a field. */
 enum fieldset_kind {

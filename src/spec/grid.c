@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "check.h"
 #include "condition.h"
 #include "json.h"
@@ -40,8 +41,17 @@ const char *spec_grid_value(const json_t *grid, size_t at, uint32_t index)
 
 struct combination {
     const json_t *grid;
-    uint32_t index;
+    const char *values[SPEC_GRID_PARAMETERS_MAX];
 };
+
+static const char *longest_value(const json_t *parameter)
+{
+    const json_t *values = json_object_get(parameter, "values"), *longest = NULL;
+    for (size_t i = 0; i < json_array_size(values); i++)
+        if (json_string_length(json_array_get(values, i)) >= json_string_length(longest))
+            longest = json_array_get(values, i);
+    return json_text(longest);
+}
 
 static const char *value_of(void *context, const struct reference *reference)
 {
@@ -49,29 +59,40 @@ static const char *value_of(void *context, const struct reference *reference)
     for (size_t i = 0; i < json_array_size(combination->grid); i++) {
         const char *name = spec_json_text(json_array_get(combination->grid, i), "name");
         if (reference->step == NULL && name != NULL && strcmp(name, reference->name) == 0)
-            return spec_grid_value(combination->grid, i, combination->index);
+            return combination->values[i];
     }
     return NULL;
 }
 
-static void put_value(void *context, json_t *text, const struct spec_path *path)
+/* Uses the values of combination `index`, or with `longest` the longest of each parameter. */
+static bool substitute(json_t *template, bool longest, uint32_t index)
 {
-    struct buf expanded = BUF_INIT;
-    (void)path;
-    (void)reference_expand(json_string_value(text), true, value_of, context, &expanded);
-    (void)json_string_set(text, buf_text(&expanded));
-    buf_fini(&expanded);
+    const json_t *annotations = field_at(template, "metadata.annotations");
+    const char *text = spec_json_text(annotations, SPEC_ANNOTATION_GRID);
+    json_t *grid = text != NULL ? spec_json_parse(text, SPEC_GRID_VALUES_MAX) : NULL;
+    struct combination combination = {.grid = grid};
+    for (size_t i = 0; i < json_array_size(grid) && i < SPEC_GRID_PARAMETERS_MAX; i++)
+        combination.values[i] =
+            longest ? longest_value(json_array_get(grid, i)) : spec_grid_value(grid, i, index);
+    bool fits = json_array_size(grid) <= SPEC_GRID_PARAMETERS_MAX &&
+                (grid == NULL || reference_substitute(template, value_of, &combination));
+    json_decref(grid);
+    return fits;
 }
 
 void spec_grid_individualize(json_t *template, uint32_t index)
 {
-    const json_t *annotations = field_at(template, "metadata.annotations");
-    const char *text = spec_json_text(annotations, SPEC_ANNOTATION_GRID);
-    json_t *grid = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    struct combination combination = {.grid = grid, .index = index};
-    if (grid != NULL)
-        reference_each_text(template, SPEC_PATH_ROOT, put_value, &combination);
-    json_decref(grid);
+    (void)substitute(template, false, index); /* validation has called spec_grid_fits */
+}
+
+bool spec_grid_fits(const json_t *template)
+{
+    if (json_object_get(field_at(template, "metadata.annotations"), SPEC_ANNOTATION_GRID) == NULL)
+        return true;
+    json_t *copy = spec_json_made(json_deep_copy(template));
+    bool fits = substitute(copy, true, 0);
+    json_decref(copy);
+    return fits;
 }
 
 /* ---- what they wrote */

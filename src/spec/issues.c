@@ -121,6 +121,14 @@ static bool is_warning(const struct spec_checker *checker, enum spec_reason reas
     return reason == SPEC_REASON_UNKNOWN_FIELD && checker->unknown != SPEC_UNKNOWN_REFUSED;
 }
 
+bool spec_check_is_shown(const struct spec_checker *checker, enum spec_reason reason)
+{
+    if (reason == SPEC_REASON_UNKNOWN_FIELD && checker->unknown == SPEC_UNKNOWN_DROPPED)
+        return false;
+    size_t kept = is_warning(checker, reason) ? checker->warnings_kept : checker->errors_kept;
+    return kept < SPEC_ISSUES_PER_DOCUMENT_MAX;
+}
+
 static bool is_before(const struct spec_issue *a, const struct spec_issue *b)
 {
     return a->position.line != b->position.line ? a->position.line < b->position.line

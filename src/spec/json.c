@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "spec/bounds.h"
 
 /* Any fixed value that is not zero, which would mean "ask the system". */
 #define HASH_SEED 0x5110a1
@@ -86,4 +87,11 @@ bool spec_json_mentions(struct bytes canonical, const char *text, size_t rare_at
         at++;
     }
     return false;
+}
+
+json_t *spec_json_parse(const char *text, size_t values_max)
+{
+    struct error ignored = ERROR_INIT;
+    return spec_parse_bounded((struct bytes){(const uint8_t *)text, strlen(text)}, values_max,
+                              &ignored);
 }

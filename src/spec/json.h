@@ -7,8 +7,8 @@
 #include "base/buf.h"
 
 /* Before the first object of any entry point. jansson would otherwise read a seed from the system,
- * and the core must not. Many keys that collide under a known seed are bounded by
- * spec_limits.keys_max. */
+ * and the core must not. The agent sets a random seed before that, so that users cannot choose keys
+ * that collide. */
 void spec_json_prepare(void);
 
 /* `json` itself, asserted. */
@@ -27,6 +27,8 @@ const char *spec_json_type_name(const json_t *json);
  * which it is searched. Without parsing, for what nearly all objects do not have. */
 bool spec_json_mentions(struct bytes canonical, const char *text, size_t rare_at);
 
+/* Parses JSON that a user put into a string. Returns NULL if it is invalid or too large. */
+json_t *spec_json_parse(const char *text, size_t values_max);
 /* Sorted keys, no blanks; freed with mem_free. */
 char *spec_json_dump(const json_t *json, size_t *ret_size_bytes);
 

@@ -4,6 +4,7 @@
 
 #include "amounts.h"
 #include "base/buf.h"
+#include "base/podrules.h"
 #include "check.h"
 #include "decode.h"
 #include "json.h"
@@ -72,7 +73,7 @@ void spec_limitrange_complete(const json_t *range, const struct spec_kind_info *
     struct buf notes = BUF_INIT;
     for (size_t l = 0; l < 2; l++) {
         json_t *containers = json_object_get(json_object_get(pod, "spec"), lists[l]);
-        for (size_t i = 0; i < json_array_size(containers); i++)
+        for (size_t i = 0; i < json_array_size(containers) && i < POD_CONTAINERS_MAX; i++)
             for (size_t j = 0; j < json_array_size(items); j++)
                 complete_container(json_array_get(items, j), json_array_get(containers, i), &notes);
     }
@@ -111,7 +112,7 @@ void spec_limitrange_keep(json_t *before, const struct spec_kind_info *info, jso
         json_object_get(json_object_get(old, "metadata"), "annotations"), SPEC_ANNOTATION_LIMITS);
     for (size_t l = 0; l < 2 && text != NULL; l++) {
         const json_t *containers = json_object_get(json_object_get(new, "spec"), lists[l]);
-        for (size_t i = 0; i < json_array_size(containers); i++) {
+        for (size_t i = 0; i < json_array_size(containers) && i < POD_CONTAINERS_MAX; i++) {
             json_t *container = json_array_get(containers, i);
             const char *name = spec_json_text(container, "name");
             if (name != NULL)

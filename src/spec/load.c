@@ -3,7 +3,6 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "check.h"
 #include "document.h"
@@ -11,7 +10,9 @@
 #include "names.h"
 #include "outdated.h"
 #include "spec/absent.h"
+#include "spec/bounds.h"
 #include "spec/canonical.h"
+#include "spec/field.h"
 #include "spec/nearest.h"
 
 /* --- which kind --- */
@@ -163,9 +164,12 @@ static void finish(struct spec_checker *checker, const struct spec_kind_info *in
 {
     const json_t *meta = json_object_get(object, "metadata");
     struct spec_object made = {.canonical = NULL};
-    bool named = spec_key_set(&made.key, info->kind, spec_json_text(meta, "namespace"),
-                              spec_json_text(meta, "name"));
-    ASSERT(named);
+    if (!spec_key_set(&made.key, info->kind, spec_json_text(meta, "namespace"),
+                      field_text(meta, "name"))) {
+        spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_ROOT, "metadata"), SPEC_REASON_INVALID,
+                          "does not name an object");
+        return;
+    }
     made.canonical = spec_json_dump(object, &made.size_bytes);
     if (made.size_bytes > SPEC_OBJECT_BYTES_MAX) {
         spec_check_report(checker, SPEC_PATH_ROOT, SPEC_REASON_TOO_LONG,
@@ -208,6 +212,11 @@ static bool check_document(struct spec_checker *checker, json_t *json,
                           spec_json_type_name(json));
         return false;
     }
+    struct error error = ERROR_INIT;
+    if (spec_measure(json, 0, SPEC_LIMITS_DEFAULT.nodes_max, &(size_t){0}, &error) < 0) {
+        spec_check_report(checker, SPEC_PATH_ROOT, SPEC_REASON_DOCUMENT, "%s", error.message);
+        return false;
+    }
     const struct spec_kind_info *info = kind_of(checker, json);
     if (info == NULL)
         return false;
@@ -242,6 +251,18 @@ int spec_load_json_as(json_t *json, const char *namespace_default, enum spec_unk
         return -1;
     *ret_object = object;
     return 0;
+}
+
+void spec_check_derived(struct spec_checker *checker, json_t *json, struct spec_issues *ret_issues)
+{
+    struct spec_checker derived;
+    struct spec_object object;
+    *ret_issues = (struct spec_issues){.items = NULL};
+    spec_checker_init(&derived, NULL, NULL, 0, ret_issues);
+    derived.process_bytes = checker->process_bytes;
+    if (check_document(&derived, json, SPEC_NAMESPACE_DEFAULT, &object))
+        spec_object_fini(&object);
+    checker->process_bytes = derived.process_bytes;
 }
 
 char *spec_dump_made(const json_t *json, size_t *ret_size_bytes)

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "fieldset.h"
 #include "json.h"
+#include "spec/bounds.h"
 #include "spec/field.h"
 #include "spec/patch.h"
 
@@ -12,7 +13,8 @@
 #define UPDATE              "Update"
 #define BEFORE_FIRST_APPLY  "before-first-apply"
 #define ANCIENT_CHANGES     "ancient-changes"
-#define UPDATE_MANAGERS_MAX 10 /* Kubernetes' limit; older ones are joined */
+#define UPDATE_MANAGERS_MAX 10   /* Kubernetes' limit; older ones are joined */
+#define GIVEN_ENTRIES_MAX   1000 /* a longer list from a client is ignored, like an invalid one */
 #define MANAGER_KUBECTL     "kubectl"
 #define LAST_APPLIED        "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -57,10 +59,13 @@ static json_t *fields_of(json_t *before, json_t *document, const struct spec_kin
     return set;
 }
 
-/* What was in `before` and is not in `after`. */
+/* What was in `before` and is not in `after`. Only fields that differ can be gone. */
 static json_t *fields_gone(json_t *before, json_t *after, const struct spec_kind_info *kind)
 {
-    json_t *gone = fields_of(NULL, before, kind), *there = fields_of(NULL, after, kind);
+    json_t *gone = fields_of(after, before, kind);
+    if (json_object_size(gone) == 0)
+        return gone;
+    json_t *there = fields_of(NULL, after, kind);
     fieldset_subtract(gone, there);
     json_decref(there);
     return gone;
@@ -228,7 +233,7 @@ static json_t *last_applied_fields(json_t *live, const struct spec_kind_info *ki
         json_string_value(json_object_get(field_at(live, "metadata.annotations"), LAST_APPLIED));
     if (text == NULL || strcmp(writer->manager, MANAGER_KUBECTL) != 0)
         return set;
-    json_t *config = json_loads(text, 0, NULL);
+    json_t *config = spec_json_parse(text, SPEC_OBJECT_VALUES_MAX);
     if (config != NULL && spec_load_json(config, NULL, &object, &issues) == 0) {
         json_t *applied = json_loadb(object.canonical, object.size_bytes, 0, NULL);
         json_t *changed = fields_of(applied, live, kind);
@@ -265,7 +270,7 @@ static void take_fields(json_t *entries, const struct spec_writer *writer, json_
         json_t *entry = json_array_get(entries, i);
         if (is_own(entry, writer))
             continue;
-        json_t *common = fieldset_common(taken, set_of(entry));
+        json_t *common = fieldset_common(set_of(entry), taken);
         if (allowed != NULL)
             fieldset_subtract(common, allowed);
         conflicts->entry = entry;
@@ -346,7 +351,8 @@ json_t *spec_update_managed(json_t *live, json_t *after, const json_t *given,
                             const struct spec_kind_info *kind, const struct spec_writer *writer)
 {
     spec_json_prepare();
-    json_t *entries = entries_copy(json_array_size(given) > 0 ? given : entries_of(live));
+    bool is_given = json_array_size(given) > 0 && json_array_size(given) <= GIVEN_ENTRIES_MAX;
+    json_t *entries = entries_copy(is_given ? given : entries_of(live));
     json_t *changed = fields_of(live, after, kind), *gone = fields_gone(live, after, kind);
     for (size_t i = 0; i < json_array_size(entries); i++) {
         fieldset_subtract(set_of(json_array_get(entries, i)), gone);

@@ -382,3 +382,35 @@ const char *spec_format_expected(enum spec_format format)
     ASSERT((unsigned)format < SPEC_FORMATS_COUNT);
     return expected[format];
 }
+
+const char *spec_format_name(enum spec_format format)
+{
+    static const char *const names[SPEC_FORMATS_COUNT] = {
+        [SPEC_FORMAT_ANY] = "any",
+        [SPEC_FORMAT_LABEL_NAME] = "label-name",
+        [SPEC_FORMAT_SUBDOMAIN] = "subdomain",
+        [SPEC_FORMAT_DNS_NAME] = "dns-name",
+        [SPEC_FORMAT_QUALIFIED] = "qualified",
+        [SPEC_FORMAT_ANNOTATION] = "annotation",
+        [SPEC_FORMAT_LABEL_VALUE] = "label-value",
+        [SPEC_FORMAT_PORT_NAME] = "port-name",
+        [SPEC_FORMAT_ENV_NAME] = "env-name",
+        [SPEC_FORMAT_IMAGE] = "image",
+        [SPEC_FORMAT_PATH] = "path",
+        [SPEC_FORMAT_MOUNT_PATH] = "mount-path",
+        [SPEC_FORMAT_IP] = "ip",
+        [SPEC_FORMAT_HEADER_NAME] = "header-name",
+        [SPEC_FORMAT_HEADER_VALUE] = "header-value",
+        [SPEC_FORMAT_CAPABILITY] = "capability",
+        [SPEC_FORMAT_RESOURCE] = "resource",
+        [SPEC_FORMAT_AMOUNT] = "amount",
+        [SPEC_FORMAT_PERCENT] = "percent",
+        [SPEC_FORMAT_PORT] = "port",
+        [SPEC_FORMAT_CONFIG_KEY] = "config-key",
+        [SPEC_FORMAT_BASE64] = "base64",
+        [SPEC_FORMAT_FILE_PATH] = "file-path",
+        [SPEC_FORMAT_PATH_SEGMENT] = "path-segment",
+    };
+    ASSERT((unsigned)format < SPEC_FORMATS_COUNT);
+    return names[format];
+}

@@ -11,14 +11,16 @@ static void merge_fields(json_t *object, json_t *config, const struct spec_schem
 
 static void merge_texts(json_t *list, const json_t *config)
 {
+    struct list_index index;
+    list_index_init(&index, list, NULL, LIST_KEYS_ALL);
     for (size_t i = 0; i < json_array_size(config); i++) {
         json_t *text = json_array_get(config, i);
-        bool there = false;
-        for (size_t k = 0; k < json_array_size(list) && !there; k++)
-            there = json_equal(json_array_get(list, k), text);
-        if (!there)
-            spec_json_push(list, json_incref(text));
+        if (list_index_find(&index, text) != SIZE_MAX)
+            continue;
+        list_index_add(&index, text, json_array_size(list));
+        spec_json_push(list, json_incref(text));
     }
+    list_index_fini(&index);
 }
 
 /* Items that `config` names come in its order, on the places that they have; new ones at the end.
@@ -29,9 +31,11 @@ static void merge_items(json_t *list, const json_t *config, const struct spec_sc
     size_t count = json_array_size(config), places_max = json_array_size(list) + count, next = 0;
     bool *taken = MEM_NEW_ARRAY(bool, places_max);
     json_t *merged = spec_json_made(json_array());
+    struct list_index index;
+    list_index_init(&index, list, field, LIST_KEYS_ALL);
     for (size_t i = 0; i < count; i++) {
         json_t *item = json_array_get(config, i);
-        size_t at = fieldset_find_item(list, field, item, i);
+        size_t at = fieldset_find_item(&index, list, item, i);
         if (at == SIZE_MAX || taken[at]) {
             at = json_array_size(list);
             spec_json_push(list, spec_json_made(json_object()));
@@ -43,6 +47,7 @@ static void merge_items(json_t *list, const json_t *config, const struct spec_sc
     for (size_t i = 0; i < json_array_size(list); i++)
         if (taken[i])
             (void)json_array_set(list, i, json_array_get(merged, next++));
+    list_index_fini(&index);
     json_decref(merged);
     mem_free(taken);
 }

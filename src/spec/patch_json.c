@@ -5,11 +5,17 @@
 #include "base/buf.h"
 #include "base/memory.h"
 #include "json.h"
+#include "spec/bounds.h"
 #include "spec/patch.h"
+
+/* Values that one patch may add, copy or move. Each is visited to limit the depth of the result. */
+#define VALUES_MAX (2 * SPEC_REQUEST_VALUES_MAX)
+/* Shifting this many list items costs about as much as visiting one value. */
+#define SHIFTS_PER_VALUE 256
 
 struct patching {
     json_t **document;
-    size_t copied_bytes;
+    size_t copied_bytes, values_count;
     struct error *error;
 };
 
@@ -89,9 +95,22 @@ static json_t *find(struct patching *patching, const char *pointer)
     return found;
 }
 
+/* Counts the values, and fails if they would be nested too deeply at `pointer`. */
+static int measure(struct patching *patching, const char *pointer, const json_t *value)
+{
+    size_t depth = 0;
+    for (; *pointer != '\0'; pointer++)
+        depth += *pointer == '/';
+    return spec_measure(value, depth, VALUES_MAX, &patching->values_count, patching->error);
+}
+
 /* Takes `value`. */
 static int put(struct patching *patching, const char *pointer, json_t *value, bool replace)
 {
+    if (measure(patching, pointer, value) < 0) {
+        json_decref(value);
+        return -1;
+    }
     if (pointer[0] == '\0') {
         json_decref(*patching->document);
         *patching->document = value;
@@ -109,6 +128,8 @@ static int put(struct patching *patching, const char *pointer, json_t *value, bo
         result = 0;
     } else if (parent != NULL) {
         size_t index = index_of(parent, buf_text(&part), !replace);
+        if (!replace && index != SIZE_MAX)
+            patching->values_count += (json_array_size(parent) - index) / SHIFTS_PER_VALUE;
         if (index == SIZE_MAX)
             (void)error_set(patching->error, ERROR_INVALID, "%.200s is no place in the list",
                             pointer);
@@ -224,5 +245,7 @@ int spec_patch_json(json_t **document, const json_t *patch, struct error *error)
     for (size_t i = 0; i < json_array_size(patch); i++)
         if (apply(&patching, json_array_get(patch, i)) < 0)
             return error_prefix(error, "operation %zu", i);
+    if (!json_is_object(*document))
+        return error_set(error, ERROR_INVALID, "the result is not an object");
     return 0;
 }

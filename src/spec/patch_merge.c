@@ -1,9 +1,12 @@
 /* Merge patch (RFC 7386) and Kubernetes' strategic merge patch, which is the same but for lists
  * with a merge key and for keys that begin with '$'. */
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "json.h"
+#include "list_index.h"
 #include "spec/field.h"
 #include "spec/patch.h"
 
@@ -12,12 +15,17 @@
 #define DELETE_PREFIX "$deleteFromPrimitiveList/"
 #define ORDER_PREFIX  "$setElementOrder/"
 
+/* Limits the time spent on lists (list_index.work_bytes). A patch that names one container many
+ * times would merge its long lists each time. Replacing 10,000 variables takes half of this. */
+#define WORK_BYTES_MAX ((size_t)8 << 20)
+
 struct merging {
     bool strategic;
+    size_t work_bytes;
     struct error *error;
 };
 
-static int merge_object(const struct merging *merging, json_t *object, json_t *patch,
+static int merge_object(struct merging *merging, json_t *object, json_t *patch,
                         const struct spec_schema_object *schema);
 
 static bool has_prefix(const char *text, const char *prefix)
@@ -25,108 +33,143 @@ static bool has_prefix(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
+/* Frees the index and charges its work to the patch. */
+static int charge(struct merging *merging, struct list_index *index)
+{
+    merging->work_bytes += index->work_bytes;
+    list_index_fini(index);
+    if (merging->work_bytes > WORK_BYTES_MAX)
+        return error_set(merging->error, ERROR_LIMIT,
+                         "it merges too many list items; split it, or replace the object");
+    return 0;
+}
+
 /* ---- lists */
 
-/* The index of the item with the same merge key, or of the same text in a set (no key, or "");
- * SIZE_MAX: none. */
-static size_t find_item(const json_t *list, const char *merge_key, const json_t *item)
+static bool has_directive(const json_t *item, const char *directive)
 {
-    const bool whole = merge_key == NULL || merge_key[0] == '\0';
-    const json_t *wanted = whole ? item : json_object_get(item, merge_key);
-    for (size_t i = 0; i < json_array_size(list) && wanted != NULL; i++) {
-        const json_t *member = json_array_get(list, i);
-        const json_t *value = whole ? member : json_object_get(member, merge_key);
-        if (value != NULL && json_equal(value, wanted))
-            return i;
+    return strcmp(field_text(item, DIRECTIVE), directive) == 0;
+}
+
+static int merge_item(struct merging *merging, json_t *list, struct list_index *index, json_t *item,
+                      const struct spec_schema_field *field)
+{
+    size_t at = list_index_find(index, item);
+    if (at == SIZE_MAX) {
+        at = json_array_size(list);
+        list_index_add(index, item, at);
+        spec_json_push(list, spec_json_made(json_object()));
     }
-    return SIZE_MAX;
+    return merge_object(merging, json_array_get(list, at), item, field->object);
 }
 
-static int merge_item(const struct merging *merging, json_t *list, json_t *item,
-                      const struct spec_schema_field *field)
+/* Deletions come first, as in Kubernetes. {$patch: replace} as an item deletes all. */
+static int delete_named(struct merging *merging, json_t *list, const json_t *patch,
+                        const struct spec_schema_field *field)
 {
-    const char *directive = field_text(item, DIRECTIVE);
-    if (json_object_get(item, field->merge_key) == NULL)
-        return error_set(merging->error, ERROR_INVALID, "an item of %s has no %s, which names it",
-                         field->name, field->merge_key);
-    size_t index = find_item(list, field->merge_key, item);
-    if (strcmp(directive, "delete") == 0)
-        return index != SIZE_MAX ? json_array_remove(list, index) : 0;
-    if (index != SIZE_MAX && strcmp(directive, "replace") != 0)
-        return merge_object(merging, json_array_get(list, index), item, field->object);
-    json_t *made = spec_json_made(json_object());
-    int result = merge_object(merging, made, item, field->object);
-    if (index != SIZE_MAX)
-        return json_array_set_new(list, index, made) | result;
-    spec_json_push(list, made);
-    return result;
-}
-
-static int merge_list(const struct merging *merging, json_t *list, json_t *patch,
-                      const struct spec_schema_field *field)
-{
-    for (size_t i = 0; i < json_array_size(patch); i++) {
+    struct list_index deleted;
+    int result = 0;
+    list_index_init(&deleted, NULL, field, LIST_KEYS_FIRST);
+    for (size_t i = 0; i < json_array_size(patch) && result == 0; i++) {
         const json_t *item = json_array_get(patch, i);
-        bool alone =
-            json_object_size(item) == 1 && strcmp(field_text(item, DIRECTIVE), "replace") == 0;
-        if (alone) /* {$patch: replace} as an item: the others are the whole list */
+        bool alone = json_object_size(item) == 1 && json_object_get(item, DIRECTIVE) != NULL;
+        if (alone && has_directive(item, "replace"))
             (void)json_array_clear(list);
+        else if (!alone && json_object_get(item, field->merge_key) == NULL)
+            result =
+                error_set(merging->error, ERROR_INVALID, "an item of %s has no %s, which names it",
+                          field->name, field->merge_key);
+        else if (!alone && has_directive(item, "delete"))
+            list_index_add(&deleted, item, i);
     }
-    for (size_t i = 0; i < json_array_size(patch); i++) {
+    list_index_remove_from(&deleted, list);
+    return charge(merging, &deleted) | result;
+}
+
+static int merge_list(struct merging *merging, json_t *list, json_t *patch,
+                      const struct spec_schema_field *field)
+{
+    struct list_index index;
+    /* A patch may delete every item and add as many. */
+    if (json_array_size(patch) > 2 * (size_t)spec_schema_items_max(field) + 1)
+        return error_set(merging->error, ERROR_LIMIT, "%s has at most %u items, not %zu",
+                         field->name, spec_schema_items_max(field), json_array_size(patch));
+    if (field->object != NULL && delete_named(merging, list, patch, field) < 0)
+        return -1;
+    int result = 0;
+    list_index_init(&index, list, field, LIST_KEYS_FIRST);
+    for (size_t i = 0; i < json_array_size(patch) && result == 0; i++) {
         json_t *item = json_array_get(patch, i);
-        if (json_object_size(item) == 1 && json_object_get(item, DIRECTIVE) != NULL)
-            continue;
-        if (merge_item(merging, list, item, field) < 0)
-            return -1;
+        if (field->object == NULL && list_index_find(&index, item) == SIZE_MAX) {
+            list_index_add(&index, item, json_array_size(list));
+            spec_json_push(list, json_incref(item));
+        } else if (field->object != NULL && json_object_get(item, field->merge_key) != NULL &&
+                   !has_directive(item, "delete")) {
+            result = merge_item(merging, list, &index, item, field);
+        }
     }
-    return 0;
+    return charge(merging, &index) | result;
+}
+
+/* An item sorts by its own position, or after it has moved by that of the item it follows. */
+struct rank {
+    size_t position, moved_count;
+    json_t *item;
+};
+
+static int compare_ranks(const void *a, const void *b)
+{
+    const struct rank *x = a, *y = b;
+    if (x->position != y->position)
+        return x->position < y->position ? -1 : 1;
+    return (x->moved_count > y->moved_count) - (x->moved_count < y->moved_count);
 }
 
 /* Items that `order` names come in its order; the others keep their place behind the item that they
  * followed. */
-static void sort_list(json_t *list, const json_t *order, const char *merge_key)
+static int sort_list(struct merging *merging, json_t *list, const json_t *order,
+                     const struct spec_schema_field *field)
 {
-    size_t next = 0;
+    struct list_index index;
+    size_t count = json_array_size(list), next = 0;
+    struct rank *ranks = MEM_NEW_ARRAY(struct rank, count + 1);
+    list_index_init(&index, list, field, LIST_KEYS_FIRST);
+    for (size_t i = 0; i < count; i++)
+        ranks[i] = (struct rank){.position = i, .item = json_incref(json_array_get(list, i))};
     for (size_t i = 0; i < json_array_size(order); i++) {
-        const json_t *wanted = json_array_get(order, i);
-        size_t at = find_item(list, merge_key, wanted);
-        if (at == SIZE_MAX)
-            continue;
-        if (at < next) { /* it stands before one that it has to follow */
-            json_t *item = json_incref(json_array_get(list, at));
-            (void)json_array_remove(list, at);
-            (void)json_array_insert_new(list, next - 1, item);
-        } else {
+        size_t at = list_index_find(&index, json_array_get(order, i));
+        if (at < next) /* it stands before one that it has to follow */
+            ranks[at] = (struct rank){next - 1, i + 1, ranks[at].item};
+        else if (at != SIZE_MAX)
             next = at + 1;
-        }
     }
+    qsort(ranks, count, sizeof(*ranks), compare_ranks);
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_set_new(list, i, ranks[i].item);
+    mem_free(ranks);
+    return charge(merging, &index);
 }
 
 /* ---- directives of a map */
 
 static void retain_keys(json_t *object, const json_t *keys)
 {
-    const char *key = NULL;
-    json_t *value = NULL;
-    void *next = NULL;
-    json_object_foreach_safe(object, next, key, value)
-    {
-        bool kept = false;
-        for (size_t i = 0; i < json_array_size(keys) && !kept; i++) {
-            const char *name = json_string_value(json_array_get(keys, i));
-            kept = name != NULL && strcmp(name, key) == 0;
-        }
-        if (!kept)
-            (void)json_object_del(object, key);
+    json_t *kept = spec_json_made(json_object());
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const char *key = json_text(json_array_get(keys, i));
+        (void)json_object_set(kept, key, json_object_get(object, key));
     }
+    (void)json_object_clear(object);
+    (void)json_object_update(object, kept);
+    json_decref(kept);
 }
 
-static void delete_items(json_t *list, const json_t *items)
+static int delete_items(struct merging *merging, json_t *list, const json_t *items)
 {
-    for (size_t i = 0; i < json_array_size(items); i++)
-        for (size_t k = json_array_size(list); k-- > 0;)
-            if (json_equal(json_array_get(list, k), json_array_get(items, i)))
-                (void)json_array_remove(list, k);
+    struct list_index deleted;
+    list_index_init(&deleted, items, NULL, LIST_KEYS_FIRST);
+    list_index_remove_from(&deleted, list);
+    return charge(merging, &deleted);
 }
 
 static const struct spec_schema_field *field_of(const struct spec_schema_object *schema,
@@ -136,7 +179,8 @@ static const struct spec_schema_field *field_of(const struct spec_schema_object 
 }
 
 /* After everything else: $setElementOrder sorts what is there now. */
-static void apply_orders(json_t *object, json_t *patch, const struct spec_schema_object *schema)
+static int apply_orders(struct merging *merging, json_t *object, json_t *patch,
+                        const struct spec_schema_object *schema)
 {
     const char *key = NULL;
     json_t *value = NULL;
@@ -147,15 +191,16 @@ static void apply_orders(json_t *object, json_t *patch, const struct spec_schema
         const char *name = key + strlen(ORDER_PREFIX);
         const struct spec_schema_field *field = field_of(schema, name);
         json_t *list = json_object_get(object, name);
-        if (json_is_array(list))
-            sort_list(list, value, field != NULL ? field->merge_key : NULL);
+        if (json_is_array(list) && sort_list(merging, list, value, field) < 0)
+            return -1;
     }
+    return 0;
 }
 
 /* ---- maps */
 
-static int merge_value(const struct merging *merging, json_t *object, const char *key,
-                       json_t *value, const struct spec_schema_field *field)
+static int merge_value(struct merging *merging, json_t *object, const char *key, json_t *value,
+                       const struct spec_schema_field *field)
 {
     json_t *current = json_object_get(object, key);
     bool merges = merging->strategic && field != NULL && field->merge_key != NULL;
@@ -175,18 +220,13 @@ static int merge_value(const struct merging *merging, json_t *object, const char
             current = spec_json_made(json_array());
             spec_json_put(object, key, current);
         }
-        if (field->object != NULL)
-            return merge_list(merging, current, value, field);
-        for (size_t i = 0; i < json_array_size(value); i++)
-            if (find_item(current, NULL, json_array_get(value, i)) == SIZE_MAX)
-                spec_json_push(current, json_incref(json_array_get(value, i)));
-        return 0;
+        return merge_list(merging, current, value, field);
     }
     spec_json_put(object, key, spec_json_made(json_deep_copy(value)));
     return 0;
 }
 
-static int merge_object(const struct merging *merging, json_t *object, json_t *patch,
+static int merge_object(struct merging *merging, json_t *object, json_t *patch,
                         const struct spec_schema_object *schema)
 {
     const char *key = NULL;
@@ -205,20 +245,19 @@ static int merge_object(const struct merging *merging, json_t *object, json_t *p
     json_object_foreach(patch, key, value)
     {
         bool directs = merging->strategic && key[0] == '$';
-        if (directs && has_prefix(key, DELETE_PREFIX))
-            delete_items(json_object_get(object, key + strlen(DELETE_PREFIX)), value);
-        else if (!directs && merge_value(merging, object, key, value, field_of(schema, key)) < 0)
+        if (directs && has_prefix(key, DELETE_PREFIX) &&
+            delete_items(merging, json_object_get(object, key + strlen(DELETE_PREFIX)), value) < 0)
+            return -1;
+        if (!directs && merge_value(merging, object, key, value, field_of(schema, key)) < 0)
             return -1;
     }
-    if (merging->strategic)
-        apply_orders(object, patch, schema);
-    return 0;
+    return merging->strategic ? apply_orders(merging, object, patch, schema) : 0;
 }
 
 static int merge(json_t *document, json_t *patch, const struct spec_schema_object *schema,
                  bool strategic, struct error *error)
 {
-    const struct merging merging = {.strategic = strategic, .error = error};
+    struct merging merging = {.strategic = strategic, .error = error};
     spec_json_prepare();
     if (!json_is_object(patch))
         return error_set(error, ERROR_INVALID, "a merge patch is a map of fields");

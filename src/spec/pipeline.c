@@ -35,6 +35,8 @@ static int fill_parameters(const json_t *pipeline, json_t *spec, struct error *e
 {
     const json_t *known = field_at(pipeline, "spec.parameters");
     json_t *given = json_object_get(spec, "parameters");
+    if (json_array_size(given) > SPEC_PARAMETERS_MAX)
+        return 0; /* validation rejects the list */
     json_t *all = json_array();
     int result = 0;
     for (size_t i = 0; i < json_array_size(given) && result == 0; i++) {
@@ -131,13 +133,22 @@ static const char *value_of(void *context, const struct reference *reference)
     return value;
 }
 
+static int fail_growth(struct error *error)
+{
+    return error_set(error, ERROR_LIMIT,
+                     "parameters and outputs add more than %zu bytes; pass large data as `files`",
+                     REFERENCE_GROWTH_BYTES_MAX);
+}
+
 int spec_pipeline_wants(const json_t *run, const json_t *step, const json_t *outputs,
                         bool *ret_wanted, struct error *error)
 {
     const char *when = spec_json_text(step, "when");
     struct values values = {.run = run, .outputs = outputs, .error = error};
     struct condition condition;
-    struct buf left = BUF_INIT, right = BUF_INIT;
+    struct buf left, right;
+    buf_init(&left, REFERENCE_GROWTH_BYTES_MAX);
+    buf_init(&right, REFERENCE_GROWTH_BYTES_MAX);
     *ret_wanted = true;
     if (when == NULL)
         return 0;
@@ -145,7 +156,7 @@ int spec_pipeline_wants(const json_t *run, const json_t *step, const json_t *out
     if (result == 0 &&
         (!reference_expand(buf_text(&condition.left), false, value_of, &values, &left) ||
          !reference_expand(buf_text(&condition.right), false, value_of, &values, &right)))
-        result = -1;
+        result = left.overflowed || right.overflowed ? fail_growth(error) : -1;
     if (result == 0)
         result =
             condition_holds(condition.sign, buf_text(&left), buf_text(&right), ret_wanted, error);
@@ -156,17 +167,6 @@ int spec_pipeline_wants(const json_t *run, const json_t *step, const json_t *out
 }
 
 /* ---- the Job of a step */
-
-static void put_value(void *context, json_t *text, const struct spec_path *path)
-{
-    struct values *values = context;
-    struct buf expanded = BUF_INIT;
-    (void)path;
-    if (values->error->code == ERROR_NONE &&
-        reference_expand(json_string_value(text), true, value_of, values, &expanded))
-        (void)json_string_set(text, buf_text(&expanded));
-    buf_fini(&expanded);
-}
 
 /* Unless the container has one of its own. */
 static void add_variable(json_t *container, const char *name, const char *value)
@@ -294,8 +294,8 @@ json_t *spec_pipeline_job(const json_t *run, const json_t *step, const json_t *o
     json_t *grid = json_object_get(step, "grid");
     struct values values = {.run = run, .outputs = outputs, .grid = grid, .error = &missing};
     json_t *template = template_of(run_name, step);
-    if (outputs != NULL)
-        reference_each_text(template, SPEC_PATH_ROOT, put_value, &values);
+    if (outputs != NULL && !reference_substitute(template, value_of, &values))
+        (void)fail_growth(&missing);
     put_files(&values, step, template);
     if (missing.code != ERROR_NONE) {
         *error = missing;

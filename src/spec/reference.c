@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "check.h"
 
@@ -26,15 +27,16 @@ static const char *find_end(const char *text)
 /* Between "$(" and `end`. False: neither form. */
 static bool parse(const char *text, const char *end, struct reference *ret_reference)
 {
-    const char *output = NULL;
     if (begins(text, PARAMETER)) {
         text += strlen(PARAMETER);
         *ret_reference = (struct reference){.name = mem_strndup(text, (size_t)(end - text))};
         return true;
     }
     text += strlen(STEP);
-    output = strstr(text, OUTPUT);
-    if (output == NULL || output > end)
+    const char *output = text;
+    while (output < end && !begins(output, OUTPUT))
+        output++;
+    if (output == end)
         return false;
     const char *name = output + strlen(OUTPUT);
     *ret_reference = (struct reference){.step = mem_strndup(text, (size_t)(output - text)),
@@ -44,10 +46,12 @@ static bool parse(const char *text, const char *end, struct reference *ret_refer
 
 static void append_value(const char *value, bool in_pod, struct buf *expanded)
 {
-    for (; *value != '\0'; value++) {
-        if (*value == '$' && in_pod)
-            buf_append_byte(expanded, '$');
-        buf_append_byte(expanded, (uint8_t)*value);
+    while (*value != '\0' && !expanded->overflowed) {
+        size_t plain = strcspn(value, "$"), dollars = strspn(value + plain, "$");
+        buf_append(expanded, value, plain + dollars);
+        if (in_pod)
+            buf_append(expanded, value + plain, dollars);
+        value += plain + dollars;
     }
 }
 
@@ -70,14 +74,15 @@ static bool expand_one(const char *text, const char *end, bool in_pod, reference
 bool reference_expand(const char *text, bool in_pod, reference_lookup *lookup, void *context,
                       struct buf *expanded)
 {
+    const char *last_end = strrchr(text, ')'); /* searching for each "$(" would be quadratic */
     bool complete = true;
-    while (*text != '\0') {
+    while (*text != '\0' && !expanded->overflowed) {
         size_t plain = strcspn(text, "$");
         buf_append(expanded, text, plain);
         text += plain;
         if (*text == '\0')
             break;
-        const char *end = find_end(text);
+        const char *end = last_end != NULL && last_end > text ? find_end(text) : NULL;
         size_t taken = text[1] == '$' ? 2 : 1;
         if (end != NULL)
             complete = expand_one(text, end, in_pod, lookup, context, expanded) && complete;
@@ -85,7 +90,7 @@ bool reference_expand(const char *text, bool in_pod, reference_lookup *lookup, v
             buf_append(expanded, text, taken);
         text = end != NULL ? end + 1 : text + taken;
     }
-    return complete;
+    return complete && !expanded->overflowed;
 }
 
 bool reference_is_in(const char *text)
@@ -129,4 +134,37 @@ void reference_each_text(const json_t *template, const struct spec_path *path,
         for (size_t i = 0; i < json_array_size(list); i++)
             visit_container(json_array_get(list, i), SPEC_PATH_INDEX(at, i), visit, context);
     }
+}
+
+struct substitution {
+    reference_lookup *lookup;
+    void *context;
+    size_t growth_bytes;
+    bool overflowed;
+};
+
+static void substitute(void *context, json_t *text, const struct spec_path *path)
+{
+    struct substitution *substitution = context;
+    size_t size_bytes = json_string_length(text);
+    struct buf expanded;
+    (void)path;
+    if (substitution->overflowed || !reference_is_in(json_text(text)))
+        return;
+    buf_init(&expanded, size_bytes + REFERENCE_GROWTH_BYTES_MAX - substitution->growth_bytes);
+    (void)reference_expand(json_text(text), true, substitution->lookup, substitution->context,
+                           &expanded);
+    substitution->overflowed = expanded.overflowed;
+    if (!expanded.overflowed)
+        (void)json_string_set(text, buf_text(&expanded));
+    if (expanded.size_bytes > size_bytes)
+        substitution->growth_bytes += expanded.size_bytes - size_bytes;
+    buf_fini(&expanded);
+}
+
+bool reference_substitute(json_t *template, reference_lookup *lookup, void *context)
+{
+    struct substitution substitution = {.lookup = lookup, .context = context};
+    reference_each_text(template, SPEC_PATH_ROOT, substitute, &substitution);
+    return !substitution.overflowed;
 }

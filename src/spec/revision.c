@@ -83,14 +83,20 @@ bool spec_is_revision(const char *key, struct bytes canonical)
            workload->revisions == spec_key_kind(key);
 }
 
+/* Users can write any number. The next revision is one more, which must not overflow. */
+static long clamp_revision(long number)
+{
+    return number < 0 ? 0 : number > INT32_MAX ? INT32_MAX : number;
+}
+
 long spec_revision_of(const json_t *object)
 {
     const json_t *metadata = json_object_get(object, "metadata");
     const char *text =
         spec_json_text(json_object_get(metadata, "annotations"), SPEC_ANNOTATION_REVISION);
     if (json_is_integer(json_object_get(object, "revision")))
-        return (long)json_integer_value(json_object_get(object, "revision"));
-    return text != NULL ? strtol(text, NULL, 10) : 0;
+        return clamp_revision((long)json_integer_value(json_object_get(object, "revision")));
+    return text != NULL ? clamp_revision(strtol(text, NULL, 10)) : 0;
 }
 
 long spec_revision_of_body(struct bytes canonical)
@@ -102,7 +108,7 @@ long spec_revision_of_body(struct bytes canonical)
         slice_text(slice_annotation(canonical, SPEC_ANNOTATION_REVISION), text, sizeof(text)))
         number = strtol(text, NULL, 10);
     json_decref(field);
-    return number;
+    return clamp_revision(number);
 }
 
 json_t *spec_revision_template(const json_t *object)

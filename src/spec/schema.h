@@ -102,12 +102,21 @@ void spec_check_security(struct spec_checker *checker, json_t *object,
                          const struct spec_path *path);
 void spec_check_seccomp(struct spec_checker *checker, json_t *object, const struct spec_path *path);
 
+/* check_annotations.c: validates the annotations and labels under shoal.dev/ in `metadata`. */
+void spec_check_annotations(struct spec_checker *checker, const json_t *metadata,
+                            const struct spec_path *path);
+
 /* check_meta.c */
 void spec_check_object_meta(struct spec_checker *checker, json_t *object,
                             const struct spec_path *path);
 void spec_check_meta(struct spec_checker *checker, json_t *object, const struct spec_path *path);
 void spec_check_selector_expression(struct spec_checker *checker, json_t *object,
                                     const struct spec_path *path);
+
+/* Keys of a ConfigMap or Secret; as many as one map in a manifest may have. */
+#define SPEC_DATA_KEYS_MAX 4096
+/* All annotations of one object together: Kubernetes' TotalAnnotationSizeLimitB. */
+#define SPEC_ANNOTATIONS_BYTES_MAX ((size_t)256 << 10)
 
 #define SPEC_COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -12,7 +12,8 @@ static const struct spec_schema_field exec_action[] = {
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .items_max = POD_ARGUMENTS_MAX,
-     .required = true},
+     .required = true,
+     .bytes_max = POD_ARGUMENT_BYTES_MAX},
 };
 
 static const struct spec_schema_object schema_exec = {"ExecAction", exec_action,

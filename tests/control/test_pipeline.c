@@ -11,6 +11,7 @@
 #include "tasks.h"
 
 #define KEY    "pipelineruns.shoal.dev/default/r"
+#define DIGEST "sha256:1111111111111111111111111111111111111111111111111111111111111111"
 #define JOBS   "jobs.batch/default/"
 #define SECOND 1000
 
@@ -320,7 +321,7 @@ START_TEST(what_has_failed_or_is_gone_is_not_reused)
     end_step("train", "BackoffLimitExceeded", "");
     apply_reusing(OTHER, "", "a");
     expect_jobs("r-train s-train ");
-    peers_end_job(JOBS "s-train", "Complete", "model=m\nfiles=sha256:1\n");
+    peers_end_job(JOBS "s-train", "Complete", "model=m\nfiles=" DIGEST "\n");
     peers_pass(SECOND);
     peers_delete(KEY);
     peers_pass(SECOND);
@@ -334,8 +335,8 @@ START_TEST(files_are_handed_on_by_digest)
     apply(STEP("make", "", "a") "," STEP("use", "after: [make], files: [make],", "b"));
     expect_in("r-make", "{\\\"to\\\":\\\"make\\\"}");
     expect_in("r-make", "{\"name\":\"SHOAL_FILES\",\"value\":\"/files/make\"}");
-    end_step("make", "Complete", "files=sha256:1\nfiles=sha256:2\n");
-    expect_in("r-use", "{\\\"from\\\":{\\\"make\\\":\\\"sha256:1\\\"}}");
+    end_step("make", "Complete", "files=" DIGEST "\nfiles=sha256:2\n");
+    expect_in("r-use", "{\\\"from\\\":{\\\"make\\\":\\\"" DIGEST "\\\"}}");
 }
 END_TEST
 
@@ -355,14 +356,14 @@ START_TEST(files_go_with_the_last_run_that_has_them)
     static const char body[] = "{\"image\":\"i\",\"metadata\":{\"namespace\":\"default\"}}";
     char name[SPEC_FILES_IMAGE_BYTES_MAX], key[SPEC_KEY_TEXT_BYTES_MAX];
     struct spec_key parts;
-    spec_files_image("default", "sha256:1", name);
+    spec_files_image("default", DIGEST, name);
     spec_loaded_image_key(name, &parts);
     (void)spec_key_format(&parts, key);
     (void)peers_write(&peers[0],
                       &(struct control_write){
                           .key = key, .body = {(const uint8_t *)body, strlen(body)}, .uid = {9}});
     apply_reusing(KEY, "", "a");
-    end_step("train", "Complete", "model=m\nfiles=sha256:1\n");
+    end_step("train", "Complete", "model=m\nfiles=" DIGEST "\n");
     apply_reusing(OTHER, "", "a"); /* reuses the step */
     json_t *owners = owners_of(key);
     ck_assert_uint_eq(json_array_size(owners), 2);

@@ -187,13 +187,13 @@ static json_t *many(size_t count, const char *text)
     return list;
 }
 
-/* As much as the schema allows of what it allows most of. */
+/* The longest lists of the schema. One object has room for only one of env, command and args. */
 START_TEST(the_longest_lists_run)
 {
     json_t *env = json_array(), *mounts = json_array(), *volumes = json_array();
-    for (int i = 0; i < POD_ENV_MAX; i++)
+    for (int i = 0; i < (_i == 0 ? POD_ENV_MAX : 1); i++)
         json_array_append_new(env, json_pack("{s:o}", "name", json_sprintf("V%d", i)));
-    for (int i = 0; i < POD_VOLUMES_MAX; i++) {
+    for (int i = 0; i < (_i == 0 ? POD_VOLUMES_MAX : 1); i++) {
         json_array_append_new(volumes, json_pack("{s:o}", "name", json_sprintf("v%d", i)));
         json_array_append_new(mounts, json_pack("{s:o,s:o}", "name", json_sprintf("v%d", i),
                                                 "mountPath", json_sprintf("/m/%d", i)));
@@ -202,7 +202,8 @@ START_TEST(the_longest_lists_run)
         json_pack("{s:s,s:s,s:{s:s},s:{s:o,s:[{s:s,s:s,s:o,s:o,s:o,s:o}]}}", "apiVersion", "v1",
                   "kind", "Pod", "metadata", "name", "large", "spec", "volumes", volumes,
                   "containers", "name", "c", "image", "a", "env", env, "volumeMounts", mounts,
-                  "command", many(POD_ARGUMENTS_MAX, "a"), "args", many(POD_ARGUMENTS_MAX, ""));
+                  "command", many(_i == 1 ? POD_ARGUMENTS_MAX : 1, "a"), "args",
+                  many(_i == 2 ? POD_ARGUMENTS_MAX : 1, ""));
     struct spec_object object;
     struct spec_issues issues;
     int loaded = spec_load_json(document, NULL, &object, &issues);
@@ -220,7 +221,7 @@ int main(void)
     TCase *tcase = tcase_create("accepted");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, what_is_accepted_is_not_refused_by_the_runtime);
-    tcase_add_test(tcase, the_longest_lists_run);
+    tcase_add_loop_test(tcase, the_longest_lists_run, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

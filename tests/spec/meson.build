@@ -6,6 +6,7 @@ spec_test_dep = declare_dependency(link_with: spec_test_lib, dependencies: [spec
     '-DEXAMPLES="' + meson.project_source_root() / 'examples' + '"',
     '-DFIELDS="' + meson.current_source_dir() / 'kubernetes-fields.tsv' + '"'])
 foreach name, suite : {
+    'bounds': 'unit',
     'budget': 'unit',
     'canary': 'unit',
     'config': 'unit',

@@ -6,6 +6,7 @@
 #include "../outdated.h"
 #include "base/memory.h"
 #include "common.h"
+#include "spec/bounds.h"
 #include "spec/scaling.h"
 #include "spec/workload.h"
 
@@ -150,7 +151,7 @@ static void to_current(json_t *object)
         char key[64];
         (void)snprintf(key, sizeof(key), "%s%s", KEPT_PREFIX, kept[i]);
         const char *text = json_string_value(json_object_get(annotations, key));
-        json_t *value = text != NULL ? json_loads(text, 0, NULL) : NULL;
+        json_t *value = text != NULL ? spec_json_parse(text, SPEC_OBJECT_VALUES_MAX) : NULL;
         if (value != NULL)
             (void)json_object_set_new(spec, kept[i], value);
         (void)json_object_del(annotations, key);

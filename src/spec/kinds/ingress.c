@@ -138,7 +138,6 @@ static void check_canary(struct spec_checker *checker, const json_t *pairs,
     const char *errors = spec_json_text(pairs, SPEC_ANNOTATION_CANARY_ERRORS);
     const char *mirror = spec_json_text(pairs, SPEC_ANNOTATION_CANARY_MIRROR);
     const char *steps = spec_json_text(pairs, SPEC_ANNOTATION_CANARY_STEPS);
-    uint32_t percent;
     unsigned long most = total != NULL ? strtoul(total, NULL, 10) : SPEC_INGRESS_WEIGHT_TOTAL;
     if (weight != NULL && spec_check_clean(checker) && strtoul(weight, NULL, 10) > most)
         spec_check_report(checker, SPEC_PATH_MAP_KEY(path, SPEC_INGRESS_ANNOTATION "canary-weight"),
@@ -148,13 +147,6 @@ static void check_canary(struct spec_checker *checker, const json_t *pairs,
         spec_check_report(checker,
                           SPEC_PATH_MAP_KEY(path, SPEC_INGRESS_ANNOTATION "canary-by-header-value"),
                           SPEC_REASON_INVALID, "needs canary-by-header, the name of the header");
-    if (errors != NULL && !spec_ingress_percent(errors, &percent))
-        spec_check_report(checker, SPEC_PATH_MAP_KEY(path, SPEC_ANNOTATION_CANARY_ERRORS),
-                          SPEC_REASON_INVALID,
-                          "must be a share of the canary's requests, for example \"5%%\"");
-    if (mirror != NULL && !is_flag(mirror))
-        spec_check_report(checker, SPEC_PATH_MAP_KEY(path, SPEC_ANNOTATION_CANARY_MIRROR),
-                          SPEC_REASON_INVALID, "must be \"true\" or \"false\"");
     if (steps != NULL)
         check_steps(checker, steps, weight != NULL, (uint32_t)most,
                     SPEC_PATH_MAP_KEY(path, SPEC_ANNOTATION_CANARY_STEPS));

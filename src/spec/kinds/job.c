@@ -100,6 +100,9 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
     const json_t *completions = json_object_get(object, "completions");
     const char *restart = spec_json_text(
         json_object_get(json_object_get(object, "template"), "spec"), "restartPolicy");
+    if (!spec_grid_fits(json_object_get(object, "template")))
+        spec_check_report(checker, SPEC_PATH_KEY(path, "template"), SPEC_REASON_TOO_LONG,
+                          "the values of the grid make it too large; refer to them less often");
     if (restart == NULL || strcmp(restart, "Always") == 0)
         spec_check_report(
             checker,

@@ -97,7 +97,7 @@ static const struct spec_schema_field spec_fields[] = {
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_item,
-     .items_max = 100, /* all are looked at for each container of the namespace */
+     .items_max = 10, /* all are looked at for each container of the namespace */
      .required = true},
 };
 static const struct spec_schema_object schema_spec = {"LimitRangeSpec", spec_fields,

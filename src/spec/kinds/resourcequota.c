@@ -34,7 +34,11 @@ static const struct spec_schema_field expression[] = {
      .type = SPEC_TYPE_STRING,
      .values = operators,
      .required = true},
-    {.name = "values", .number = 3, .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST},
+    {.name = "values",
+     .number = 3,
+     .type = SPEC_TYPE_STRING,
+     .shape = SPEC_SHAPE_LIST,
+     .items_max = 100},
 };
 static const struct spec_schema_object schema_expression = {
     "ScopedResourceSelectorRequirement", expression, SPEC_COUNT(expression), check_expression};
@@ -69,7 +73,8 @@ static const struct spec_schema_field spec_fields[] = {
      .number = 1,
      .type = SPEC_TYPE_QUANTITY,
      .shape = SPEC_SHAPE_MAP,
-     .keep_zero = true},
+     .keep_zero = true,
+     .items_max = 256},
     {.name = "scopes",
      .number = 2,
      .type = SPEC_TYPE_STRING,

@@ -3,6 +3,7 @@
 
 #include "base/base64.h"
 #include "common.h"
+#include "spec/bounds.h"
 
 /* Of all values, decoded, as in Kubernetes. */
 #define DATA_BYTES_MAX ((size_t)1 << 20)
@@ -28,7 +29,9 @@ static void check_json(struct spec_checker *checker, const char *encoded,
 {
     struct buf text = BUF_INIT;
     base64_decode(encoded, &text);
-    json_t *json = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
+    struct error ignored = ERROR_INIT;
+    json_t *json = spec_parse_bounded((struct bytes){text.data, text.size_bytes},
+                                      SPEC_OBJECT_VALUES_MAX, &ignored);
     if (!json_is_object(json))
         spec_check_report(checker, path, SPEC_REASON_INVALID,
                           "must be the JSON of a docker configuration, in base64");
@@ -136,13 +139,17 @@ static const struct spec_schema_field fields[] = {
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_CONFIG_KEY,
-     .format = SPEC_FORMAT_BASE64},
+     .format = SPEC_FORMAT_BASE64,
+     .items_max = SPEC_DATA_KEYS_MAX,
+     .bytes_max = SPEC_OBJECT_BYTES_MAX},
     {.name = "type", .number = 3, .type = SPEC_TYPE_STRING, .fallback = "Opaque"},
     {.name = "stringData",
      .number = 4,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
-     .key_format = SPEC_FORMAT_CONFIG_KEY},
+     .key_format = SPEC_FORMAT_CONFIG_KEY,
+     .items_max = SPEC_DATA_KEYS_MAX,
+     .bytes_max = SPEC_OBJECT_BYTES_MAX},
     {.name = "immutable", .number = 5, .type = SPEC_TYPE_BOOL},
 };
 

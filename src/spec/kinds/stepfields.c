@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "../condition.h"
+#include "base/podrules.h"
 #include "spec/grid.h"
+#include "spec/pipeline.h"
 #include "steps.h"
 
-#define RETRIES_MAX         1000
-#define GRID_PARAMETERS_MAX 8
-#define FILES_MAX           16 /* steps whose files one step gets: each takes the place of a container */
+#define RETRIES_MAX 1000
 
 static void check_grid(struct spec_checker *checker, const json_t *object,
                        const struct spec_path *path)
@@ -45,7 +45,10 @@ static void check_step(struct spec_checker *checker, json_t *object, const struc
 
 static const struct spec_schema_field parameter_fields[] = {
     {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_VALUE, .required = true},
-    {.name = "value", .type = SPEC_TYPE_STRING, .keep_zero = true},
+    {.name = "value",
+     .type = SPEC_TYPE_STRING,
+     .keep_zero = true,
+     .bytes_max = POD_ARGUMENT_BYTES_MAX},
 };
 const struct spec_schema_object spec_schema_parameter = {"PipelineParameter", parameter_fields,
                                                          SPEC_COUNT(parameter_fields), NULL};
@@ -113,7 +116,7 @@ static const struct spec_schema_field step_fields[] = {
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_grid,
-     .items_max = GRID_PARAMETERS_MAX,
+     .items_max = SPEC_GRID_PARAMETERS_MAX,
      .merge_key = "name"},
     {.name = "parallelism", .type = SPEC_TYPE_INT, .min = 1, .max = SPEC_GRID_MAX},
     {.name = "best", .type = SPEC_TYPE_OBJECT, .object = &schema_best},
@@ -121,7 +124,7 @@ static const struct spec_schema_field step_fields[] = {
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .format = SPEC_FORMAT_LABEL_NAME,
-     .items_max = FILES_MAX},
+     .items_max = SPEC_FILES_SOURCES_MAX},
     {.name = "reuse", .type = SPEC_TYPE_BOOL},
 };
 const struct spec_schema_object spec_schema_step = {"PipelineStep", step_fields,

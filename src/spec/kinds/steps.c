@@ -7,11 +7,15 @@
 #include "spec/grid.h"
 #include "spec/nearest.h"
 
+/* In all steps together. Each is looked up among the parameters and steps. */
+#define REFERENCES_MAX 5000
+
 struct steps {
     struct spec_checker *checker;
     const struct spec_path *path; /* of the list */
     const json_t *parameters, *list;
     json_t *indexes; /* by name */
+    size_t *references_count;
     size_t count;
     bool after[SPEC_STEPS_MAX][SPEC_STEPS_MAX];  /* [i][j]: step i names step j */
     bool before[SPEC_STEPS_MAX][SPEC_STEPS_MAX]; /* [i][j]: j has ended when i begins */
@@ -45,7 +49,8 @@ static void report_unknown(const struct steps *steps, const struct spec_path *pa
 {
     struct spec_nearest nearest;
     spec_nearest_init(&nearest, name);
-    for (size_t i = 0; i < json_array_size(known); i++)
+    bool is_shown = spec_check_is_shown(steps->checker, SPEC_REASON_INVALID);
+    for (size_t i = 0; i < json_array_size(known) && is_shown; i++)
         spec_nearest_offer(&nearest, field_text(json_array_get(known, i), "name"));
     if (nearest.best != NULL)
         spec_check_report(steps->checker, path, SPEC_REASON_INVALID,
@@ -158,6 +163,12 @@ static const char *check_reference(void *context, const struct reference *refere
 {
     const struct referring *referring = context;
     const struct steps *steps = referring->steps;
+    if (++*steps->references_count == REFERENCES_MAX + 1)
+        spec_check_report(steps->checker, referring->path, SPEC_REASON_TOO_MANY,
+                          "a pipeline has at most %d references to parameters and outputs",
+                          REFERENCES_MAX);
+    if (*steps->references_count > REFERENCES_MAX)
+        return "";
     if (reference->step == NULL) {
         if (field_find(steps->parameters, "name", reference->name) == NULL &&
             field_find(referring->grid, "name", reference->name) == NULL)
@@ -241,7 +252,7 @@ static void check_job(const struct steps *steps, const json_t *object, size_t i,
                         strlen(field_text(step, "name"));
     struct error error = ERROR_INIT;
     struct spec_issues issues;
-    struct spec_object made;
+
     if (name_chars > SPEC_NAMESPACE_CHARS_MAX) {
         spec_check_report(steps->checker, SPEC_PATH_KEY(path, "name"), SPEC_REASON_TOO_LONG,
                           "%zu characters too long: its Job is called RUN-STEP, in at most %d",
@@ -249,8 +260,7 @@ static void check_job(const struct steps *steps, const json_t *object, size_t i,
         return;
     }
     json_t *job = spec_pipeline_job(object, step, NULL, &error);
-    if (spec_load_json(job, NULL, &made, &issues) == 0)
-        spec_object_fini(&made);
+    spec_check_derived(steps->checker, job, &issues);
     for (size_t k = 0; k < issues.count; k++) {
         const struct spec_issue *issue = &issues.items[k];
         bool below = strncmp(issue->path, begin, strlen(begin)) == 0;
@@ -281,6 +291,8 @@ void spec_check_steps(struct spec_checker *checker, const json_t *object,
     const struct spec_path *spec = SPEC_PATH_KEY(path, "spec");
     struct steps *steps = MEM_NEW(struct steps);
     json_t *names = spec_json_made(json_object());
+    size_t references_count = 0;
+    steps->references_count = &references_count;
     steps->checker = checker;
     steps->path = SPEC_PATH_KEY(spec, "steps");
     steps->parameters = field_at(object, "spec.parameters");
@@ -293,8 +305,7 @@ void spec_check_steps(struct spec_checker *checker, const json_t *object,
     bool clean = spec_check_clean(checker); /* else one mistake would be told twice */
     for (size_t i = 0; i < steps->count && clean; i++)
         check_step_references(steps, i);
-    clean = spec_check_clean(checker);
-    for (size_t i = 0; i < steps->count && clean; i++)
+    for (size_t i = 0; i < steps->count && spec_check_clean(checker); i++)
         check_job(steps, object, i, name_more);
     json_decref(names);
     json_decref(steps->indexes);

@@ -5,15 +5,13 @@
 #include "common.h"
 #include "spec/pipeline.h"
 
-#define PARAMETERS_MAX 100
-
 extern const struct spec_schema_object spec_schema_parameter, spec_schema_step;
 
 /* Of `spec`, of both kinds. */
 #define SPEC_FIELD_PARAMETERS                                                                      \
     {                                                                                              \
         .name = "parameters", .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,                  \
-        .object = &spec_schema_parameter, .items_max = PARAMETERS_MAX, .merge_key = "name"         \
+        .object = &spec_schema_parameter, .items_max = SPEC_PARAMETERS_MAX, .merge_key = "name"    \
     }
 #define SPEC_FIELD_STEPS(required_)                                                                \
     {                                                                                              \

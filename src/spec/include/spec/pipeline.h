@@ -13,7 +13,8 @@
 #include "base/error.h"
 #include "spec/kind.h"
 
-#define SPEC_STEPS_MAX 100 /* of a pipeline */
+#define SPEC_STEPS_MAX      100 /* of a pipeline */
+#define SPEC_PARAMETERS_MAX 100
 /* A step appends lines "NAME=VALUE" to the file that this variable names. */
 #define SPEC_OUTPUTS_VARIABLE  "SHOAL_OUTPUTS"
 #define SPEC_OUTPUTS_BYTES_MAX 4096 /* the rest of the file is not read */
@@ -22,6 +23,8 @@
 #define SPEC_FILES_VARIABLE  "SHOAL_FILES"
 #define SPEC_FILES_PATH      "/files" /* then the step's name */
 #define SPEC_FILES_BYTES_MAX (UINT64_C(8) << 30)
+/* Steps whose files one step gets: each takes the place of a container. */
+#define SPEC_FILES_SOURCES_MAX 16
 /* The output with their digest, which the node adds. */
 #define SPEC_FILES_OUTPUT "files"
 /* Of a pod: {"to": "train", "from": {"prepare": "sha256:..."}}; both may be missing. */

@@ -86,7 +86,8 @@ struct spec_schema_field {
     /* Of quantities: may be thousandths. Others follow the resource whose key they have. */
     bool milli;
     int64_t min, max;          /* of numbers; both 0: the type's own */
-    uint32_t items_max;        /* of lists; 0: any number that fits */
+    uint32_t items_max;        /* of lists and maps; 0: see spec_schema_items_max */
+    uint32_t bytes_max;        /* of strings; 0: see spec_schema_bytes_max */
     const char *const *values; /* the only texts allowed, NULL-terminated */
     const char *fallback; /* the default, as it would be written; for fields not supported: what
                              none means */
@@ -113,5 +114,12 @@ struct spec_schema_object {
 /* NULL: no such field. */
 const struct spec_schema_field *spec_schema_find(const struct spec_schema_object *object,
                                                  const char *name);
+
+/* Return the limits that validation enforces: the entries of a list or map, and the bytes of each
+ * string. A field that sets no limit has a default, so no field is unbounded. */
+uint32_t spec_schema_items_max(const struct spec_schema_field *field);
+uint32_t spec_schema_bytes_max(const struct spec_schema_field *field);
+/* Returns the name under which OpenAPI publishes the format, such as "label-name". */
+const char *spec_format_name(enum spec_format format);
 
 #endif

@@ -1,0 +1,229 @@
+/*
+ * The annotations and labels under shoal.dev/. They change what Shoal does, so they are validated
+ * like fields, in every ObjectMeta including those of templates. Code that reads one must still
+ * tolerate any value: an older version may have stored the object.
+ */
+#include <string.h>
+#include <strings.h>
+
+#include "base/jsontext.h"
+#include "check.h"
+#include "json.h"
+#include "names.h"
+#include "spec/bounds.h"
+#include "spec/canary.h"
+#include "spec/grid.h"
+#include "spec/ingress.h"
+#include "spec/nearest.h"
+#include "spec/pipeline.h"
+#include "spec/revision.h"
+#include "spec/volume.h"
+#include "spec/when.h"
+#include "spec/workload.h"
+
+#define PREFIX "shoal.dev/"
+/* Enough for any 64-bit number. */
+#define NUMBER_DIGITS_MAX 20
+
+/* The largest canary-weight-total. The Ingress check compares the steps with the actual one. */
+#define CANARY_WEIGHT_MAX 999999
+
+/* ---- values */
+
+static bool is_number(const char *text)
+{
+    size_t length = strlen(text);
+    return length > 0 && length <= NUMBER_DIGITS_MAX && strspn(text, "0123456789") == length;
+}
+
+static bool is_time(const char *text)
+{
+    wall_ms_t wall_ms = 0;
+    return when_parse(text, &wall_ms);
+}
+
+static bool is_percent(const char *text)
+{
+    uint32_t percent = 0;
+    return spec_ingress_percent(text, &percent);
+}
+
+static bool is_canary_steps(const char *text)
+{
+    struct spec_canary_steps steps;
+    struct error ignored = ERROR_INIT;
+    return spec_canary_steps_parse(text, CANARY_WEIGHT_MAX, &steps, &ignored) == 0;
+}
+
+static bool is_step_name(const char *text)
+{
+    return text != NULL && spec_format_fits(SPEC_FORMAT_LABEL_NAME, text);
+}
+
+static bool is_digest(const char *text)
+{
+    static const char algorithm[] = "sha256:";
+    if (text == NULL || strncmp(text, algorithm, strlen(algorithm)) != 0)
+        return false;
+    text += strlen(algorithm);
+    return strlen(text) == 64 && strspn(text, "0123456789abcdef") == 64;
+}
+
+/* "web=sha256:... sidecar=sha256:..." */
+static bool is_images(const char *text)
+{
+    while (*text != '\0') {
+        size_t length = strcspn(text, " ");
+        if (memchr(text, '=', length) == NULL)
+            return false;
+        text += length + (text[length] == ' ');
+    }
+    return true;
+}
+
+static bool is_files(const char *text)
+{
+    json_t *files = spec_json_parse(text, SPEC_OBJECT_VALUES_MAX),
+           *from = json_object_get(files, "from"), *digest = NULL;
+    const char *to = spec_json_text(files, "to"), *step = NULL;
+    size_t valid_count = (size_t)is_step_name(to) + (size_t)json_is_object(from);
+    bool valid = json_is_object(files) && json_object_size(files) == valid_count &&
+                 json_object_size(from) <= SPEC_FILES_SOURCES_MAX;
+    json_object_foreach(from, step, digest)
+    {
+        const char *value = json_string_value(digest);
+        valid = valid && is_step_name(step) && is_digest(value);
+    }
+    json_decref(files);
+    return valid;
+}
+
+static bool is_grid_parameter(const json_t *parameter)
+{
+    const json_t *values = json_object_get(parameter, "values");
+    const char *name = spec_json_text(parameter, "name");
+    for (size_t i = 0; i < json_array_size(values); i++)
+        if (!json_is_string(json_array_get(values, i)))
+            return false;
+    return name != NULL && spec_format_fits(SPEC_FORMAT_LABEL_VALUE, name) &&
+           json_array_size(values) > 0 && json_array_size(values) <= SPEC_GRID_MAX &&
+           json_object_size(parameter) == 2;
+}
+
+static bool is_grid(const char *text)
+{
+    json_t *grid = spec_json_parse(text, SPEC_GRID_VALUES_MAX);
+    bool valid = json_is_array(grid) && json_array_size(grid) <= SPEC_GRID_PARAMETERS_MAX &&
+                 spec_grid_size(grid) <= SPEC_GRID_MAX;
+    for (size_t i = 0; i < json_array_size(grid); i++)
+        valid = valid && is_grid_parameter(json_array_get(grid, i));
+    json_decref(grid);
+    return valid;
+}
+
+/* ---- the table */
+
+struct known {
+    const char *name;
+    const char *choices[2];          /* if set, the only valid values */
+    bool (*fits)(const char *value); /* otherwise; NULL: a message for people */
+    const char *expected;            /* follows "must be" */
+    bool is_label;
+};
+
+#define FLAG   .choices = {"true", "false"}
+#define NUMBER .fits = is_number, .expected = "a whole number"
+
+static const struct known table[] = {
+    /* Set by users. */
+    {SPEC_ANNOTATION_PLACEMENT, .choices = {"spread", "pack"}},
+    {SPEC_ANNOTATION_REBALANCE, .choices = {"always", "never"}},
+    {SPEC_ANNOTATION_UNDO, FLAG},
+    {PREFIX "gang", FLAG},
+    {PREFIX "restart-on-change", FLAG},
+    {SPEC_ANNOTATION_CANARY_MIRROR, FLAG},
+    {SPEC_ANNOTATION_CANARY_ERRORS, .fits = is_percent,
+     .expected = "a share of the canary's requests, for example \"5%\""},
+    {SPEC_ANNOTATION_CANARY_STEPS, .fits = is_canary_steps,
+     .expected = "at most 20 rising weights, each but the last with a pause, for example "
+                 "\"5:10m, 25:30m, 100\""},
+    /* Set by Shoal. Clients send them back, and anyone who can write an object can set them. */
+    {SPEC_ANNOTATION_FILES, .fits = is_files,
+     .expected = "JSON such as {\"to\": \"train\", \"from\": {\"prepare\": \"sha256:DIGEST\"}}; "
+                 "pipelines set it from the `files` of a step"},
+    {SPEC_ANNOTATION_GRID, .fits = is_grid,
+     .expected = "JSON such as [{\"name\": \"rate\", \"values\": [\"0.1\"]}]; pipelines set it "
+                 "from the `grid` of a step"},
+    {SPEC_ANNOTATION_IMAGES, .fits = is_images,
+     .expected = "CONTAINER=DIGEST pairs separated by spaces"},
+    {SPEC_ANNOTATION_ROLLOUT, .choices = {"complete", "failed"}},
+    {.name = SPEC_ANNOTATION_UNDONE},
+    {.name = SPEC_ANNOTATION_CANARY_STOPPED},
+    {PREFIX "scheduled-timestamp", .fits = is_time,
+     .expected = "a time such as 2030-01-31T08:00:00Z"},
+    {PREFIX "configs-changed", NUMBER},
+    {PREFIX "fencing-token", NUMBER},
+    {PREFIX "slot", NUMBER},
+    {PREFIX "adopted", FLAG},
+    /* Labels. Their values have passed the check for label values. */
+    {SPEC_LABEL_RUN, .is_label = true},
+    {SPEC_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
+    {SPEC_LABEL_SNAPSHOT_OF, .is_label = true},
+};
+
+static void check_value(struct spec_checker *checker, const struct known *known, const char *value,
+                        const struct spec_path *path)
+{
+    const char *const *choices = known->choices;
+    if (choices[0] != NULL && strcmp(value, choices[0]) != 0 && strcmp(value, choices[1]) != 0)
+        spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, "'%.*s' is not one of %s or %s",
+                          SPEC_SHOWN_CHARS_MAX, value, choices[0], choices[1]);
+    else if (known->fits != NULL && !known->fits(value))
+        spec_check_report(checker, path, SPEC_REASON_INVALID, "must be %s", known->expected);
+}
+
+/* An unknown name is only a warning, since a newer version in the same cluster may have set it. */
+static void warn_unknown(struct spec_checker *checker, const char *name, bool is_label,
+                         const struct spec_path *path)
+{
+    struct spec_nearest nearest;
+    spec_nearest_init(&nearest, name + strlen(PREFIX));
+    bool is_shown = checker->warnings_kept < SPEC_ISSUES_PER_DOCUMENT_MAX;
+    for (size_t i = 0; i < SPEC_COUNT(table) && is_shown; i++)
+        if (table[i].is_label == is_label)
+            spec_nearest_offer(&nearest, table[i].name + strlen(PREFIX));
+    const char *what = is_label ? "label" : "annotation";
+    if (nearest.best != NULL)
+        spec_check_warn(checker, path, "ignored: unknown %s; did you mean " PREFIX "%s?", what,
+                        nearest.best);
+    else
+        spec_check_warn(checker, path, "ignored: unknown %s", what);
+}
+
+static void check_map(struct spec_checker *checker, json_t *map, bool is_label,
+                      const struct spec_path *path)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(map, name, value)
+    {
+        size_t i = 0;
+        if (strncasecmp(name, PREFIX, strlen(PREFIX)) != 0)
+            continue;
+        while (i < SPEC_COUNT(table) &&
+               (table[i].is_label != is_label || strcmp(table[i].name, name) != 0))
+            i++;
+        if (i < SPEC_COUNT(table))
+            check_value(checker, &table[i], json_text(value), SPEC_PATH_MAP_KEY(path, name));
+        else
+            warn_unknown(checker, name, is_label, SPEC_PATH_MAP_KEY(path, name));
+    }
+}
+
+void spec_check_annotations(struct spec_checker *checker, const json_t *metadata,
+                            const struct spec_path *path)
+{
+    check_map(checker, json_object_get(metadata, "annotations"), false,
+              SPEC_PATH_KEY(path, "annotations"));
+    check_map(checker, json_object_get(metadata, "labels"), true, SPEC_PATH_KEY(path, "labels"));
+}
