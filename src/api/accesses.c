@@ -280,8 +280,7 @@ static const char *fault_of(const struct wanted *wanted)
 void accesses_create(struct api_connection *connection)
 {
     struct wanted wanted = {"", "", "", TTL_S_DEFAULT};
-    const struct buf *body = &connection->request.body;
-    json_t *json = json_loadb(buf_text(body), body->size_bytes, 0, NULL);
+    json_t *json = body_json(connection, &ERROR_INIT);
     bool good =
         json != NULL &&
         json_unpack(json, "{s:s, s:s, s?:s, s?:I}", "name", &wanted.name, "role", &wanted.role,

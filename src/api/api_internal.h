@@ -282,6 +282,9 @@ struct preconditions {
 };
 /* The one document of the body, JSON or YAML; new reference. */
 json_t *body_document(struct api_connection *connection);
+/* Parses the body as JSON within the limits of spec/bounds.h. Returns a new reference, or NULL with
+ * `error`; it does not respond. */
+json_t *body_json(const struct api_connection *connection, struct error *error);
 /* Adds what clients leave out since the URL says it (client-go sends neither kind nor apiVersion),
  * and a name for a generateName. */
 void body_complete(struct api *api, const struct resource_path *path, json_t *json);

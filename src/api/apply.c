@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "base/jsontext.h"
 #include "kinds.h"
 #include "spec/managed.h"
 
@@ -32,6 +33,11 @@ static void author_take(struct api_connection *connection, const char *subresour
     (void)snprintf(author->manager, sizeof(author->manager), "%.*s",
                    (int)(length < SPEC_MANAGER_CHARS_MAX ? length : SPEC_MANAGER_CHARS_MAX),
                    manager);
+    /* A header or query may hold any bytes, and the cut may split a character. JSON needs UTF-8. */
+    json_t *valid =
+        present_text((struct bytes){(const uint8_t *)author->manager, strlen(author->manager)});
+    (void)snprintf(author->manager, sizeof(author->manager), "%s", json_text(valid));
+    json_decref(valid);
     json_t *time = present_time(connection->api->host.now(connection->api->host.context).wall_ms);
     (void)snprintf(author->time, sizeof(author->time), "%s", json_string_value(time));
     json_decref(time);

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "kinds.h"
+#include "spec/bounds.h"
 #include "spec/document.h"
 #include "spec/field.h"
 #include "spec/protobuf.h"
@@ -83,10 +84,18 @@ void respond_warnings(struct api_connection *connection, const struct spec_issue
 
 /* ---- reading */
 
+json_t *body_json(const struct api_connection *connection, struct error *error)
+{
+    const struct buf *body = &connection->request.body;
+    return spec_parse_bounded((struct bytes){body->data, body->size_bytes}, SPEC_REQUEST_VALUES_MAX,
+                              error);
+}
+
 json_t *body_document(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
     struct spec_documents documents;
+    struct spec_limits limits = SPEC_LIMITS_DEFAULT;
     struct error error = ERROR_INIT;
     json_t *json = NULL;
     const struct bytes body = {request->body.data, request->body.size_bytes};
@@ -95,8 +104,9 @@ json_t *body_document(struct api_connection *connection)
             respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
         return json;
     }
-    if (spec_documents_parse(buf_text(&request->body), request->body.size_bytes,
-                             &SPEC_LIMITS_DEFAULT, &documents, &error) < 0) {
+    limits.nodes_max = SPEC_REQUEST_VALUES_MAX;
+    if (spec_documents_parse(buf_text(&request->body), request->body.size_bytes, &limits,
+                             &documents, &error) < 0) {
         respond_failure(connection, 400, "BadRequest", NULL, "%s", error.message);
         return NULL;
     }

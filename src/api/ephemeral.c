@@ -138,8 +138,7 @@ static void add(struct api_connection *connection, const struct wire_claim *clai
 
 static void serve(struct api_connection *connection, const struct wire_claim *claim)
 {
-    json_t *body = json_loadb(buf_text(&connection->request.body),
-                              connection->request.body.size_bytes, 0, NULL);
+    json_t *body = body_json(connection, &ERROR_INIT);
     json_t *pod = pods_present(connection->api, claim);
     if (!json_is_object(body) || pod == NULL)
         respond_failure(connection, 400, "BadRequest", NULL,

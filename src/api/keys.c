@@ -203,8 +203,7 @@ void keys_step(struct api_connection *connection)
     const char *action = "";
     json_int_t id = 0;
     int force = 0;
-    json_t *json = json_loadb(buf_text(&connection->request.body),
-                              connection->request.body.size_bytes, 0, NULL);
+    json_t *json = body_json(connection, &ERROR_INIT);
     bool good = json != NULL && json_unpack(json, "{s:s, s?:I, s?:b}", "action", &action, "id", &id,
                                             "force", &force) == 0;
     bool renews = good && strcmp(action, "renew") == 0;

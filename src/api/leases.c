@@ -235,9 +235,7 @@ static const char *parse_lease(const json_t *lease, struct asked *asked)
 static void write_lease(struct asked *asked, const char *namespace_name, bool creates)
 {
     struct api_connection *connection = asked->connection;
-    json_error_t where;
-    json_t *lease = json_loadb(buf_text(&connection->request.body),
-                               connection->request.body.size_bytes, 0, &where);
+    json_t *lease = body_json(connection, &ERROR_INIT);
     const char *wrong =
         !json_is_object(lease) ? "the body is not a JSON object" : parse_lease(lease, asked);
     if (wrong == NULL && creates && asked->holder[0] == '\0')

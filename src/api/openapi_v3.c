@@ -11,6 +11,29 @@
 
 /* ---- schemas */
 
+static void put_format(json_t *json, const char *key, enum spec_format format)
+{
+    if (format != SPEC_FORMAT_ANY)
+        (void)json_object_set_new(json, key, json_string(spec_format_name(format)));
+}
+
+/* The boundary test (tests/cluster/boundary.py) generates its objects from these limits. */
+static void put_limits(json_t *json, const struct spec_schema_field *field)
+{
+    bool has_range = field->min != 0 || field->max != 0;
+    if (field->type == SPEC_TYPE_INT) {
+        (void)json_object_set_new(json, "minimum",
+                                  json_integer(has_range ? field->min : INT32_MIN));
+        (void)json_object_set_new(json, "maximum",
+                                  json_integer(has_range ? field->max : INT32_MAX));
+    } else if (field->type != SPEC_TYPE_BOOL) {
+        (void)json_object_set_new(json, "maxLength", json_integer(spec_schema_bytes_max(field)));
+    }
+    put_format(json, "x-shoal-format", field->format);
+    if (field->type == SPEC_TYPE_QUANTITY)
+        (void)json_object_set_new(json, "x-shoal-format", json_string("quantity"));
+}
+
 static json_t *type_of(struct openapi_types *types, const struct spec_schema_field *field)
 {
     static const char *const names[] = {
@@ -30,6 +53,7 @@ static json_t *type_of(struct openapi_types *types, const struct spec_schema_fie
         return json;
     }
     json_t *json = json_pack("{s:s}", "type", names[field->type]);
+    put_limits(json, field);
     if (field->type == SPEC_TYPE_INT_OR_STRING)
         (void)json_object_set_new(json, "format", json_string("int-or-string"));
     for (size_t i = 0; field->values != NULL && field->values[i] != NULL; i++) {
@@ -45,10 +69,17 @@ static json_t *field_schema(struct openapi_types *types, const struct spec_schem
     json_t *json = type_of(types, field);
     struct buf text = BUF_INIT;
     const char *strategy = openapi_patch_strategy(field);
+    const json_int_t items_max = spec_schema_items_max(field);
     if (field->shape == SPEC_SHAPE_LIST)
-        json = json_pack("{s:s, s:o}", "type", "array", "items", json);
+        json = json_pack("{s:s, s:o, s:I}", "type", "array", "items", json, "maxItems", items_max);
     else if (field->shape == SPEC_SHAPE_MAP)
-        json = json_pack("{s:s, s:o}", "type", "object", "additionalProperties", json);
+        json = json_pack("{s:s, s:o, s:I}", "type", "object", "additionalProperties", json,
+                         "maxProperties", items_max);
+    put_format(json, "x-shoal-key-format", field->key_format);
+    if (field->required)
+        (void)json_object_set_new(json, "x-shoal-required", json_true());
+    if (field->support == SPEC_REFUSED || field->support == SPEC_SERVER)
+        (void)json_object_set_new(json, "x-shoal-not-stored", json_true());
     spec_explain_field(field, &text);
     if (text.size_bytes > 0)
         (void)json_object_set_new(json, "description", json_string(buf_text(&text)));

@@ -12,7 +12,7 @@ static void complete_steps(struct api *api, const struct resource_path *path, co
     const json_t *steps = field_at(json, "spec.steps");
     const struct resource_path job = {.kind = &spec_kind_job,
                                       .namespace_name = path->namespace_name};
-    for (size_t i = 0; i < json_array_size(steps); i++) {
+    for (size_t i = 0; i < json_array_size(steps) && i < SPEC_STEPS_MAX; i++) {
         json_t *made = json_pack("{s:O}", "spec", json_array_get(steps, i));
         limitranges_complete(api, &job, made);
         json_decref(made);

@@ -96,7 +96,7 @@ static uint32_t pods_count(const struct tally *tally, const json_t *object,
 
 /* ---- adding up */
 
-static void add_one(struct tally *tally, const struct spec_quota_object *object)
+static void add_copies(struct tally *tally, const struct spec_quota_object *object, uint64_t count)
 {
     const char *resource = NULL;
     json_t *hard = NULL;
@@ -104,7 +104,7 @@ static void add_one(struct tally *tally, const struct spec_quota_object *object)
     {
         uint64_t before = (uint64_t)json_integer_value(json_object_get(tally->used, resource));
         uint64_t more = spec_quota_amount(tally->quota, resource, object);
-        uint64_t sum = more > INT64_MAX - before ? INT64_MAX : before + more;
+        uint64_t sum = more > (INT64_MAX - before) / count ? INT64_MAX : before + more * count;
         (void)json_object_set_new(tally->used, resource, json_integer((json_int_t)sum));
     }
 }
@@ -127,18 +127,20 @@ static void add(struct tally *tally, const struct spec_quota_object *object)
     const json_t *templates = field_at(object->json, "spec.volumeClaimTemplates");
     long long first = field_number(object->json, "spec.ordinals.start", 0);
     size_t left = CLAIMS_FORESEEN_MAX;
-    add_one(tally, object);
+    add_copies(tally, object, 1);
     for (size_t i = 0; i < json_array_size(templates); i++) {
         const struct spec_quota_object claim = {.info = &spec_kind_persistentvolumeclaim,
                                                 .json = json_array_get(templates, i)};
+        uint64_t missing_count = 0;
         for (uint32_t member = 0; member < object->pods_count && left > 0; member++, left--) {
             char name[SPEC_NAME_CHARS_MAX + 1];
             (void)snprintf(name, sizeof(name), "%s-%s-%lld",
                            field_text(claim.json, "metadata.name"),
                            field_text(object->json, "metadata.name"), first + member);
-            if (!claim_exists(tally, name))
-                add_one(tally, &claim);
+            missing_count += !claim_exists(tally, name);
         }
+        if (missing_count > 0)
+            add_copies(tally, &claim, missing_count);
     }
 }
 

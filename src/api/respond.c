@@ -7,6 +7,7 @@
 
 #include "api_internal.h"
 #include "base/assert.h"
+#include "kinds.h"
 
 /* Keep the head of a response within what the parser of the API proxy and the CLI accepts. */
 #define EXTRA_HEADERS_BYTES_MAX (HTTP_HEAD_BYTES_MAX / 2)
@@ -122,13 +123,15 @@ void respond_failure(struct api_connection *connection, int status, const char *
     va_start(arguments, format);
     buf_vprintf(&message, format, arguments);
     va_end(arguments);
-    json_t *json = json_pack("{s:s, s:s, s:{}, s:s, s:s, s:s, s:i}", "kind", "Status", "apiVersion",
-                             "v1", "metadata", "status", "Failure", "message", buf_text(&message),
-                             "reason", reason, "code", status);
+    json_t *text =
+        present_text((struct bytes){message.data, message.size_bytes}); /* quotes input */
+    json_t *json = json_pack("{s:s, s:s, s:{}, s:s, s:o, s:s, s:i}", "kind", "Status", "apiVersion",
+                             "v1", "metadata", "status", "Failure", "message", text, "reason",
+                             reason, "code", status);
     /* Of an invalid object, kubectl prints the causes and not the message. */
     if (causes == NULL && strcmp(reason, "Invalid") == 0)
-        causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "field", "request",
-                           "message", buf_text(&message));
+        causes = json_pack("[{s:s, s:s, s:O}]", "reason", "FieldValueInvalid", "field", "request",
+                           "message", text);
     json_t *details = details_of(&connection->request, reason, causes);
     if (details != NULL)
         (void)json_object_set_new(json, "details", details);

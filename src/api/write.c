@@ -8,6 +8,8 @@
 #include "base/memory.h"
 #include "kinds.h"
 #include "recorder.h"
+#include "spec/canonical.h"
+#include "spec/deletion.h"
 #include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/patch.h"
@@ -295,12 +297,48 @@ void write_checked(struct api_connection *connection, const struct resource_path
         write_submit(connection, path->kind, request, present);
 }
 
+/* Removing the last finalizer of an object that is being deleted completes the deletion. The rest
+ * of the write is not validated: an older version may have stored what is rejected today. Returns
+ * false if this is another kind of write. */
+static bool complete_deletion(struct api_connection *connection, const struct resource_path *path,
+                              const json_t *json, struct brain_request *request)
+{
+    const struct api_host *host = &connection->api->host;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    struct brain_object current;
+    struct preconditions preconditions;
+    const json_t *finalizers = field_at(json, "metadata.finalizers");
+    bool has_none = finalizers == NULL || json_is_null(finalizers) ||
+                    (json_is_array(finalizers) && json_array_size(finalizers) == 0);
+    if (request->verb != BRAIN_REPLACE || path->name == NULL || !has_none ||
+        !spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name) ||
+        !brain_object(host->brain(host->context), spec_key_format(&key, text), &current) ||
+        !spec_deletion_of(current.body).marked)
+        return false;
+    if (!body_preconditions(connection, json_object_get(json, "metadata"), &preconditions))
+        return true;
+    json_t *stored = present_body(connection->api, &current);
+    (void)json_object_del(json_object_get(stored, "metadata"), "finalizers");
+    char *body = spec_dump_made(stored, &request->body.size_bytes);
+    request->body.data = (const uint8_t *)body;
+    request->key = text;
+    request->precondition_hlc = preconditions.hlc;
+    request->precondition_uid = preconditions.has_uid ? preconditions.uid : NULL;
+    write_submit(connection, path->kind, request, NULL);
+    mem_free(body);
+    json_decref(stored);
+    return true;
+}
+
 void write_document(struct api_connection *connection, const struct resource_path *path,
                     json_t *json, struct brain_request *request, json_t *(*present)(json_t *object))
 {
     struct spec_object object;
     struct preconditions preconditions;
-    if (!write_check(connection, path, json, request, &preconditions, &object))
+    if (complete_deletion(connection, path, json, request) ||
+        !write_check(connection, path, json, request, &preconditions, &object))
         return;
     if (request->verb != BRAIN_CREATE)
         managed_update(connection, path, json, &object);
@@ -355,12 +393,11 @@ bool write_patch(struct api_connection *connection, json_t **document,
     const struct request *request = &connection->request;
     const char *type = buf_text(&request->content_type);
     struct error error = ERROR_INIT;
-    json_error_t problem;
-    int result = -1;
-    json_t *patch = json_loadb(buf_text(&request->body), request->body.size_bytes, 0, &problem);
+
+    int result;
+    json_t *patch = body_json(connection, &error);
     if (patch == NULL)
-        (void)error_set(&error, ERROR_INVALID, "the patch is not JSON: line %d: %s", problem.line,
-                        problem.text);
+        result = -1;
     else if (strstr(type, "application/json-patch+json") != NULL)
         result = spec_patch_json(document, patch, &error);
     else if (strstr(type, "application/merge-patch+json") != NULL)

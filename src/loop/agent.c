@@ -425,6 +425,8 @@ int agent_run(const struct agent_options *options, struct error *error)
 {
     uv_loop_t loop;
     struct agent_options filled = *options;
+    /* Zero asks for a random seed, so that users cannot choose JSON keys that collide. */
+    json_object_seed(0);
     if (filled.data_dir == NULL)
         filled.data_dir = AGENT_DATA_DIR_DEFAULT;
     if (filled.run_dir == NULL)
