@@ -262,6 +262,7 @@ void control_run(struct control *control, const struct control_view *view,
         declines_take_back(&scene);
         workloads_room_made(control, view->now.boot_ms + CLAIMS_COALESCE_MS);
     }
+    control->run_bytes = 0;
     tasks_run(&scene);
     struct control_workload *workload = NULL;
     while ((workload = workloads_next_due(control)) != NULL &&
@@ -275,6 +276,8 @@ void control_run(struct control *control, const struct control_view *view,
             workload_due(control, workload, view->now.boot_ms + 1);
         }
         forget_if_over(&scene, workload);
+        if (control->run_bytes > RUN_BYTES_MAX)
+            break;
     }
     balance_run(&scene);
     if (control->leases_left)

@@ -207,7 +207,12 @@ TAILQ_HEAD(control_questions, control_question);
 TAILQ_HEAD(control_leases, control_lease);
 RB_HEAD(control_pods, control_pod);
 
+/* Bytes of objects that one control_run may decode and write before it leaves the rest to the next
+ * run. It takes about 30 ms. At least one task and one workload are handled, however large. */
+#define RUN_BYTES_MAX ((size_t)256 << 10)
+
 struct control {
+    size_t run_bytes; /* of the current run; see RUN_BYTES_MAX */
     struct control_config config;
     struct prng prng;
     struct place_ledger ledger;

@@ -38,6 +38,9 @@ void object_write(const struct object_writer *writer, json_t *document, bool nev
 /* Writes an object that nobody owns, so that it may outlive this one; nothing happens if there is
  * one of its name. Its uid follows from its name alone. */
 void object_write_once(const struct object_writer *writer, json_t *document);
+/* Returns true once the controller has written so many bytes in this call that it should return
+ * and ask to be called again. */
+bool object_writer_is_spent(const struct object_writer *writer);
 /* Tells whoever reads this node's log about the object. */
 void object_report(const struct object_writer *writer, const char *message);
 /* Makes this object an owner of the one under the key, or no longer. */

@@ -10,6 +10,7 @@
 #include "owned.h"
 #include "spec/canonical.h"
 #include "spec/deletion.h"
+#include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/scaling.h"
 #include "spec/volume.h"
@@ -262,7 +263,8 @@ struct object_writer {
     const struct scene *scene;
     struct spec_key key; /* of the object that the controller looks at */
     uint8_t uid[16];
-    bool *failed; /* set when a write did not succeed: the controller runs again */
+    size_t run_bytes_before; /* when the controller was called */
+    bool *failed;            /* set when a write did not succeed: the controller runs again */
 };
 
 static void submit(const struct object_writer *writer, const struct control_write *write)
@@ -324,21 +326,23 @@ static char *canonicalize(const struct object_writer *writer, json_t *document,
 {
     const json_t *metadata = json_object_get(document, "metadata");
     const struct spec_kind_info *info =
-        spec_kind_find_api(json_string_value(json_object_get(document, "apiVersion")),
-                           json_string_value(json_object_get(document, "kind")));
+        spec_kind_find_api(field_text(document, "apiVersion"), field_text(document, "kind"));
     struct spec_key key;
     char *body = NULL;
     struct error error = ERROR_INIT;
-    ASSERT(info != NULL);
-    if (!spec_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
-                      json_string_value(json_object_get(metadata, "name"))))
+    if (info == NULL)
+        object_report(writer, "the object to be created could not be built");
+    else if (!spec_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
+                           field_text(metadata, "name")))
         object_report(writer, "the name of what is to be made is too long");
     else if (info->schema == NULL || info == spec_kind_info(writer->key.kind)->revisions)
         body = spec_dump_made(document, ret_size_bytes); /* made of what was canonical already */
     else if (spec_canonicalize(document, &body, ret_size_bytes, &error) < 0)
         object_report(writer, error.message);
-    if (body != NULL)
+    if (body != NULL) {
+        writer->scene->control->run_bytes += *ret_size_bytes;
         (void)spec_key_format(&key, ret_key);
+    }
     json_decref(document);
     return body;
 }
@@ -380,6 +384,11 @@ void object_make(const struct scene *scene, const struct store_object *owner, js
         json_decref(document);
 }
 
+bool object_writer_is_spent(const struct object_writer *writer)
+{
+    return writer->scene->control->run_bytes - writer->run_bytes_before > RUN_BYTES_MAX;
+}
+
 void object_report(const struct object_writer *writer, const char *message)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -402,15 +411,18 @@ void object_change(const struct object_writer *writer, json_t *document)
 {
     const json_t *metadata = json_object_get(document, "metadata");
     const struct spec_kind_info *info =
-        spec_kind_find_api(json_string_value(json_object_get(document, "apiVersion")),
-                           json_string_value(json_object_get(document, "kind")));
+        spec_kind_find_api(field_text(document, "apiVersion"), field_text(document, "kind"));
     struct spec_key key;
     char text[SPEC_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0;
     bool named = info != NULL &&
                  spec_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
-                              json_string_value(json_object_get(metadata, "name")));
-    ASSERT(named);
+                              field_text(metadata, "name"));
+    if (!named) {
+        object_report(writer, "the stored object has no kind or name");
+        json_decref(document);
+        return;
+    }
     char *body = spec_dump_made(document, &size_bytes);
     submit(writer, &(struct control_write){.key = spec_key_format(&key, text),
                                            .body = {(const uint8_t *)body, size_bytes}});
@@ -542,9 +554,11 @@ static boot_ms_t reconcile(const struct scene *scene, const char *key)
         if (!controllers[i]->concerns(&view) ||
             (ends && controllers[i] != &object_controller_garbage))
             continue;
+        scene->control->run_bytes += view.object->body.size_bytes;
         memcpy(writer.uid, view.object->uid, sizeof(writer.uid));
         struct workload_view workload = {.slots = NULL};
         view.workload = view_workload(scene, view.object, &workload);
+        writer.run_bytes_before = scene->control->run_bytes;
         boot_ms_t boot_ms = controllers[i]->reconcile(&view, &writer);
         workload_view_fini(&workload);
         let_rest(scene, writer.uid);
@@ -564,7 +578,9 @@ void tasks_run(const struct scene *scene)
 {
     struct object_tasks *tasks = &scene->control->tasks;
     boot_ms_t now_boot_ms = scene->view->now.boot_ms;
-    for (int i = 0; i < OBJECTS_PER_RUN && tasks_deadline(tasks) <= now_boot_ms; i++) {
+    for (int i = 0; i < OBJECTS_PER_RUN && scene->control->run_bytes <= RUN_BYTES_MAX &&
+                    tasks_deadline(tasks) <= now_boot_ms;
+         i++) {
         struct object_task *task = RB_MIN(tasks_by_due, &tasks->by_due);
         const struct store_object *object = store_object(scene->view->store, task->key);
         uint32_t rank = object != NULL && !task->waited ? rank_of(scene, object) : 0;

@@ -285,6 +285,7 @@ static void decode_spec(const struct scene *scene, struct control_workload *work
     struct error error = ERROR_INIT;
     struct spec_workload spec;
     spec_let_go(scene->control, workload);
+    scene->control->run_bytes += body.size_bytes;
     workload->spec_valid = spec_workload_decode(body, &spec, &error) == 0;
     if (!workload->spec_valid)
         return;

@@ -43,6 +43,11 @@ static void look_in(struct members *members, uint64_t ms)
     members->again_boot_ms = members->view->now.boot_ms + ms;
 }
 
+static bool has_written_enough(const struct members *members)
+{
+    return members->writes_count >= WRITES_MAX || object_writer_is_spent(members->writer);
+}
+
 static const json_t *template_of(const struct members *members, const char *name)
 {
     const json_t *templates = field_at(members->json, "spec.volumeClaimTemplates");
@@ -88,7 +93,7 @@ static bool owns(const struct members *members, const struct store_object *claim
 /* What one member lacks. */
 static void furnish(struct members *members, uint32_t ordinal, bool owned)
 {
-    for (size_t i = 0; i < members->spec.claims_count; i++) {
+    for (size_t i = 0; i < members->spec.claims_count && !has_written_enough(members); i++) {
         const struct spec_claim_use *use = &members->spec.claims[i];
         struct spec_key key;
         char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -176,9 +181,9 @@ static void tend(struct members *members)
     const struct spec_workload *spec = &members->spec;
     bool owned = deletes(members, "whenDeleted"), clears = deletes(members, "whenScaled");
     uint32_t end = controller_statefulset.slots(spec);
-    for (uint32_t i = spec->first_ordinal; i < end && members->writes_count < WRITES_MAX; i++)
+    for (uint32_t i = spec->first_ordinal; i < end && !has_written_enough(members); i++)
         furnish(members, i, owned);
-    if (members->writes_count >= WRITES_MAX)
+    if (has_written_enough(members))
         look_in(members, LOOK_AGAIN_MS);
     if (clears)
         clear_out(members);

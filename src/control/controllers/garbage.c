@@ -53,6 +53,7 @@ static enum owners owners_of(const struct object_view *view)
 #define LOOK_AGAIN_MS  500
 
 struct dependents {
+    const char *owner; /* which may name itself as its owner */
     char keys[DEPENDENTS_MAX][SPEC_KEY_TEXT_BYTES_MAX];
     size_t count;
 };
@@ -60,7 +61,7 @@ struct dependents {
 static void note_dependent(void *context, const char *key)
 {
     struct dependents *dependents = context;
-    if (dependents->count < DEPENDENTS_MAX)
+    if (dependents->count < DEPENDENTS_MAX && strcmp(key, dependents->owner) != 0)
         (void)snprintf(dependents->keys[dependents->count++], SPEC_KEY_TEXT_BYTES_MAX, "%s", key);
 }
 
@@ -81,6 +82,7 @@ static boot_ms_t end_dependents(const struct object_view *view, const struct obj
 {
     struct dependents *dependents = MEM_NEW(struct dependents);
     bool has_pods = false;
+    dependents->owner = view->object->key;
     store_each_claim_brief_of(view->store, view->object->uid, note_pod, &has_pods);
     object_each_owned(writer, note_dependent, dependents);
     for (size_t i = 0; i < dependents->count; i++)

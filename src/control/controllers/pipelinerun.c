@@ -246,7 +246,7 @@ static void follow_step(const struct run *run, const json_t *step, json_t *state
 static bool advance(const struct run *run, const json_t *step)
 {
     json_t *state = json_object_get(run->states, field_text(step, "name"));
-    if (has_ended(state))
+    if (has_ended(state) || object_writer_is_spent(run->writer))
         return false;
     if (is_phase(state, WAITING))
         begin_step(run, step, state);
@@ -338,12 +338,13 @@ static boot_ms_t go_on(const struct run *run, struct instant now)
         for (size_t i = 0; i < json_array_size(steps); i++)
             again = advance(run, json_array_get(steps, i)) || again;
     }
+    bool is_spent = object_writer_is_spent(run->writer);
     json_t *status = status_of(run);
     bool tracked = json_object_get(status, "completionTime") != NULL &&
                    spec_mlflow_due(run->object, status) != SPEC_MLFLOW_NEVER;
     reuse_own_files(run->store, run->writer, &run->key, run->uid, status);
     write_status(run, status);
-    return tracked ? now.boot_ms + 1 : now.boot_ms + LOOK_MS;
+    return tracked || is_spent ? now.boot_ms + 1 : now.boot_ms + LOOK_MS;
 }
 
 static json_t *read_json(const struct store_object *object)
