@@ -66,6 +66,9 @@ void accounts_counter_each(void *context, counter_each each, void *user)
     each(user, &(struct api_counter){"turn_longest_cpu_us",
                                      "Most processor time that one of these turns took.",
                                      turns_longest_cpu_us(&agent->turns), true});
+    each(user, &(struct api_counter){
+                   "turn_stalls", "Event loop iterations that took more than 200 ms of CPU time.",
+                   agent->turns.stalls_count, false});
 }
 
 void accounts_refused_each(void *context,

@@ -5,6 +5,8 @@
 #include "base/assert.h"
 
 #define WINDOW_NS UINT64_C(30000000000)
+/* No input may keep the loop busy for longer: peers would begin to suspect this node. */
+#define STALL_CPU_US 200000
 
 static uint64_t cpu_ns(void)
 {
@@ -31,6 +33,7 @@ static void note(struct turns *turns, uint64_t now_ns, uint64_t busy_us, uint64_
         turns->longest_cpu_us[1] = turns->longest_cpu_us[0];
         turns->longest_us[0] = turns->longest_cpu_us[0] = 0;
     }
+    turns->stalls_count += cpu_us > STALL_CPU_US;
     turns->longest_us[0] = larger(turns->longest_us[0], busy_us);
     turns->longest_cpu_us[0] = larger(turns->longest_cpu_us[0], cpu_us);
 }

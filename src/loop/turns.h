@@ -10,6 +10,7 @@
 
 struct turns {
     uv_prepare_t prepare;
+    uint64_t stalls_count; /* turns that took more than 200 ms of CPU time */
     uint64_t count;
     uint64_t began_ns, idle_ns, cpu_ns; /* at the beginning of the one under way */
     uint64_t window_ns;                 /* when the present half minute began */
