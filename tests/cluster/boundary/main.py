@@ -1,0 +1,170 @@
+"""The boundary test: main.py short|full NODE... [--only PATTERN] [--verbose]
+
+Every field of every kind is written with the wrong type, empty, at its limit and beyond it. What is accepted is stored,
+updated, listed and deleted, so that controllers, builders and pod starts see it. The test fails if an agent crashes, or
+if one iteration of its event loop takes more than 200 ms of CPU time. The short form visits each field of a type only
+in the first kind that has it.
+"""
+import argparse
+import json
+import re
+import sys
+import time
+
+import amplifiers
+import objects
+from cluster import Cluster
+
+PODS = "/api/v1/namespaces/default/pods"
+TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
+BATCH_SIZE = 12
+# A list or map that no object could store at any size tests only validation. NEEDS in objects.py is the remedy.
+STORED_SHARE_MIN = 0.9
+
+
+def wrong_values(field):
+    if "items" in field:
+        return [7, {"x": "x"}, [[7]], [None], [7.5]]
+    if "additionalProperties" in field:
+        return [7, ["x"], {"x": [7]}, {"x": {"x": 7}}]
+    return [[7], 7.5, "x" if field.get("type") != "string" else {"x": 7}]
+
+
+def empty_values(field):
+    if "items" in field:
+        return [[], [{} if objects.reference_of(field) else ""]]
+    return [{"string": "", "integer": 0, "boolean": False}.get(field.get("type"), {})]
+
+
+class Test:
+    def __init__(self, cluster, verbose):
+        self.cluster, self.verbose = cluster, verbose
+        self.batch, self.written, self.stored, self.collections, self.never_stored = [], 0, 0, 0, []
+
+    def create(self, site, document, label):
+        """Returns the URL of the object if it was stored, and the response."""
+        self.written += 1
+        self.cluster.doing = f"{path_of(site)} ({label})"
+        if isinstance(document.get("metadata"), dict) and document["metadata"].get("name") == "thing":
+            document["metadata"]["name"] = f"b{self.written}"
+        status, text = self.cluster.call("POST", site.kind.url, document)
+        if status != 201:
+            return None, text
+        self.stored += 1
+        return f"{site.kind.url}/{json.loads(text)['metadata']['name']}", text
+
+    def delete(self, url):
+        if '"finalizers"' in self.cluster.call("DELETE", url)[1]:
+            self.cluster.patch(url, "merge-patch+json", {"metadata": {"finalizers": None}})
+
+    def briefly(self, site, document, label):
+        url, _ = self.create(site, document, label)
+        if url:
+            self.delete(url)
+        return url
+
+    def at_most(self, site, count, length, label):
+        """Stores the largest object that the limits of the whole object allow."""
+        while True:
+            if count * length < 2 << 20:
+                document = objects.with_size(site, count, length)
+                url, text = self.create(site, document, f"{label}: {count} x {length} bytes")
+                if url:
+                    self.rewrite(url, document)
+                    return True
+                if not re.search("TooLong|TooMany", text) or max(count, length) < 8:
+                    if self.verbose:
+                        print(f"not stored: {self.cluster.doing}: {json.loads(text)['message'][:150]}")
+                    return False
+            count, length = (count * 7 // 8, length) if count > 1 else (count, length * 7 // 8)
+
+    def rewrite(self, url, document):
+        self.batch.append((url, self.cluster.doing))
+        document["metadata"].setdefault("annotations", {})["changed"] = "yes"
+        self.cluster.patch(url, "strategic-merge-patch+json", document)
+        self.cluster.patch(url + "?fieldManager=test&force=true", "apply-patch+yaml", document)
+
+    def visit(self, site):
+        field = site.route[-1][1]
+        for value in wrong_values(field) + empty_values(field):
+            self.briefly(site, objects.with_value(site, value), json.dumps(value))
+        if field.get("x-shoal-not-stored"):
+            return
+        count, length = field.get("maxItems") or field.get("maxProperties"), objects.longest(field)
+        if count:
+            self.collections += 1
+            if self.briefly(site, objects.with_size(site, count + 1, 0), "too many"):
+                self.cluster.fail("accepted")
+            if not self.at_most(site, count, 0, "most entries"):
+                self.never_stored.append(path_of(site))
+        if "maxLength" in field and self.briefly(site, objects.with_value(site, "x" * (field["maxLength"] + 1)), "too long"):
+            self.cluster.fail("accepted")
+        if length:
+            self.at_most(site, 1, length, "longest")
+        for number in (field["minimum"], field["maximum"]) if "maximum" in field else ():
+            url, _ = self.create(site, objects.with_number(site, number), number)
+            if url:
+                self.batch.append((url, self.cluster.doing))
+
+    def starting(self):
+        rows = json.loads(self.cluster.call("GET", PODS + "?includeObject=None", headers=TABLE)[1])["rows"]
+        return any(row["cells"][2] in ("ContainerCreating", "PodInitializing") for row in rows)
+
+    def settle(self, kind, wait_s):
+        """Lets the agents act on the stored objects, then deletes them."""
+        if not self.batch:
+            return
+        self.cluster.doing = "one of " + ", ".join(doing for _, doing in self.batch)
+        deadline = time.monotonic() + wait_s
+        time.sleep(0.05)
+        while time.monotonic() < deadline and self.starting():  # some never start
+            time.sleep(0.1)
+        self.cluster.call("GET", kind.url, headers=TABLE)
+        pod = {"metadata": {"name": "probe"}, "spec": amplifiers.template()["spec"]}
+        self.cluster.call("POST", PODS + "?dryRun=All", pod)  # quotas and limit ranges act here
+        for url, _ in self.batch:
+            self.delete(url)
+        self.batch = []
+        self.cluster.check()
+
+
+def path_of(site):
+    return ".".join([site.kind.name] + [step[0] for step in site.route])
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("form", choices=["short", "full"])
+    parser.add_argument("nodes", nargs="+")
+    parser.add_argument("--only", default="", help="a pattern for Kind.path.to.field, or 'amplifiers'")
+    parser.add_argument("--verbose", action="store_true", help="say why objects were not stored")
+    options = parser.parse_args()
+    cluster = Cluster(options.nodes)
+    test, seen, full = Test(cluster, options.verbose), set(), options.form == "full"
+    for kind in objects.read_kinds(cluster.get):
+        wait_s = 0
+        for site in objects.sites_of(kind):
+            is_new = (site.route[-1][2], site.route[-1][0]) not in seen
+            if not (full or is_new) or not re.search(options.only, path_of(site)):
+                continue
+            seen.add((site.route[-1][2], site.route[-1][0]))
+            test.visit(site)
+            if is_new or kind.name == "Pod":
+                wait_s = 2 if full else 0.3
+            if len(test.batch) >= BATCH_SIZE:
+                test.settle(kind, wait_s)
+                wait_s = 0
+        test.settle(kind, wait_s)
+    if re.search(options.only, "amplifiers"):
+        amplifiers.run(cluster, 3 if full else 0.3)
+    cluster.doing = "at the end"
+    cluster.check()
+    if len(test.never_stored) > test.collections * (1 - STORED_SHARE_MIN):
+        cluster.fail(f"too many lists and maps were never stored: {test.never_stored}")
+    print(f"{test.written} objects written, {test.stored} stored; {test.collections - len(test.never_stored)} of "
+          f"{test.collections} lists and maps stored at their limit; longest iteration {cluster.longest_ms} ms")
+    sys.exit(cluster.failures > 0)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,26 @@
+# shellcheck shell=bash
+# The boundary test (tests/cluster/boundary) on a cluster of its own. Sourced after machines.sh, cluster.sh and expect.sh.
+
+# Pods for the Services, Ingresses and policies under test, and what their volumes and variables refer to.
+boundary_bystanders() {
+    sed 's/replicas: 1/replicas: 2/' "$SHOAL_ROOT/tests/cluster/kinds/deployments.yaml"
+    printf -- '---\n%s\n' "$(<"$SHOAL_ROOT/tests/cluster/kinds/services.yaml")" \
+        "$(<"$SHOAL_ROOT/tests/cluster/kinds/persistentvolumeclaims.yaml")" \
+        '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "thing"}, "data": {"key": "value"}}' \
+        "$(jq -cn '{apiVersion: "v1", kind: "ConfigMap", metadata: {name: "many"}, data: ([range(4096) | {"k\(.)": ""}] | add)}')"
+}
+
+# boundary_test short|full [OPTION...]: makes two nodes, and removes them if the test passes.
+boundary_test() {
+    local before
+    machines_unmake
+    machines_make 2
+    cluster_start 2
+    cluster_load_image "$SHOAL_CACHE/images/web-1.tar"
+    boundary_bystanders | machine_exec m1 shoal apply -f -
+    await_ready m1 2
+    before=$(pods_table m1)
+    MACHINES_DIR=$MACHINES_DIR python3 -B "$SHOAL_ROOT/tests/cluster/boundary/main.py" "$1" m1 m2 "${@:2}"
+    [[ $(pods_table m1 | grep '^thing-') == "$before" ]] || fail "the pods that were running have changed: $before"
+    machines_unmake
+}
