@@ -39,7 +39,7 @@ static void author_take(struct api_connection *connection, const char *subresour
     (void)snprintf(author->manager, sizeof(author->manager), "%s", json_text(valid));
     json_decref(valid);
     json_t *time = present_time(connection->api->host.now(connection->api->host.context).wall_ms);
-    (void)snprintf(author->time, sizeof(author->time), "%s", json_string_value(time));
+    (void)snprintf(author->time, sizeof(author->time), "%s", json_text(time));
     json_decref(time);
     author->writer = (struct spec_writer){.manager = author->manager,
                                           .subresource = subresource != NULL ? subresource : "",

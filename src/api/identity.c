@@ -12,6 +12,7 @@
 #include "access.h"
 #include "api/token.h"
 #include "base/hash.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "kinds.h"
 #include "rbac.h"
@@ -59,7 +60,7 @@ static bool add_users(void *context, const struct brain_object *object)
         json_int_t ends_wall_ms = json_integer_value(json_object_get(token, "ends"));
         user.ends_wall_ms = ends_wall_ms > 0 ? (wall_ms_t)ends_wall_ms : 0;
         if (user.ends_wall_ms == 0 ||
-            !read_hash(json_string_value(json_object_get(token, "hash")), user.hash))
+            !read_hash(json_text(json_object_get(token, "hash")), user.hash))
             continue;
         MEM_GROW(accesses->users, accesses->count, accesses->capacity);
         accesses->users[accesses->count++] = user;
@@ -195,7 +196,7 @@ bool access_has_audience(const json_t *claims, const char *audience)
 {
     const json_t *audiences = json_object_get(claims, "aud");
     for (size_t i = 0; i < json_array_size(audiences); i++)
-        if (strcmp(json_string_value(json_array_get(audiences, i)), audience) == 0)
+        if (strcmp(json_text(json_array_get(audiences, i)), audience) == 0)
             return true;
     return false;
 }

@@ -8,6 +8,7 @@
 #include "api_internal.h"
 #include "base/address.h"
 #include "base/base64.h"
+#include "base/jsontext.h"
 #include "kinds.h"
 #include "service/service.h"
 #include "spec/field.h"
@@ -62,7 +63,7 @@ static void add_problem(json_t *problems, const char *format, ...)
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
     for (size_t i = 0; i < json_array_size(problems); i++)
-        if (strcmp(json_string_value(json_array_get(problems, i)), buf_text(&text)) == 0)
+        if (strcmp(json_text(json_array_get(problems, i)), buf_text(&text)) == 0)
             text.size_bytes = 0;
     if (text.size_bytes > 0)
         (void)json_array_append_new(problems, json_string(buf_text(&text)));

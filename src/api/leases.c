@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "api_internal.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "kinds.h"
 
@@ -226,8 +227,7 @@ static const char *parse_lease(const json_t *lease, struct asked *asked)
                   json_integer_value(seconds) > 600))
         return "spec.leaseDurationSeconds: 1 to 600";
     (void)snprintf(asked->name, sizeof(asked->name), "%s", name);
-    (void)snprintf(asked->holder, sizeof(asked->holder), "%s",
-                   holds ? json_string_value(holder) : "");
+    (void)snprintf(asked->holder, sizeof(asked->holder), "%s", holds ? json_text(holder) : "");
     asked->duration_ms = holds ? (uint32_t)json_integer_value(seconds) * 1000 : 0;
     return NULL;
 }

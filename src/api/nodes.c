@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "base/jsontext.h"
 #include "kinds.h"
 #include "spec/field.h"
 #include "spec/quantity.h"
@@ -24,7 +25,7 @@ static json_t *resources(const struct wire_resources *amounts)
         char count[16];
         json_t *name = present_text(amounts->devices[i].name);
         (void)snprintf(count, sizeof(count), "%" PRIu32, amounts->devices[i].count);
-        (void)json_object_set_new(json, json_string_value(name), json_string(count));
+        (void)json_object_set_new(json, json_text(name), json_string(count));
         json_decref(name);
     }
     return json;
@@ -35,7 +36,7 @@ static json_t *pairs(const struct wire_pair *items, size_t count)
     json_t *json = json_object();
     for (size_t i = 0; i < count; i++) {
         json_t *name = present_text(items[i].name);
-        (void)json_object_set_new(json, json_string_value(name), present_text(items[i].value));
+        (void)json_object_set_new(json, json_text(name), present_text(items[i].value));
         json_decref(name);
     }
     return json;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "kinds.h"
 #include "spec/field.h"
@@ -129,8 +130,7 @@ static json_t *container_statuses(const struct wire_claim *claim, const json_t *
             (void)json_array_append_new(json, container_status(&claim->containers[i], spec));
     const json_t *containers = json_object_get(spec, init ? "initContainers" : "containers");
     for (size_t i = 0; claim->containers_count == 0 && i < json_array_size(containers); i++) {
-        const char *name =
-            json_string_value(json_object_get(json_array_get(containers, i), "name"));
+        const char *name = json_text(json_object_get(json_array_get(containers, i), "name"));
         struct wire_container_status waiting = {
             .name = {(const uint8_t *)(name ? name : ""), name ? strlen(name) : 0},
             .reason = claim->reason,

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "base/jsontext.h"
 #include "spec/field.h"
 
 /* Limits the claims that are counted for one workload; the store holds no more objects than this.
@@ -252,7 +253,7 @@ static void refuse_more(struct asking *asking, const json_t *quota, const json_t
         buf_printf(&asking->refusal, "%srequested: %s=%s, used: %s, limited: %s",
                    asking->refusal.size_bytes > 0 ? "; " : "", resource,
                    spec_quota_format(resource, then - now, more_text),
-                   spec_quota_format(resource, now, now_text), json_string_value(hard));
+                   spec_quota_format(resource, now, now_text), json_text(hard));
     }
 }
 

@@ -8,6 +8,7 @@
 
 #include "api_internal.h"
 #include "base/address.h"
+#include "base/jsontext.h"
 #include "kinds.h"
 #include "service/service.h"
 #include "spec/field.h"
@@ -231,7 +232,7 @@ static void complete_address(const struct writing *writing, bool external)
     json_t *shown = NULL;
     if (writing->current != NULL && writing->current->cluster_ip != 0)
         shown = address_text(writing->current->cluster_ip);
-    bool same = given[0] == '\0' || (shown != NULL && strcmp(given, json_string_value(shown)) == 0);
+    bool same = given[0] == '\0' || (shown != NULL && strcmp(given, json_text(shown)) == 0);
     json_decref(shown);
     if (!same)
         return;

@@ -8,6 +8,7 @@
 
 #include "api_internal.h"
 #include "base/hash.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "keyset.h"
 
@@ -283,8 +284,8 @@ static bool tell_first(void *context, json_t *item)
     const json_t *metadata = json_object_get(item, "metadata");
     if (matches && watch->selects &&
         spec_key_set(&key, watch->path.kind->kind,
-                     json_string_value(json_object_get(metadata, "namespace")),
-                     json_string_value(json_object_get(metadata, "name"))))
+                     json_text(json_object_get(metadata, "namespace")),
+                     json_text(json_object_get(metadata, "name"))))
         keyset_set(&watch->known, hash_of(spec_key_format(&key, text)), true);
     json_decref(item);
     return true;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "convert.h"
 #include "spec/field.h"
@@ -79,8 +80,7 @@ static void set_words(struct service *service, const char *field, json_t *value,
     json_t *words = convert_words(service->conversion, value, path);
     json_t *escaped = json_array();
     for (size_t i = 0; i < json_array_size(words); i++)
-        (void)json_array_append_new(escaped,
-                                    escape(service, json_string_value(json_array_get(words, i))));
+        (void)json_array_append_new(escaped, escape(service, json_text(json_array_get(words, i))));
     if (json_array_size(escaped) > 0)
         (void)json_object_set(service->container, field, escaped);
     json_decref(escaped);
@@ -144,11 +144,11 @@ static void read_env_file(struct service *service, const char *file, bool requir
         return;
     }
     struct buf text = BUF_INIT;
-    base64_decode(json_string_value(json_object_iter_value(json_object_iter(files))), &text);
+    base64_decode(json_text(json_object_iter_value(json_object_iter(files))), &text);
     json_t *variables = composefile_variables(buf_text(&text));
     json_object_foreach(variables, name, value)
     {
-        set_variable(service, name, json_string_value(value));
+        set_variable(service, name, json_text(value));
     }
     json_decref(variables);
     buf_fini(&text);
@@ -244,7 +244,7 @@ static void set_capabilities(struct service *service, json_t *value, const struc
     }
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *name = json_string_value(json_array_get(list, i));
+        const char *name = json_text(json_array_get(list, i));
         convert_push(capabilities, verb,
                      json_string(strncmp(name, "CAP_", 4) == 0 ? name + 4 : name));
     }
@@ -268,7 +268,7 @@ void container_security_options(struct service *service, json_t *value,
 {
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *option = json_string_value(json_array_get(list, i));
+        const char *option = json_text(json_array_get(list, i));
         if (strncmp(option, "no-new-privileges", 17) == 0 && strstr(option, "false") == NULL)
             (void)json_object_set_new(security_of(service), "allowPrivilegeEscalation",
                                       json_false());

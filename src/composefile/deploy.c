@@ -2,6 +2,7 @@
  */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "convert.h"
 #include "spec/field.h"
@@ -91,7 +92,7 @@ static void read_processors_requested(struct service *service, json_t *value,
 static void set_gpus(struct service *service, json_t *count, const struct spec_path *path)
 {
     int64_t number = 1;
-    if (count == NULL || (json_is_string(count) && strcmp(json_string_value(count), "all") == 0))
+    if (count == NULL || (json_is_string(count) && strcmp(json_text(count), "all") == 0))
         convert_note(service->conversion, path,
                      "one GPU is asked for; write how many the container shall have");
     else
@@ -214,8 +215,7 @@ static void read_constraints(struct service *service, json_t *value, const struc
 {
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++)
-        read_constraint(service, json_string_value(json_array_get(list, i)),
-                        SPEC_PATH_INDEX(path, i));
+        read_constraint(service, json_text(json_array_get(list, i)), SPEC_PATH_INDEX(path, i));
     json_decref(list);
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "convert.h"
 #include "spec/field.h"
@@ -78,7 +79,7 @@ static bool has_script(json_t *files)
     json_t *encoded = NULL;
     json_object_foreach(files, name, encoded)
     {
-        if (strncmp(json_string_value(encoded), "IyEv", 4) == 0) /* "#!/" */
+        if (strncmp(json_text(encoded), "IyEv", 4) == 0) /* "#!/" */
             return true;
     }
     return false;
@@ -91,7 +92,7 @@ static void add_config_map(struct service *service, const char *name, json_t *fi
     json_t *encoded = NULL;
     json_object_foreach(files, file, encoded)
     {
-        add_file(body, file, json_string_value(encoded));
+        add_file(body, file, json_text(encoded));
     }
     (void)json_array_append_new(
         service->conversion->data,
@@ -327,7 +328,7 @@ void mounts_tmpfs(struct service *service, json_t *value, const struct spec_path
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *options = "";
-        const char *text = json_string_value(json_array_get(list, i));
+        const char *text = json_text(json_array_get(list, i));
         char *target = convert_cut(text, ':', &options);
         const char *size = strstr(options, "size=");
         json_t *limit = size != NULL ? json_stringn(size + 5, strcspn(size + 5, ",")) : NULL;
@@ -376,7 +377,7 @@ static json_t *read_content(struct conversion *conversion, json_t *declared,
     } else if (file == NULL) {
         convert_refuse(conversion, path, variable[0] != '\0' ? "%s is not set" : "needs a `file`%s",
                        variable);
-    } else if (world->read(world->context, json_string_value(file), &folder, &files, &error) < 0) {
+    } else if (world->read(world->context, json_text(file), &folder, &files, &error) < 0) {
         convert_refuse(conversion, SPEC_PATH_KEY(path, "file"), "%s", error.message);
     } else {
         content = json_incref(json_object_iter_value(json_object_iter(files)));
@@ -404,7 +405,7 @@ static void add_shared(struct service *service, const struct shared_kind *kind, 
     if (kind == &secrets)
         (void)json_object_set_new(body, "data", json_pack("{s:O}", source, content));
     else
-        add_file(body, source, json_string_value(content));
+        add_file(body, source, json_text(content));
     (void)json_array_append_new(conversion->data,
                                 convert_object(conversion, "v1", kind->kind, name, NULL, body));
     json_decref(content);
@@ -413,7 +414,7 @@ static void add_shared(struct service *service, const struct shared_kind *kind, 
 static void mount_shared(struct service *service, const struct shared_kind *kind, json_t *use,
                          const struct spec_path *path)
 {
-    const char *source = json_is_string(use) ? json_string_value(use) : field_text(use, "source");
+    const char *source = json_is_string(use) ? json_text(use) : field_text(use, "source");
     const char *wanted = field_text(use, "target");
     json_t *declared = convert_section(service->conversion, kind->section, source);
     json_t *mode = json_object_get(use, "mode");

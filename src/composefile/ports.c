@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "convert.h"
 #include "spec/field.h"
@@ -142,7 +143,7 @@ void ports_exposed(struct service *service, json_t *value, const struct spec_pat
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *protocol = "tcp";
-        const char *text = json_string_value(json_array_get(list, i));
+        const char *text = json_text(json_array_get(list, i));
         char *number = convert_cut(text, '/', &protocol);
         struct port_range range;
         if (parse_range(number != NULL ? number : text, &range))
@@ -163,7 +164,7 @@ static void add_name(json_t *names, const char *name)
     char plain[NAME_BYTES_MAX];
     convert_name(name, plain);
     for (size_t i = 0; i < json_array_size(names); i++)
-        if (strcmp(json_string_value(json_array_get(names, i)), plain) == 0)
+        if (strcmp(json_text(json_array_get(names, i)), plain) == 0)
             return;
     (void)json_array_append_new(names, json_string(plain));
 }
@@ -179,7 +180,7 @@ void ports_networks(struct service *service, json_t *value, const struct spec_pa
         json_t *aliases = json_object_get(network, "aliases");
         for (size_t i = 0; i < json_array_size(aliases); i++)
             if (json_is_string(json_array_get(aliases, i)))
-                add_name(service->names, json_string_value(json_array_get(aliases, i)));
+                add_name(service->names, json_text(json_array_get(aliases, i)));
     }
 }
 
@@ -189,7 +190,7 @@ void ports_links(struct service *service, json_t *value, const struct spec_path 
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *alias = NULL;
-        char *other = convert_cut(json_string_value(json_array_get(list, i)), ':', &alias);
+        char *other = convert_cut(json_text(json_array_get(list, i)), ':', &alias);
         if (other != NULL && strcmp(other, alias) != 0)
             convert_note(service->conversion, SPEC_PATH_INDEX(path, i),
                          "use the name %s, or give %s that alias under `networks`", other, other);
@@ -246,7 +247,7 @@ void ports_finish(struct service *service)
         buf_fini(&full);
     }
     for (size_t i = 0; i < json_array_size(service->names); i++)
-        if (strcmp(json_string_value(json_array_get(service->names, i)), service->object_name) != 0)
-            add_service(service, json_string_value(json_array_get(service->names, i)), NULL,
+        if (strcmp(json_text(json_array_get(service->names, i)), service->object_name) != 0)
+            add_service(service, json_text(json_array_get(service->names, i)), NULL,
                         service->inside_ports);
 }

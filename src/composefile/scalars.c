@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "convert.h"
 #include "spec/nearest.h"
@@ -285,7 +286,7 @@ json_t *convert_map(struct conversion *conversion, json_t *value, const struct s
     }
     json_t *list = convert_list(conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++)
-        add_pair(map, json_string_value(json_array_get(list, i)), separator);
+        add_pair(map, json_text(json_array_get(list, i)), separator);
     json_decref(list);
     return map;
 }

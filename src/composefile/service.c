@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/jsontext.h"
 #include "convert.h"
 #include "spec/field.h"
 #include "spec/revision.h"
@@ -67,7 +68,7 @@ static void read_extra_hosts(struct service *service, json_t *value, const struc
 {
     json_t *list = convert_list(service->conversion, value, path);
     for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *text = json_string_value(json_array_get(list, i));
+        const char *text = json_text(json_array_get(list, i));
         size_t length = strcspn(text, "=:");
         if (text[length] == '\0' || strcmp(text + length + 1, "host-gateway") == 0) {
             convert_note(service->conversion, SPEC_PATH_INDEX(path, i),
@@ -226,8 +227,7 @@ static void read_depends(struct service *service, json_t *value, const struct sp
 static void read_build(struct service *service, json_t *value, const struct spec_path *path)
 {
     static const char *const options[][2] = {{"dockerfile", "--file"}, {"target", "--target"}};
-    const char *folder =
-        json_is_string(value) ? json_string_value(value) : field_text(value, "context");
+    const char *folder = json_is_string(value) ? json_text(value) : field_text(value, "context");
     struct buf command = BUF_INIT;
     if (folder[0] == '\0')
         folder = ".";

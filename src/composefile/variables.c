@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "convert.h"
 
@@ -105,10 +106,9 @@ json_t *variables_expand(struct conversion *conversion, json_t *value, const str
     const char *name = NULL;
     json_t *item = NULL;
     json_t *made = NULL;
-    if (json_is_string(value) && strchr(json_string_value(value), '$') != NULL) {
+    if (json_is_string(value) && strchr(json_text(value), '$') != NULL) {
         struct buf text = BUF_INIT;
-        expand_text(conversion, json_string_value(value), json_string_length(value), 0, path,
-                    &text);
+        expand_text(conversion, json_text(value), json_string_length(value), 0, path, &text);
         made = json_string(buf_text(&text));
         buf_fini(&text);
     } else if (json_is_object(value)) {

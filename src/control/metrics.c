@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "autoscalers.h"
+#include "base/jsontext.h"
 #include "control_internal.h"
 #include "spec/quantity.h"
 
@@ -83,7 +84,7 @@ void metric_of_pods(const struct metric_scene *scene, const json_t *metric,
 {
     const json_t *resource = json_object_get(metric, "resource");
     const struct spec_workload *workload = scene->workload;
-    const char *name = json_string_value(json_object_get(resource, "name"));
+    const char *name = json_text(json_object_get(resource, "name"));
     struct counting counting = {.view = scene->view, .is_memory = strcmp(name, "memory") == 0};
     struct scaling_load *load = &counting.load;
     uint64_t requested =
@@ -122,7 +123,7 @@ void metric_of_requests(const struct metric_scene *scene, const json_t *metric,
     const json_t *object = json_object_get(metric, "object");
     const json_t *target = json_object_get(object, "target");
     const char *average = json_string_value(json_object_get(target, "averageValue"));
-    const char *value = json_string_value(json_object_get(target, "value"));
+    const char *value = json_text(json_object_get(target, "value"));
     uint64_t milli = 0, wanted = 0, pods = scene->replicas > 0 ? scene->replicas : 1;
     bool heard = counted != NULL && autoscalers_rate_of(scene->view->autoscalers, counted->uid,
                                                         scene->view->now.boot_ms, &milli);

@@ -91,7 +91,7 @@ static bool is_files(const char *text)
                  json_object_size(from) <= SPEC_FILES_SOURCES_MAX;
     json_object_foreach(from, step, digest)
     {
-        const char *value = json_string_value(digest);
+        const char *value = json_text(digest);
         valid = valid && is_step_name(step) && is_digest(value);
     }
     json_decref(files);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "base/podrules.h"
 #include "check.h"
@@ -26,9 +27,9 @@ static uint64_t amount_of(const char *name, const json_t *json)
 {
     uint64_t amount = 0;
     if (spec_resource_kind(name) == SPEC_RESOURCE_CPU)
-        (void)spec_quantity_parse_milli(json_string_value(json), &amount);
+        (void)spec_quantity_parse_milli(json_text(json), &amount);
     else
-        (void)spec_quantity_parse_whole(json_string_value(json), &amount);
+        (void)spec_quantity_parse_whole(json_text(json), &amount);
     return amount;
 }
 
@@ -41,7 +42,7 @@ static void check_device(struct spec_checker *checker, const struct spec_path *p
     else if (amount_of(name, limit) != requested)
         spec_check_report(checker, path, SPEC_REASON_INVALID,
                           "must be the same as the limit of %s: devices are not shared",
-                          json_string_value(limit));
+                          json_text(limit));
 }
 
 void spec_check_resources(struct spec_checker *checker, json_t *object,
@@ -60,7 +61,7 @@ void spec_check_resources(struct spec_checker *checker, json_t *object,
             check_device(checker, at, name, limit, requested);
         else if (limit != NULL && requested > amount_of(name, limit))
             spec_check_report(checker, at, SPEC_REASON_INVALID, "%s is more than the limit of %s",
-                              json_string_value(request), json_string_value(limit));
+                              json_text(request), json_text(limit));
     }
     const json_t *memory = json_object_get(limits, "memory");
     uint64_t memory_bytes = memory != NULL ? amount_of("memory", memory) : 0;
@@ -68,7 +69,7 @@ void spec_check_resources(struct spec_checker *checker, json_t *object,
         spec_check_report(checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "limits"), "memory"),
                           SPEC_REASON_INVALID,
                           "%s bytes are too few to start any program; write for example 64Mi",
-                          json_string_value(memory));
+                          json_text(memory));
     static const char *const maps[] = {"limits", "requests"};
     for (size_t i = 0; i < 2; i++)
         if (json_object_size(json_object_get(object, maps[i])) == 0)

@@ -1,6 +1,7 @@
 /* What Kubernetes says about pods beyond the shape of their fields. */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "check.h"
 #include "claim_template.h"
 #include "json.h"
@@ -103,7 +104,7 @@ static void check_names(struct spec_checker *checker, const json_t *spec, const 
         if (earlier != NULL)
             spec_check_report(checker, SPEC_PATH_KEY(SPEC_PATH_INDEX(at, i), "name"),
                               SPEC_REASON_DUPLICATE, "the name '%s' is used in %s already", name,
-                              json_string_value(earlier));
+                              json_text(earlier));
         else
             spec_json_put(seen, name, json_string(list_name));
     }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "check.h"
 #include "json.h"
 #include "names.h"
@@ -254,7 +255,7 @@ static void report_quantity(struct spec_checker *checker, enum spec_resource_kin
 {
     char number[40];
     const char *text =
-        json_is_string(json) ? json_string_value(json) : written(checker, json, path, number);
+        json_is_string(json) ? json_text(json) : written(checker, json, path, number);
     size_t digits = strspn(text, "0123456789");
     if (verdict == SPEC_QUANTITY_NEGATIVE)
         spec_check_report(checker, path, SPEC_REASON_INVALID, "must not be negative");
@@ -291,8 +292,7 @@ static json_t *check_quantity(struct spec_checker *checker, const struct spec_sc
                           quantity_example(kind));
         return NULL;
     }
-    const char *text =
-        json_is_string(json) ? json_string_value(json) : spec_number_text(json, number);
+    const char *text = json_is_string(json) ? json_text(json) : spec_number_text(json, number);
     enum spec_quantity_verdict verdict = parse_quantity(kind, text, canonical);
     if (verdict != SPEC_QUANTITY_OK) {
         report_quantity(checker, kind, verdict, json, path);

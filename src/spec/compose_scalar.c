@@ -1,6 +1,7 @@
 /* Scalars, their tags, and what using values costs. */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "compose.h"
 #include "json.h"
@@ -114,7 +115,7 @@ int spec_compose_key(struct spec_composer *composer, const yaml_event_t *event, 
     if (json_is_null(json))
         result = spec_compose_fail(composer, event->start_mark, ERROR_INVALID, "a key is empty");
     else if (json_is_string(json))
-        *ret_key = mem_strdup(json_string_value(json));
+        *ret_key = mem_strdup(json_text(json));
     else
         *ret_key = spec_json_dump(json, &(size_t){0});
     json_decref(json);

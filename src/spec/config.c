@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/base64.h"
+#include "base/jsontext.h"
 #include "base/podrules.h"
 #include "json.h"
 #include "spec/kind.h"
@@ -69,7 +70,7 @@ static void put_decoded(json_t *map, const json_t *encoded)
     json_object_foreach((json_t *)(uintptr_t)encoded, key, value)
     {
         struct buf data = BUF_INIT;
-        base64_decode(json_string_value(value), &data);
+        base64_decode(json_text(value), &data);
         spec_json_put(map, key, json_stringn_nocheck(buf_text(&data), data.size_bytes));
         buf_fini(&data);
     }
@@ -125,8 +126,7 @@ bool spec_config_key(const json_t *configs, const char *name, const char *key, b
         value = json_object_get(json_object_get(object, BINARIES), key);
     if (value == NULL)
         return false;
-    *ret_value =
-        (struct bytes){(const uint8_t *)json_string_value(value), json_string_length(value)};
+    *ret_value = (struct bytes){(const uint8_t *)json_text(value), json_string_length(value)};
     return true;
 }
 
@@ -142,10 +142,9 @@ static int need(const json_t *configs, const char *name, const char *key, bool b
     if (found == NULL)
         return error_set(error, ERROR_NOT_FOUND, "%s \"%s\" not found", kind, object);
     if (json_is_string(found) && is_token(name))
-        return error_set(error, ERROR_NOT_FOUND, "%s", json_string_value(found));
+        return error_set(error, ERROR_NOT_FOUND, "%s", json_text(found));
     if (json_is_string(found))
-        return error_set(error, ERROR_INVALID, "%s \"%s\": %s", kind, object,
-                         json_string_value(found));
+        return error_set(error, ERROR_INVALID, "%s \"%s\": %s", kind, object, json_text(found));
     if (key != NULL && !spec_config_key(configs, name, key, binary, &value))
         return error_set(error, ERROR_NOT_FOUND, "%s \"%s\" has no key \"%s\"", kind, object, key);
     return 0;
@@ -243,7 +242,7 @@ static int hand_out_all(struct files *files, const struct spec_volume_item *item
         json_t *value = NULL;
         json_object_foreach(map, key, value)
         {
-            const struct bytes data = {(const uint8_t *)json_string_value(value),
+            const struct bytes data = {(const uint8_t *)json_text(value),
                                        json_string_length(value)};
             if (hand_out(files, key, item->mode, data) < 0)
                 return -1;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "json.h"
 #include "names.h"
 #include "spec/quantity.h"
@@ -26,7 +27,7 @@ const char *spec_decode_text(struct spec_decoder *decoder, const json_t *object,
         spec_decode_fail(decoder, key);
         return "";
     }
-    return spec_arena_text(&decoder->arena, json_string_value(value), json_string_length(value));
+    return spec_arena_text(&decoder->arena, json_text(value), json_string_length(value));
 }
 
 int64_t spec_decode_integer(struct spec_decoder *decoder, const json_t *object, const char *key,
@@ -61,7 +62,7 @@ int spec_decode_choice(struct spec_decoder *decoder, const json_t *object, const
     if (value == NULL)
         return missing;
     for (int i = 0; json_is_string(value) && values[i] != NULL; i++)
-        if (strcmp(values[i], json_string_value(value)) == 0)
+        if (strcmp(values[i], json_text(value)) == 0)
             return i;
     spec_decode_fail(decoder, key);
     return missing;
@@ -104,9 +105,9 @@ const char *const *spec_decode_texts(struct spec_decoder *decoder, const json_t 
         const json_t *item = json_array_get(list, i);
         if (!json_is_string(item))
             spec_decode_fail(decoder, key);
-        texts[i] = json_is_string(item) ? spec_arena_text(&decoder->arena, json_string_value(item),
-                                                          json_string_length(item))
-                                        : "";
+        texts[i] = json_is_string(item)
+                       ? spec_arena_text(&decoder->arena, json_text(item), json_string_length(item))
+                       : "";
     }
     return texts;
 }
@@ -165,9 +166,8 @@ uint64_t spec_decode_cpu(struct spec_decoder *decoder, const json_t *map, const 
 {
     const json_t *value = json_object_get(map, key);
     uint64_t milli = 0;
-    if (value != NULL &&
-        (!json_is_string(value) ||
-         spec_quantity_parse_milli(json_string_value(value), &milli) != SPEC_QUANTITY_OK))
+    if (value != NULL && (!json_is_string(value) ||
+                          spec_quantity_parse_milli(json_text(value), &milli) != SPEC_QUANTITY_OK))
         spec_decode_fail(decoder, key);
     return milli;
 }
@@ -176,9 +176,8 @@ uint64_t spec_decode_whole(struct spec_decoder *decoder, const json_t *map, cons
 {
     const json_t *value = json_object_get(map, key);
     uint64_t whole = 0;
-    if (value != NULL &&
-        (!json_is_string(value) ||
-         spec_quantity_parse_whole(json_string_value(value), &whole) != SPEC_QUANTITY_OK))
+    if (value != NULL && (!json_is_string(value) ||
+                          spec_quantity_parse_whole(json_text(value), &whole) != SPEC_QUANTITY_OK))
         spec_decode_fail(decoder, key);
     return whole;
 }

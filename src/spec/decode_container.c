@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "decode_value.h"
 
 #define ID_MAX 2147483647
@@ -196,7 +197,7 @@ static uint16_t decode_probe_port(struct spec_decoder *decoder, const json_t *ac
     if (!json_is_string(port))
         return (uint16_t)spec_decode_integer(decoder, action, "port", 0, 1, 65535);
     for (size_t i = 0; i < container->ports_count; i++)
-        if (strcmp(container->ports[i].name, json_string_value(port)) == 0)
+        if (strcmp(container->ports[i].name, json_text(port)) == 0)
             return container->ports[i].container_port;
     spec_decode_fail(decoder, "port");
     return 0;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "json.h"
 #include "spec/when.h"
@@ -25,8 +26,7 @@ static void dump(json_t *object, struct buf *ret_body)
 static size_t find(const json_t *list, const char *text)
 {
     size_t i = 0;
-    while (i < json_array_size(list) &&
-           strcmp(json_string_value(json_array_get(list, i)), text) != 0)
+    while (i < json_array_size(list) && strcmp(json_text(json_array_get(list, i)), text) != 0)
         i++;
     return i;
 }
@@ -81,7 +81,7 @@ int spec_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_
     const json_t *finalizers = json_object_get(metadata, "finalizers");
     int result = 0;
     for (size_t i = 0; i < json_array_size(finalizers) && result == 0; i++) {
-        const char *name = json_string_value(json_array_get(finalizers, i));
+        const char *name = json_text(json_array_get(finalizers, i));
         if (!has(json_object_get(old_metadata, "finalizers"), name))
             result = error_set(error, ERROR_DENIED,
                                "metadata.finalizers: \"%.100s\" cannot be added, as the object is "

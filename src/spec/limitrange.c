@@ -4,6 +4,7 @@
 
 #include "amounts.h"
 #include "base/buf.h"
+#include "base/jsontext.h"
 #include "base/podrules.h"
 #include "check.h"
 #include "decode.h"
@@ -184,7 +185,7 @@ static void check_resource(struct looking *looking, const struct spec_path *path
             (__uint128_t)asked->request_milli * spec_amount_milli(ratio)) {
         spec_check_report(looking->checker, SPEC_PATH_KEY(path, "resources"), SPEC_REASON_FORBIDDEN,
                           "the limit of %s per %s must be at most %s times the request", resource,
-                          looking->type, json_string_value(ratio));
+                          looking->type, json_text(ratio));
         looking->count++;
     }
 }

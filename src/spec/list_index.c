@@ -11,7 +11,7 @@
 /* The length of a string comes first, so different keys never give the same name. */
 static void append_key(struct buf *name, const json_t *value, const char *fallback)
 {
-    const char *text = value != NULL ? json_string_value(value) : fallback;
+    const char *text = value == NULL ? fallback : json_string_value(value);
     size_t size_bytes = 0;
     if (text != NULL) {
         buf_printf(name, "s%zu:", strlen(text));

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "json.h"
 #include "spec/field.h"
 #include "spec/when.h"
@@ -147,11 +148,11 @@ static void add_step(const json_t *step, json_t *metrics, json_t *tags)
     const json_t *images = json_object_get(step, "images");
     json_t *value = NULL, *time = time_of(step, "completionTime");
     json_object_foreach(json_object_get(step, "outputs"), output, value)
-        add_output(name, output, json_string_value(value), time, metrics, tags);
+        add_output(name, output, json_text(value), time, metrics, tags);
     for (size_t i = 0; i < json_array_size(images); i++) {
         json_t *key = spec_json_made(i == 0 ? json_sprintf("%s/image", name)
                                             : json_sprintf("%s/image.%d", name, (int)i));
-        add(tags, key, json_string_value(json_array_get(images, i)));
+        add(tags, key, json_text(json_array_get(images, i)));
         json_decref(key);
     }
     json_decref(time);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "check.h"
 #include "condition.h"
@@ -230,7 +231,7 @@ static bool names_files_of(const json_t *step, const char *name)
 {
     const json_t *files = json_object_get(step, "files");
     for (size_t i = 0; i < json_array_size(files); i++)
-        if (strcmp(json_string_value(json_array_get(files, i)), name) == 0)
+        if (strcmp(json_text(json_array_get(files, i)), name) == 0)
             return true;
     return false;
 }
@@ -252,7 +253,7 @@ static void put_files(const struct values *values, const json_t *step, json_t *t
     const char *name = field_text(step, "name");
     json_t *annotation = spec_json_made(json_object()), *from = spec_json_made(json_object());
     for (size_t i = 0; i < json_array_size(files) && values->outputs != NULL; i++) {
-        const char *other = json_string_value(json_array_get(files, i));
+        const char *other = json_text(json_array_get(files, i));
         const char *digest =
             spec_json_text(json_object_get(values->outputs, other), SPEC_FILES_OUTPUT);
         if (digest != NULL)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "base/tree.h"
 #include "names.h"
 #include "spec/config.h"
@@ -132,8 +133,8 @@ static int build_env_from(struct builder *builder, const struct spec_container *
             if (spec_format_fits(SPEC_FORMAT_ENV_NAME, buf_text(&name))) {
                 result = charge(builder, "envFrom", i, name.size_bytes + json_string_length(value));
                 if (result == 0)
-                    set(builder, keep(builder, buf_text(&name), name.size_bytes),
-                        json_string_value(value), true);
+                    set(builder, keep(builder, buf_text(&name), name.size_bytes), json_text(value),
+                        true);
             }
             buf_fini(&name);
             if (result < 0)

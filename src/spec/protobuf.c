@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/jsontext.h"
 #include "json.h"
 #include "protobuf_schema.h"
 #include "protobuf_wire.h"
@@ -226,7 +227,7 @@ static int read_map_entry(struct reading *reading, const struct protobuf_field *
         return fail_field(reading, field, "has a key that is not UTF-8, or contains NUL");
     json_t *value = read_value(reading, field, &parts[1]);
     if (value != NULL)
-        spec_json_put(map, json_string_value(key), value);
+        spec_json_put(map, json_text(key), value);
     json_decref(key);
     if (json_object_size(map) > SPEC_LIMITS_DEFAULT.keys_max)
         return fail_field(reading, field, "has too many keys");

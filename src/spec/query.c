@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/memory.h"
+#include "json.h"
 #include "names.h"
 #include "spec/field.h"
 
@@ -178,8 +179,7 @@ bool spec_query_matches(const struct spec_query *query, const json_t *object)
 {
     const json_t *labels = field_at(object, "metadata.labels");
     for (size_t i = 0; i < query->labels_count; i++)
-        if (!holds(&query->labels[i],
-                   json_string_value(json_object_get(labels, query->labels[i].key))))
+        if (!holds(&query->labels[i], spec_json_text(labels, query->labels[i].key)))
             return false;
     for (size_t i = 0; i < query->fields_count; i++)
         if (!holds(&query->fields[i], field_text(object, query->fields[i].key)))

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "amounts.h"
+#include "base/jsontext.h"
 #include "decode.h"
 #include "json.h"
 #include "schema.h"
@@ -64,7 +65,7 @@ static bool is_best_effort(const json_t *pod_spec)
 static bool is_listed(const json_t *values, const char *text)
 {
     for (size_t i = 0; i < json_array_size(values); i++)
-        if (strcmp(json_string_value(json_array_get(values, i)), text) == 0)
+        if (strcmp(json_text(json_array_get(values, i)), text) == 0)
             return true;
     return false;
 }
@@ -95,7 +96,7 @@ static bool in_scope(const json_t *quota, const json_t *pod_spec)
     const json_t *scopes = field_at(quota, "spec.scopes");
     const json_t *expressions = field_at(quota, "spec.scopeSelector.matchExpressions");
     for (size_t i = 0; i < json_array_size(scopes); i++)
-        if (!scope_holds(json_string_value(json_array_get(scopes, i)), NULL, pod_spec))
+        if (!scope_holds(json_text(json_array_get(scopes, i)), NULL, pod_spec))
             return false;
     for (size_t i = 0; i < json_array_size(expressions); i++) {
         const json_t *expression = json_array_get(expressions, i);

@@ -1,6 +1,7 @@
 /* core/v1: Affinity and TopologySpreadConstraint: where pods must and would like to run. */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "check.h"
 #include "json.h"
 #include "schema.h"
@@ -24,7 +25,7 @@ static void check_requirement(struct spec_checker *checker, json_t *object,
 {
     const char *operator= spec_json_text(object, "operator");
     const json_t *values = json_object_get(object, "values");
-    const char *first = json_string_value(json_array_get(values, 0));
+    const char *first = json_text(json_array_get(values, 0));
     if (operator== NULL || !spec_check_clean(checker))
         return;
     bool compares = operator[0] == 'G' || operator[0] == 'L';

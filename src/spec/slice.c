@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/jsontext.h"
 #include "json.h"
 
 /* Returns the place behind the string that begins at `at`. */
@@ -88,7 +89,8 @@ bool slice_text(struct bytes value, char *text, size_t text_bytes)
     if (memchr(value.data, '\\', value.size_bytes) == NULL)
         return copy(value.data + 1, value.size_bytes - 2, text, text_bytes);
     json_t *json = slice_parse(value);
-    bool fits = copy(json_string_value(json), json_string_length(json), text, text_bytes);
+    bool fits =
+        json_is_string(json) && copy(json_text(json), json_string_length(json), text, text_bytes);
     json_decref(json);
     return fits;
 }

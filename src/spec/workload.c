@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "claim_template.h"
 #include "decode.h"
@@ -46,7 +47,7 @@ struct spec_share spec_decode_share(struct spec_decoder *decoder, const json_t *
     if (!json_is_string(value))
         return (struct spec_share){
             .amount = (uint32_t)spec_decode_integer(decoder, object, key, 0, 0, INT32_MAX)};
-    const char *text = json_string_value(value);
+    const char *text = json_text(value);
     size_t digits = strspn(text, "0123456789");
     struct spec_share share = {.percent = true};
     if (digits == 0 || digits > 4 || strcmp(text + digits, "%") != 0)

@@ -4,6 +4,7 @@
 #include <yaml.h>
 
 #include "base/assert.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "json.h"
 #include "scalar.h"
@@ -105,7 +106,7 @@ static bool write_value(struct writer *writer, json_t *json, int depth)
     if (json_is_array(json))
         return write_array(writer, json, depth);
     if (json_is_string(json))
-        return write_string(writer, json_string_value(json), json_string_length(json));
+        return write_string(writer, json_text(json), json_string_length(json));
     size_t size_bytes;
     char *text = spec_json_dump(json, &size_bytes);
     bool written = emit_scalar(writer, text, size_bytes, YAML_PLAIN_SCALAR_STYLE);

@@ -10,6 +10,7 @@
 #include "../control_internal.h"
 #include "../metrics.h"
 #include "../objects.h"
+#include "base/jsontext.h"
 #include "spec/quantity.h"
 #include "spec/scaling.h"
 
@@ -32,13 +33,12 @@ static bool reference_key(const struct store_object *autoscaler, const json_t *r
                           char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
 {
     const char *version = json_string_value(json_object_get(reference, "apiVersion"));
-    const struct spec_kind_info *info =
-        spec_kind_find_api(version != NULL ? version : "apps/v1",
-                           json_string_value(json_object_get(reference, "kind")));
+    const struct spec_kind_info *info = spec_kind_find_api(
+        version != NULL ? version : "apps/v1", json_text(json_object_get(reference, "kind")));
     struct spec_key own, key;
     if (info == NULL || !spec_key_parse(autoscaler->key, &own) ||
         !spec_key_set(&key, info->kind, own.namespace_name,
-                      json_string_value(json_object_get(reference, "name"))))
+                      json_text(json_object_get(reference, "name"))))
         return false;
     (void)spec_key_format(&key, ret_key);
     return true;

@@ -10,6 +10,7 @@
 #include "../controller.h"
 #include "../objects.h"
 #include "../reuse.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "spec/canonical.h"
 #include "spec/field.h"
@@ -121,7 +122,7 @@ static bool is_due(const struct run *run, const json_t *step, json_t *state)
     const json_t *after = json_object_get(step, "after");
     bool due = true;
     for (size_t i = 0; i < json_array_size(after); i++) {
-        const char *name = json_string_value(json_array_get(after, i));
+        const char *name = json_text(json_array_get(after, i));
         const json_t *other = json_object_get(run->states, name);
         if (is_phase(other, FAILED) || is_phase(other, SKIPPED)) {
             end_step(state, SKIPPED, "step %s %s", name,

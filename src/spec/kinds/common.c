@@ -4,6 +4,7 @@
 
 #include "../decode.h"
 #include "base/address.h"
+#include "base/jsontext.h"
 #include "spec/schedule.h"
 #include "spec/service.h"
 #include "spec/when.h"
@@ -39,7 +40,7 @@ void spec_column_fill(const struct spec_column *column, const json_t *object, wa
         else if (json_is_boolean(value))
             buf_append_text(&cell->text, json_is_true(value) ? "true" : "false");
         else if (json_is_string(value))
-            buf_append_text(&cell->text, json_string_value(value));
+            buf_append_text(&cell->text, json_text(value));
         else if (strcmp(column->type, "integer") == 0)
             buf_append_text(&cell->text, "0");
         else if (strcmp(column->type, "boolean") == 0)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "../names.h"
+#include "base/jsontext.h"
 #include "common.h"
 
 /* ---- annotations of ingress-nginx, which manifests in the wild have */
@@ -168,7 +169,7 @@ static void check_annotations(struct spec_checker *checker, const json_t *object
     json_object_foreach(pairs, key, value)
     {
         if (strncmp(key, prefix, sizeof(prefix) - 1) == 0)
-            check_annotation(checker, key + sizeof(prefix) - 1, json_string_value(value),
+            check_annotation(checker, key + sizeof(prefix) - 1, json_text(value),
                              SPEC_PATH_MAP_KEY(at, key));
     }
     check_canary(checker, pairs, at);
@@ -237,7 +238,7 @@ static void check_tls(struct spec_checker *checker, json_t *object, const struct
     const json_t *hosts = json_object_get(object, "hosts");
     const struct spec_path *at = SPEC_PATH_KEY(path, "hosts");
     for (size_t i = 0; i < json_array_size(hosts); i++)
-        check_host(checker, json_string_value(json_array_get(hosts, i)), SPEC_PATH_INDEX(at, i));
+        check_host(checker, json_text(json_array_get(hosts, i)), SPEC_PATH_INDEX(at, i));
     if (json_object_get(object, "secretName") == NULL)
         spec_check_warn(checker, path,
                         "has no secretName: there is no certificate for all, so these hosts are "

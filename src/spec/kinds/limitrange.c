@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "../amounts.h"
+#include "base/jsontext.h"
 #include "common.h"
 
 static const char *const types[] = {"Container", "Pod", "PersistentVolumeClaim", NULL};
@@ -40,7 +41,7 @@ static void check_order(struct spec_checker *checker, const json_t *item,
         if (other != NULL && spec_amount_milli(amount) > spec_amount_milli(other))
             spec_check_report(checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, low), name),
                               SPEC_REASON_INVALID, "%s is more than %s, which is %s",
-                              json_string_value(amount), high, json_string_value(other));
+                              json_text(amount), high, json_text(other));
     }
 }
 

@@ -1,4 +1,5 @@
 /* networking.k8s.io/v1 NetworkPolicy: who may talk to pods (spec/network_policy.h). */
+#include "base/jsontext.h"
 #include "common.h"
 #include "spec/network_policy.h"
 
@@ -17,16 +18,15 @@ static void check_block(struct spec_checker *checker, json_t *object, const stru
     size_t i;
     if (!json_is_string(cidr))
         return; /* reported by its table */
-    bool is_ipv6 = spec_subnet_is_ipv6(json_string_value(cidr));
-    if (!is_ipv6 && !spec_subnet_parse(json_string_value(cidr), &whole)) {
+    bool is_ipv6 = spec_subnet_is_ipv6(json_text(cidr));
+    if (!is_ipv6 && !spec_subnet_parse(json_text(cidr), &whole)) {
         spec_check_report(checker, SPEC_PATH_KEY(path, "cidr"), SPEC_REASON_INVALID,
-                          "'%s' is not a network, for example 10.1.0.0/16",
-                          json_string_value(cidr));
+                          "'%s' is not a network, for example 10.1.0.0/16", json_text(cidr));
         return;
     }
     json_array_foreach(json_object_get(object, "except"), i, except)
     {
-        const char *text = json_string_value(except);
+        const char *text = json_text(except);
         bool lies_inside =
             spec_subnet_parse(text, &part)
                 ? !is_ipv6 && part.prefix_bits > whole.prefix_bits &&
@@ -35,7 +35,7 @@ static void check_block(struct spec_checker *checker, json_t *object, const stru
         if (!lies_inside)
             spec_check_report(checker, SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "except"), i),
                               SPEC_REASON_INVALID, "'%s' must be a network that is a part of %s",
-                              text, json_string_value(cidr));
+                              text, json_text(cidr));
     }
 }
 

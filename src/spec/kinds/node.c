@@ -131,7 +131,7 @@ int spec_node_check_marks(const json_t *node, struct error *error)
     json_object_foreach(labels, name, value)
     {
         if (check_text("metadata.labels", SPEC_FORMAT_QUALIFIED, name, error) < 0 ||
-            check_text("metadata.labels", SPEC_FORMAT_LABEL_VALUE, json_string_value(value),
+            check_text("metadata.labels", SPEC_FORMAT_LABEL_VALUE, spec_json_text(labels, name),
                        error) < 0)
             return -1;
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "common.h"
 
 static const char *const policies[] = {"IfHealthyBudget", "AlwaysAllow", NULL};
@@ -14,7 +15,7 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
     for (size_t i = 0; i < SPEC_COUNT(names); i++) {
         const json_t *share = json_object_get(object, names[i]);
         given_count += share != NULL;
-        if (json_is_string(share) && strtol(json_string_value(share), NULL, 10) > 100)
+        if (json_is_string(share) && strtol(json_text(share), NULL, 10) > 100)
             spec_check_report(checker, SPEC_PATH_KEY(path, names[i]), SPEC_REASON_INVALID,
                               "must not be more than 100%%");
     }
@@ -69,7 +70,7 @@ static void fill(const json_t *share, struct spec_cell *cell)
     if (json_is_integer(share))
         buf_printf(&cell->text, "%" JSON_INTEGER_FORMAT, json_integer_value(share));
     else
-        buf_append_text(&cell->text, json_is_string(share) ? json_string_value(share) : "N/A");
+        buf_append_text(&cell->text, json_is_string(share) ? json_text(share) : "N/A");
 }
 
 static void fill_available(const json_t *object, wall_ms_t now_wall_ms, struct spec_cell *cell)

@@ -1,6 +1,7 @@
 /* core/v1 ResourceQuota: how much the objects of a namespace may take together (spec/quota.h). */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "common.h"
 #include "spec/quota.h"
 
@@ -110,7 +111,7 @@ static void fill(const json_t *object, bool limits, struct spec_cell *cell)
         const char *amount = json_string_value(json_object_get(used, resource));
         if ((strncmp(resource, "limits.", 7) == 0) == limits)
             buf_printf(&cell->text, "%s%s: %s/%s", cell->text.size_bytes > 0 ? ", " : "", resource,
-                       amount != NULL ? amount : "?", json_string_value(hard));
+                       amount != NULL ? amount : "?", json_text(hard));
     }
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/jsontext.h"
 #include "common.h"
 #include "spec/bounds.h"
 
@@ -87,15 +88,14 @@ static size_t settle(json_t *object)
     {
         buf_clear(&bytes);
         buf_clear(&text);
-        base64_decode(json_string_value(value), &bytes);
+        base64_decode(json_text(value), &bytes);
         base64_encode((struct bytes){bytes.data, bytes.size_bytes}, &text);
         size_bytes += json_object_get(texts, key) == NULL ? bytes.size_bytes : 0;
         spec_json_put(settled, key, json_string(buf_text(&text)));
     }
     json_object_foreach(texts, key, value)
     {
-        const struct bytes plain = {(const uint8_t *)json_string_value(value),
-                                    json_string_length(value)};
+        const struct bytes plain = {(const uint8_t *)json_text(value), json_string_length(value)};
         buf_clear(&text);
         base64_encode(plain, &text);
         size_bytes += plain.size_bytes;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "../reference.h"
+#include "base/jsontext.h"
 #include "base/memory.h"
 #include "spec/grid.h"
 #include "spec/nearest.h"
@@ -193,7 +194,7 @@ static void check_references(const struct referring *where, const char *text,
 
 static void check_text(void *context, json_t *text, const struct spec_path *path)
 {
-    check_references(context, json_string_value(text), path);
+    check_references(context, json_text(text), path);
 }
 
 static void clear_text(void *context, json_t *text, const struct spec_path *path)
@@ -228,7 +229,7 @@ static void check_step_references(const struct steps *steps, size_t i)
     const json_t *files = json_object_get(step, "files");
     for (size_t k = 0; k < json_array_size(files); k++) {
         referring.path = SPEC_PATH_INDEX(SPEC_PATH_KEY(path, "files"), k);
-        check_left(&referring, json_string_value(json_array_get(files, k)));
+        check_left(&referring, json_text(json_array_get(files, k)));
     }
     referring.grid = json_object_get(step, "grid");
     json_t *names = spec_json_made(json_object());
