@@ -206,6 +206,8 @@ bool limits_passed(struct api_connection *connection);
 /* The connection that holds most memory if all together hold too much, else NULL. O(connections).
  */
 struct api_connection *limits_heaviest(struct api *api);
+/* Returns false if the connection's user has too many open requests. O(connections). */
+bool limits_admit(const struct api_connection *connection);
 
 /* ---- request.c */
 void request_clear(struct request *request);

@@ -169,6 +169,12 @@ static void begin_request(struct api_connection *connection, bool expects_contin
     }
     if (expects_continue)
         connection_send(connection, (struct bytes){(const uint8_t *)proceed, sizeof(proceed) - 1});
+    if (!limits_admit(connection)) {
+        respond_header(connection, "Retry-After", "1");
+        refuse(connection, 429, "TooManyRequests",
+               "too many open requests on this node; close some watches or use another node");
+        return;
+    }
     route_headers(connection);
     if (connection->body.done && connection->turn == TURN_BODY)
         end_request(connection);

@@ -4,6 +4,9 @@
  * clients on this machine (transport.local), who also have some connections to themselves: they are
  * answered whatever others do.
  */
+#include <string.h>
+
+#include "api/token.h"
 #include "api_internal.h"
 #include "base/assert.h"
 
@@ -18,6 +21,11 @@
 #define IDLE_MS_MAX 300000
 /* Requests that are not answered and answers that are not read, of all clients together. */
 #define HELD_BYTES_MAX ((size_t)64 << 20)
+
+/* Open requests, such as watches, of one tenant and of all tenants. The rest of
+ * API_CONNECTIONS_REMOTE_MAX is left for cluster administrators and peers. */
+#define TENANT_REQUESTS_MAX  384
+#define TENANTS_REQUESTS_MAX (API_CONNECTIONS_REMOTE_MAX - 128)
 
 static boot_ms_t now_of(const struct api_connection *connection)
 {
@@ -97,6 +105,43 @@ bool limits_passed(struct api_connection *connection)
         return true;
     check_in(connection);
     return false;
+}
+
+/* ---- open requests */
+
+static bool is_tenant(const struct api_connection *connection)
+{
+    return !connection->transport.local && connection->user.role != ACCESS_NOBODY &&
+           !access_is_owner(&connection->user);
+}
+
+/* Returns the namespace of the user's credential, or the name of a user without one. A tenant can
+ * create any number of credentials in its namespace. */
+static struct bytes tenant_of(const struct access_user *user)
+{
+    const char *name = user->namespace_name[0] != '\0' ? user->namespace_name : user->name;
+    if (strncmp(name, TOKEN_ACCOUNT, strlen(TOKEN_ACCOUNT)) != 0)
+        return (struct bytes){(const uint8_t *)name, strlen(name)};
+    name += strlen(TOKEN_ACCOUNT);
+    return (struct bytes){(const uint8_t *)name, strcspn(name, ":")};
+}
+
+bool limits_admit(const struct api_connection *connection)
+{
+    if (!is_tenant(connection))
+        return true;
+    struct bytes tenant = tenant_of(&connection->user);
+    size_t own_count = 0, all_count = 0;
+    for (const struct api_connection *other = connection->api->connections; other != NULL;
+         other = other->next) {
+        if (!is_tenant(other))
+            continue;
+        struct bytes name = tenant_of(&other->user);
+        own_count += name.size_bytes == tenant.size_bytes &&
+                     memcmp(name.data, tenant.data, name.size_bytes) == 0;
+        all_count++;
+    }
+    return own_count <= TENANT_REQUESTS_MAX && all_count <= TENANTS_REQUESTS_MAX;
 }
 
 /* ---- memory */

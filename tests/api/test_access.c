@@ -68,6 +68,35 @@ START_TEST(without_an_access_nothing_but_health_and_version_answers)
 }
 END_TEST
 
+START_TEST(tenants_cannot_hold_all_connections)
+{
+    static const char *const namespaces[] = {"default", "default", "shop", "blog"};
+    static const int statuses[] = {200, 429, 200, 429}; /* of the first request of each user */
+    static struct rig_connection held[4][384];
+    char tokens[4][65], name[] = "user0", request[256];
+    for (size_t i = 0; i < 4; i++, name[4]++) {
+        give(name, "view", namespaces[i], tokens[i]);
+        ck_assert_int_eq(as(tokens[i], "GET", "/api", NULL), statuses[i]);
+        (void)snprintf(request, sizeof(request),
+                       "POST " REVIEWS
+                       " HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: 9\r\n\r\n",
+                       tokens[i]);
+        for (size_t j = 0; j < 384 && statuses[i] == 200; j++) {
+            rig_connect_as(&rig, &held[i][j], RIG_GUARDED);
+            rig_put(&held[i][j], request, strlen(request));
+            ck_assert_uint_eq(held[i][j].output.size_bytes, 0);
+        }
+    }
+    give("boss", "admin", "", tokens[0]);
+    ck_assert_int_eq(as(tokens[0], "GET", "/api", NULL), 200);
+    for (size_t j = 0; j < 384; j++) {
+        rig_hang_up(&held[0][j]);
+        rig_hang_up(&held[2][j]);
+    }
+    ck_assert_int_eq(as(tokens[1], "GET", "/api", NULL), 200);
+}
+END_TEST
+
 START_TEST(roles_hold_at_every_path)
 {
     static const struct {
@@ -469,6 +498,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, without_an_access_nothing_but_health_and_version_answers);
     tcase_add_test(tcase, roles_hold_at_every_path);
+    tcase_add_test(tcase, tenants_cannot_hold_all_connections);
     tcase_add_test(tcase, refusals_are_worded_as_in_kubernetes);
     tcase_add_loop_test(tcase, edit_gets_no_pod_that_is_root_on_a_machine, 0,
                         sizeof(rooted) / sizeof(rooted[0]));
