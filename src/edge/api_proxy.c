@@ -1,6 +1,7 @@
 #include "edge/api_proxy.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -30,8 +31,9 @@ struct api_proxy {
     uv_loop_t loop;
     uv_poll_t control;
     uv_timer_t sweep;
-    uint64_t used_ms; /* when it last had a client */
-    uint32_t requests_count;
+    uint64_t used_ms;        /* when it last had a client */
+    uint32_t requests_count; /* at the last sweep, like the next */
+    size_t connections_count;
     struct http *http;
     struct dispatch *dispatch;
 };
@@ -94,9 +96,12 @@ static void on_sweep(uv_timer_t *timer)
 {
     struct api_proxy *proxy = timer->data;
     dispatch_sweep(proxy->dispatch);
-    if (dispatch_connections_count(proxy->dispatch) > 0 ||
-        proxy->requests_count != proxy->http->requests_count)
+    size_t connections_count = dispatch_connections_count(proxy->dispatch);
+    if (connections_count > 0 || proxy->requests_count != proxy->http->requests_count)
         proxy->used_ms = uv_now(&proxy->loop);
+    if (connections_count < proxy->connections_count) /* return the memory of a burst */
+        (void)malloc_trim(0);
+    proxy->connections_count = connections_count;
     proxy->requests_count = proxy->http->requests_count;
     /* A client that connects now waits in the backlog, and the agent starts a new process. */
     if (uv_now(&proxy->loop) - proxy->used_ms >= IDLE_MS) {

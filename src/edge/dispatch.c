@@ -69,6 +69,11 @@ static void on_closed(struct stream_owner *owner)
     mem_free(connection);
 }
 
+static void on_sent(struct stream_owner *owner)
+{
+    ((struct connection *)(void *)owner)->member.has_greeted = true;
+}
+
 static void evict(struct anon_pool_member *member)
 {
     struct connection *connection =
@@ -84,8 +89,9 @@ void dispatch_admit(struct dispatch *dispatch, struct stream *stream, const char
         anon_pool_charge(&dispatch->pool, &connection->member);
     } else {
         connection = MEM_NEW(struct connection);
-        *connection =
-            (struct connection){.owner.closed = on_closed, .dispatch = dispatch, .stream = stream};
+        *connection = (struct connection){.owner = {.closed = on_closed, .sent = on_sent},
+                                          .dispatch = dispatch,
+                                          .stream = stream};
         stream_set_owner(stream, &connection->owner);
         anon_pool_add(&dispatch->pool, &connection->member, address, uv_now(dispatch->http->loop));
         dispatch->connections_count++;
@@ -190,6 +196,7 @@ void dispatch_verified(struct downstream *client, bool authenticated)
         connection->member.was_served = true;
     } else if (connection->member.weight > 0) {
         anon_pool_remove(&connection->dispatch->pool, &connection->member);
+        connection->owner.is_preferred = true;
         stream_set_timeout(connection->stream, UNREAD_MS_MAX);
     }
 }

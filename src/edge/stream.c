@@ -102,6 +102,7 @@ void stream_close(struct stream *stream)
     }
     if (stream->part == NULL && stream->owner != NULL)
         stream->owner->closed(stream->owner);
+    stream->owner = NULL;
     uv_close((uv_handle_t *)&stream->linger, on_closed);
     if (stream->part != NULL)
         stream->part->close(stream->part_user);
@@ -180,6 +181,8 @@ static void flush_tls(struct stream *stream)
     long size_bytes = BIO_get_mem_data(out, &data);
     if (size_bytes > 0)
         send_raw(stream, (const uint8_t *)data, (size_t)size_bytes);
+    if (size_bytes > 0 && stream->owner != NULL)
+        stream->owner->sent(stream->owner);
     (void)BIO_reset(out);
     if (size_bytes > BIO_KEPT_BYTES)
         SSL_set0_wbio(stream->ssl, bio_new());
@@ -562,6 +565,7 @@ struct budget_usage *stream_measure_begin(size_t *ret_count)
                       [BUDGET_STATE] = sizeof(*stream) + tls_state_bytes(stream)},
             .stalled_ms = uv_now(stream->linger.loop) - stream->progress_ms,
             .address_hash = stream->address_hash,
+            .is_preferred = stream->owner != NULL && stream->owner->is_preferred,
             .connection = stream};
     }
     *ret_count = count;

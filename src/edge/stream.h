@@ -74,6 +74,8 @@ void stream_set_timeout(struct stream *stream, int timeout_ms);
 /* State that belongs to a connection for as long as it is open, whoever receives its events. */
 struct stream_owner {
     void (*closed)(struct stream_owner *owner); /* from within stream_close; not for parts */
+    void (*sent)(struct stream_owner *owner);   /* TLS has sent something */
+    bool is_preferred;                          /* see struct budget_usage */
 };
 void stream_set_owner(struct stream *stream, struct stream_owner *owner);
 /* Returns NULL if none was set. */

@@ -8,6 +8,8 @@
 
 /* One host can usually choose any address in its /64 (RFC 4291 2.5.1). */
 #define IPV6_PREFIX_BYTES 8
+/* Clients usually send one or a few requests before their first response. */
+#define MODEST_WEIGHT_MAX 16
 
 void anon_pool_init(struct anon_pool *pool, size_t weight_max, uint64_t seed)
 {
@@ -54,39 +56,42 @@ void anon_pool_remove(struct anon_pool *pool, struct anon_pool_member *member)
     member->weight = 0;
 }
 
-/* Returns true if `member` goes before `older`, which may be NULL. */
-static bool goes_first(const struct anon_pool *pool, const struct anon_pool_member *member,
-                       const struct anon_pool_member *older)
+/* Of two members from addresses of equal weight, the one with the higher rank is closed first. */
+static unsigned rank_of(const struct anon_pool_member *member, bool is_old)
 {
-    if (older == NULL)
-        return true;
-    if (pool->buckets[member->bucket] != pool->buckets[older->bucket])
-        return pool->buckets[member->bucket] > pool->buckets[older->bucket];
-    return member->was_served && !older->was_served;
+    if (member->was_served || member->weight > MODEST_WEIGHT_MAX)
+        return 2;
+    return is_old && !member->has_greeted;
+}
+
+/* Chooses among the oldest `count` members. */
+static struct anon_pool_member *choose(const struct anon_pool *pool, size_t count,
+                                       const struct anon_pool_member *spared)
+{
+    struct anon_pool_member *member = TAILQ_FIRST(&pool->members), *victim = NULL;
+    uint64_t highest = 0;
+    for (size_t i = 0; i < count; i++, member = TAILQ_NEXT(member, entry)) {
+        uint64_t score =
+            (uint64_t)pool->buckets[member->bucket] << 2 | rank_of(member, i < pool->count / 2);
+        if (member != spared && score > highest) {
+            victim = member;
+            highest = score;
+        }
+    }
+    return victim;
 }
 
 struct anon_pool_member *anon_pool_overflow(const struct anon_pool *pool,
                                             const struct anon_pool_member *spared)
 {
-    struct anon_pool_member *member, *victim = NULL;
-    if (pool->weight <= pool->weight_max)
-        return NULL;
-    TAILQ_FOREACH (member, &pool->members, entry)
-        if (member != spared && goes_first(pool, member, victim))
-            victim = member;
-    return victim;
+    return pool->weight > pool->weight_max ? choose(pool, pool->count, spared) : NULL;
 }
 
 struct anon_pool_member *anon_pool_surplus(const struct anon_pool *pool, uint64_t now_ms)
 {
-    struct anon_pool_member *member, *victim = NULL;
+    const struct anon_pool_member *member;
     size_t settled_count = 0;
-    TAILQ_FOREACH (member, &pool->members, entry) {
-        if (member->since_ms + ANON_POOL_GRACE_MS > now_ms)
-            break;
-        settled_count++;
-        if (goes_first(pool, member, victim))
-            victim = member;
-    }
-    return settled_count > ANON_POOL_SETTLED_MAX ? victim : NULL;
+    TAILQ_FOREACH (member, &pool->members, entry)
+        settled_count += member->since_ms + ANON_POOL_GRACE_MS <= now_ms;
+    return settled_count > ANON_POOL_SETTLED_MAX ? choose(pool, settled_count, NULL) : NULL;
 }

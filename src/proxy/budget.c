@@ -10,6 +10,8 @@
 static int compare(const void *left, const void *right)
 {
     const struct budget_usage *a = left, *b = right;
+    if (a->is_preferred != b->is_preferred)
+        return a->is_preferred ? 1 : -1;
     return a->score > b->score ? -1 : a->score < b->score;
 }
 

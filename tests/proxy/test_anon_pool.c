@@ -50,6 +50,37 @@ START_TEST(served_connections_go_before_one_that_is_still_connecting)
 }
 END_TEST
 
+START_TEST(silent_connections_go_before_one_in_its_handshake)
+{
+    (void)arrive(&client, "192.0.2.1");
+    client.has_greeted = true;
+    for (size_t i = 0; i < 4 * WEIGHT_MAX; i++)
+        ck_assert_ptr_ne(arrive(&members[i], "192.0.2.1"), &client);
+}
+END_TEST
+
+START_TEST(a_new_connection_has_time_to_begin_its_handshake)
+{
+    for (size_t i = 0; i < 2 * WEIGHT_MAX; i++) {
+        if (i == 2 * WEIGHT_MAX - WEIGHT_MAX / 3)
+            (void)arrive(&client, "192.0.2.1");
+        ck_assert_ptr_ne(arrive(&members[i], "192.0.2.1"), &client);
+        members[i].has_greeted = true;
+    }
+}
+END_TEST
+
+START_TEST(a_connection_with_many_streams_goes_first)
+{
+    (void)arrive(&client, "192.0.2.1");
+    for (size_t i = 0; i < 10; i++) {
+        ck_assert_ptr_ne(arrive(&members[i], "192.0.2.1"), &client);
+        for (int stream = 0; stream < 100; stream++)
+            anon_pool_charge(&pool, &members[i]);
+    }
+}
+END_TEST
+
 START_TEST(streams_count_up_to_a_limit)
 {
     (void)arrive(&client, "192.0.2.1");
@@ -90,6 +121,9 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_loop_test(tcase, a_flood_does_not_displace_another_address, 0, 2);
     tcase_add_test(tcase, served_connections_go_before_one_that_is_still_connecting);
+    tcase_add_test(tcase, silent_connections_go_before_one_in_its_handshake);
+    tcase_add_test(tcase, a_new_connection_has_time_to_begin_its_handshake);
+    tcase_add_test(tcase, a_connection_with_many_streams_goes_first);
     tcase_add_test(tcase, streams_count_up_to_a_limit);
     tcase_add_test(tcase, only_a_few_stay_after_the_grace_period);
     suite_add_tcase(suite, tcase);

@@ -39,11 +39,21 @@ START_TEST(chooses_connections_to_close)
     ck_assert_str_eq(closed, cases[_i].closed);
 }
 
+START_TEST(authenticated_connections_go_last)
+{
+    struct budget_usage usages[] = {{.bytes = {500}, .stalled_ms = 9000, .is_preferred = true},
+                                    {.bytes = {400}}};
+    ck_assert_uint_eq(budget_choose(&budget, usages, 2), 1);
+    ck_assert(!usages[0].is_preferred);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("proxy");
     TCase *tcase = tcase_create("budget");
     tcase_add_loop_test(tcase, chooses_connections_to_close, 0, sizeof(cases) / sizeof(cases[0]));
+    tcase_add_test(tcase, authenticated_connections_go_last);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

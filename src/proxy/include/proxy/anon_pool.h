@@ -3,8 +3,9 @@
  * every legitimate client starts here too. It names the connection to close instead:
  *
  * 1. one from the address that holds the most weight,
- * 2. among those, one that has already been served without credentials,
- * 3. among those, the oldest.
+ * 2. among those, one that was served without credentials or has opened many streams,
+ * 3. otherwise one in the older half of the pool that has not even begun its handshake,
+ * 4. otherwise the oldest.
  *
  * So clients at one address cannot displace a client at another. No I/O and no allocation.
  */
@@ -33,7 +34,9 @@ struct anon_pool_member {
     uint64_t since_ms;
     uint16_t bucket;
     uint16_t weight; /* 0: not in the pool */
-    bool was_served; /* set by the caller after a response to an unauthenticated request */
+    /* Set by the caller: */
+    bool has_greeted; /* the client has sent enough of the handshake to get a reply */
+    bool was_served;  /* it got a response to an unauthenticated request */
 };
 TAILQ_HEAD(anon_pool_members, anon_pool_member);
 

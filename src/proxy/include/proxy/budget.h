@@ -8,6 +8,7 @@
 #ifndef SHOAL_PROXY_BUDGET_H
 #define SHOAL_PROXY_BUDGET_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -26,6 +27,7 @@ struct budget_usage {
     size_t bytes[BUDGET_KINDS_COUNT];
     uint64_t stalled_ms;   /* since it last moved a part of a request or response */
     uint64_t address_hash; /* of the client */
+    bool is_preferred;     /* it has authenticated, so a total closes it only after all others */
     void *connection;      /* the caller's */
     double score;          /* scratch */
 };
