@@ -8,6 +8,8 @@
 
 #define BACKLOG  4096
 #define SWEEP_MS 1000
+/* Open connections get their turn after so many new ones, which take a few milliseconds. */
+#define ACCEPTS_PER_TURN_MAX 64
 /* Descriptors for everything else; each client may need a second one for its pod. */
 #define FILES_KEPT 256
 /* Keeps the sweep short. Memory has its own budget (shed.c). */
@@ -58,17 +60,38 @@ static void on_sweep(uv_timer_t *timer)
 
 /* ---- the doors */
 
-static void on_plain(uv_stream_t *listener, int status)
+/* All listeners of the API proxy use TLS. */
+static void accept_client(struct listener *listener)
 {
-    struct http *http = listener->data;
-    if (status == 0) /* all listeners of the API proxy use TLS */
-        downstream_accept(http, listener, http->dispatch != NULL);
+    struct http *http = listener->tcp.data;
+    downstream_accept(http, (uv_stream_t *)&listener->tcp,
+                      listener == &http->secure || http->dispatch != NULL);
 }
 
-static void on_secure(uv_stream_t *listener, int status)
+static void accept_deferred(uv_idle_t *idle)
 {
-    if (status == 0)
-        downstream_accept(listener->data, listener, true);
+    (void)uv_idle_stop(idle);
+    accept_client(idle->data);
+}
+
+/* libuv accepts until the backlog is empty, which is never during a flood. It stops for this turn
+ * of the loop when a connection is left to be taken later. */
+static void on_connection(uv_stream_t *tcp, int status)
+{
+    struct listener *listener = (struct listener *)(void *)tcp;
+    if (status < 0)
+        return;
+    if (++listener->accepted_count % ACCEPTS_PER_TURN_MAX == 0)
+        (void)uv_idle_start(&listener->deferred, accept_deferred);
+    else
+        accept_client(listener);
+}
+
+static void close_listener(struct listener *listener)
+{
+    if (uv_is_active((uv_handle_t *)&listener->deferred))
+        accept_deferred(&listener->deferred);
+    uv_close((uv_handle_t *)&listener->tcp, NULL);
 }
 
 static size_t clients_limit(size_t files_max)
@@ -77,11 +100,13 @@ static size_t clients_limit(size_t files_max)
     return count < CLIENTS_MAX ? count : CLIENTS_MAX;
 }
 
-static void open_listener(struct http *http, uv_tcp_t *listener, int fd)
+static void open_listener(struct http *http, struct listener *listener, int fd)
 {
-    ASSERT(uv_tcp_init(http->loop, listener) == 0);
-    listener->data = http;
-    ASSERT(uv_tcp_open(listener, fd) == 0);
+    ASSERT(uv_tcp_init(http->loop, &listener->tcp) == 0);
+    ASSERT(uv_idle_init(http->loop, &listener->deferred) == 0);
+    listener->tcp.data = http;
+    listener->deferred.data = listener;
+    ASSERT(uv_tcp_open(&listener->tcp, fd) == 0);
 }
 
 struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files_max, uint64_t seed)
@@ -116,9 +141,9 @@ void http_start(struct http *http)
     http->started = true;
     shed_connections(http);
     if (http->has_plain)
-        ASSERT(uv_listen((uv_stream_t *)&http->plain, BACKLOG, on_plain) == 0);
+        ASSERT(uv_listen((uv_stream_t *)&http->plain.tcp, BACKLOG, on_connection) == 0);
     if (http->has_secure)
-        ASSERT(uv_listen((uv_stream_t *)&http->secure, BACKLOG, on_secure) == 0);
+        ASSERT(uv_listen((uv_stream_t *)&http->secure.tcp, BACKLOG, on_connection) == 0);
 }
 
 void http_stop(struct http *http)
@@ -126,9 +151,9 @@ void http_stop(struct http *http)
     http->stopping = true;
     h2_stop(http);
     if (http->has_plain)
-        uv_close((uv_handle_t *)&http->plain, NULL);
+        close_listener(&http->plain);
     if (http->has_secure)
-        uv_close((uv_handle_t *)&http->secure, NULL);
+        close_listener(&http->secure);
 }
 
 size_t http_clients_count(const struct http *http)

@@ -92,9 +92,15 @@ TAILQ_HEAD(client_queue, downstream);
 struct h2;
 LIST_HEAD(h2_list, h2);
 
+struct listener {
+    uv_tcp_t tcp;       /* first: callbacks get a pointer to it */
+    uv_idle_t deferred; /* active while a connection waits for the next turn of the loop */
+    unsigned accepted_count;
+};
+
 struct http {
     uv_loop_t *loop;
-    uv_tcp_t plain, secure;
+    struct listener plain, secure;
     bool has_plain, has_secure, started, stopping;
     uv_timer_t sweep;
     uv_idle_t next;            /* runs while there are `ready` ones */

@@ -7,6 +7,7 @@ import pathlib
 import queue
 import resource
 import select
+import signal
 import socket
 import ssl
 import struct
@@ -72,6 +73,7 @@ class ApiProxy(unittest.TestCase):
                     os.dup2(number, 3 + index)
 
             self.process = subprocess.Popen([EXE, "api-proxy"], preexec_fn=place, pass_fds=(3, 4, 5))
+        self.addCleanup(self.process.kill)
         self.control.send(CERTIFICATE + self.certificate)
         self.agent = threading.Thread(target=self.give_channels)
         self.agent.start()
@@ -202,6 +204,18 @@ class ApiProxy(unittest.TestCase):
         self.assertLess(len(poll.poll(0)), len(flood), "the pool shrinks before connections time out")
         self.authenticate(known)
         self.authenticate(self.connect("127.0.0.2"))
+
+    def test_a_full_backlog_does_not_delay_or_displace_a_handshake(self):
+        self.authenticate(self.connect())
+        self.process.send_signal(signal.SIGSTOP)
+        link = self.enterContext(self.context.wrap_socket(self.connect(tls=False), do_handshake_on_connect=False))
+        link.setblocking(False)
+        self.assertRaises(ssl.SSLWantReadError, link.do_handshake)
+        for _ in range(1500):
+            self.connect(tls=False)
+        self.process.send_signal(signal.SIGCONT)
+        link.settimeout(30)
+        self.authenticate(link)
 
     def test_unauthenticated_streams_hold_few_of_the_agents_connections(self):
         known = self.connect()
