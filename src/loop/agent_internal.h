@@ -72,9 +72,10 @@ struct agent_pod {
     size_t pulls_count;
     boot_ms_t retry_boot_ms; /* the runtime refused it: not before; 0: at any time */
     uint64_t retry_pause_ms;
-    bool configs_stale;      /* its files may be */
-    boot_ms_t until_boot_ms; /* it may run until then; 0: it is not limited */
-    bool keeps_files;        /* those that it has left are becoming an image (stepfiles.h) */
+    struct error *files_result; /* of the job that wrote its files; owned; NULL: none */
+    bool configs_stale;         /* its files may be */
+    boot_ms_t until_boot_ms;    /* it may run until then; 0: it is not limited */
+    bool keeps_files;           /* those that it has left are becoming an image (stepfiles.h) */
 };
 RB_HEAD(agent_pods, agent_pod);
 
@@ -165,6 +166,7 @@ struct agent {
     boot_ms_t prune_boot_ms; /* not before: images are deleted for room */
     uv_timer_t image_timer;
     uv_timer_t configs_timer;
+    struct writing *configs_job; /* configs.c: the job that writes a pod's files; NULL: none */
     json_t *followers; /* keys of the workloads that followers.c has yet to check; may be NULL */
     uv_timer_t usage_timer;
     boot_ms_t usage_boot_ms; /* when it last told what pods use */

@@ -96,6 +96,10 @@ static int add_to_hash(void *context, const struct spec_file *file, struct error
 
 /* ---- limits of a pod */
 
+/* This much is written in about 10 ms. */
+#define SMALL_ENTRIES_MAX 128
+#define SMALL_BYTES_MAX   ((size_t)2 << 20)
+
 struct totals {
     size_t entries_count, size_bytes;
 };
@@ -121,7 +125,7 @@ static int count_file(void *context, const struct spec_file *file, struct error 
 }
 
 int configfiles_check(const struct spec_pod *pod, const struct spec_pod_facts *facts,
-                      struct error *error)
+                      bool *ret_is_large, struct error *error)
 {
     struct totals totals = {.entries_count = 0};
     for (size_t i = 0; i < pod->volumes_count; i++) {
@@ -130,6 +134,8 @@ int configfiles_check(const struct spec_pod *pod, const struct spec_pod_facts *f
             spec_config_each_file(volume, pod, facts, count_file, &totals, error) < 0)
             return error_prefix(error, "volume %s", volume->name);
     }
+    *ret_is_large = totals.entries_count + pod->volumes_count > SMALL_ENTRIES_MAX ||
+                    totals.size_bytes > SMALL_BYTES_MAX;
     return 0;
 }
 

@@ -4,15 +4,16 @@
 
 #include "spec/config.h"
 
-/* For all such volumes of one pod. They are written on the event loop, and a small ConfigMap that
- * is mounted many times could otherwise become millions of files. */
+/* For all such volumes of one pod. A small ConfigMap that is mounted many times could otherwise
+ * become millions of files. */
 #define CONFIGFILES_ENTRIES_MAX 4096
 #define CONFIGFILES_BYTES_MAX   ((size_t)16 << 20)
 
 /* Checks the files of all of the pod's volumes before any is written: ERROR_LIMIT, or ERROR_INVALID
- * for a path with "..". Each component of a path counts as an entry. */
+ * for a path with "..". Each component of a path counts as an entry. `ret_is_large`: writing them
+ * would block the event loop for too long. */
 int configfiles_check(const struct spec_pod *pod, const struct spec_pod_facts *facts,
-                      struct error *error);
+                      bool *ret_is_large, struct error *error);
 /* A folder below `dir_fd`, made if it is not there; -1: error. */
 int configfiles_open_folder(int dir_fd, const char *name, struct error *error);
 int configfiles_write(int dir_fd, const char *name, uint32_t mode, struct bytes data,

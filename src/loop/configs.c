@@ -7,9 +7,11 @@
 #include <unistd.h>
 
 #include "api/vault.h"
+#include "base/memory.h"
 #include "configfiles.h"
 #include "dirtree/dirtree.h"
 #include "followers.h"
+#include "jobs.h"
 #include "podaccess.h"
 #include "pulls.h"
 #include "secretdir.h"
@@ -140,13 +142,86 @@ static int write_volumes(const struct agent *agent, int pod_fd, const struct pod
                          struct error *error)
 {
     const struct spec_pod *spec = &podspec->spec;
-    if (configfiles_check(spec, &podspec->facts, error) < 0)
-        return -1;
     for (size_t i = 0; i < spec->volumes_count; i++)
         if (spec->volumes[i].kind == SPEC_VOLUME_FILES &&
             write_volume(agent, pod_fd, podspec, &spec->volumes[i], error) < 0)
             return -1;
     return 0;
+}
+
+/* ---- many files: in a job, for one pod at a time */
+
+struct writing {
+    struct agent *agent;
+    uint8_t pod_uid[16];
+    int pod_fd;
+    struct podspec *podspec; /* owned */
+    struct error error;
+};
+
+static void run_writing(void *context)
+{
+    struct writing *writing = context;
+    (void)write_volumes(writing->agent, writing->pod_fd, writing->podspec, &writing->error);
+}
+
+static void on_written(void *context)
+{
+    struct writing *writing = context;
+    struct agent *agent = writing->agent;
+    struct agent_pod *pod = agent_pod_find(agent, writing->pod_uid);
+    agent->configs_job = NULL;
+    if (writing->error.code != ERROR_NONE)
+        agent_log(agent, "pod %s: %s", writing->podspec->id, writing->error.message);
+    if (pod == NULL && !agent->closing) {
+        configs_remove(agent, writing->pod_uid);
+    } else if (pod != NULL && !pod->in_runtime) {
+        mem_free(pod->files_result);
+        pod->files_result = mem_dup(&writing->error, sizeof(writing->error));
+        pod->retry_boot_ms = 0;
+    }
+    (void)close(writing->pod_fd);
+    podspec_free(writing->podspec);
+    mem_free(writing);
+    if (!agent->closing)
+        pods_try_waiting(agent);
+}
+
+static bool is_being_written(const struct agent *agent, const uint8_t pod_uid[static 16])
+{
+    return agent->configs_job != NULL && memcmp(agent->configs_job->pod_uid, pod_uid, 16) == 0;
+}
+
+/* Starts the job, unless one runs. It takes `*podspec` and leaves NULL there. */
+static void begin_writing(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
+                          struct podspec **podspec)
+{
+    int fd = agent->configs_job == NULL ? fcntl(pod_fd, F_DUPFD_CLOEXEC, 0) : -1;
+    if (fd < 0)
+        return;
+    struct writing *writing = MEM_NEW(struct writing);
+    *writing = (struct writing){.agent = agent, .pod_fd = fd, .podspec = *podspec};
+    memcpy(writing->pod_uid, pod_uid, sizeof(writing->pod_uid));
+    if (jobs_start(agent->jobs, run_writing, on_written, writing)) {
+        agent->configs_job = writing;
+        *podspec = NULL;
+        return;
+    }
+    (void)close(fd);
+    mem_free(writing);
+}
+
+/* Writes a few files at once. Many are left to a job (see begin_writing): ERROR_UNAVAILABLE. */
+static int write_files(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
+                       struct podspec **podspec, struct error *error)
+{
+    bool is_large = false;
+    if (configfiles_check(&(*podspec)->spec, &(*podspec)->facts, &is_large, error) < 0)
+        return -1;
+    if (!is_large && !is_being_written(agent, pod_uid))
+        return write_volumes(agent, pod_fd, *podspec, error);
+    begin_writing(agent, pod_uid, pod_fd, podspec);
+    return error_set(error, ERROR_UNAVAILABLE, "the files of its volumes are being written");
 }
 
 /* ---- the pods */
@@ -170,16 +245,28 @@ static int write_description(int pod_fd, const struct agent_pod *pod, struct err
     return result;
 }
 
-int configs_write(struct agent *agent, const struct agent_pod *pod, const struct podspec *podspec,
+static int take_result(struct agent_pod *pod, struct error *error)
+{
+    bool failed = pod->files_result->code != ERROR_NONE;
+    if (failed)
+        *error = *pod->files_result;
+    mem_free(pod->files_result);
+    pod->files_result = NULL;
+    return failed ? -1 : 0;
+}
+
+int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **podspec,
                   struct error *error)
 {
-    if (!has_files(&podspec->spec))
+    if (!has_files(&(*podspec)->spec))
         return 0;
+    if (pod->files_result != NULL)
+        return take_result(pod, error);
     int configs_fd = open_configs(agent, error);
-    int pod_fd = configs_fd < 0 ? -1 : configfiles_open_folder(configs_fd, podspec->id, error);
+    int pod_fd = configs_fd < 0 ? -1 : configfiles_open_folder(configs_fd, (*podspec)->id, error);
     int result = pod_fd < 0 || write_description(pod_fd, pod, error) < 0
                      ? -1
-                     : write_volumes(agent, pod_fd, podspec, error);
+                     : write_files(agent, pod->uid, pod_fd, podspec, error);
     if (pod_fd >= 0)
         (void)close(pod_fd);
     if (configs_fd >= 0)
@@ -191,6 +278,8 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
 {
     struct error error = ERROR_INIT;
     char id[RUNTIME_POD_ID_CHARS + 1];
+    if (is_being_written(agent, pod_uid))
+        return; /* on_written removes them */
     int fd = open_configs(agent, &error);
     int run_fd = open(agent->options->run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int secrets_fd = openat(run_fd, SECRETDIR_NAME, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -239,7 +328,9 @@ static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struc
         result = podspec_choose_users(agent, podspec, &place, error);
     podspec_settle(podspec, &place);
     if (result == 0)
-        result = write_volumes(agent, pod_fd, podspec, error);
+        result = write_files(agent, uid, pod_fd, &podspec, error);
+    if (podspec == NULL)
+        return 0; /* a job has it */
     podspec_free(podspec);
     return result;
 }
@@ -270,7 +361,8 @@ static bool follow_some(struct agent *agent)
     while ((pod = pods_next(agent, pod)) != NULL) {
         if (!pod->configs_stale)
             continue;
-        if (fd < 0 || agent_now().boot_ms - began_boot_ms >= FOLLOW_MS_MAX)
+        if (fd < 0 || agent->configs_job != NULL ||
+            agent_now().boot_ms - began_boot_ms >= FOLLOW_MS_MAX)
             break;
         pod->configs_stale = false;
         follow_pod(agent, fd, pod->uid);

@@ -20,8 +20,9 @@ json_t *configs_object(struct agent *agent, const char *key, struct error *error
  * ERROR_LIMIT: they are too large or too many for one pod. */
 int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
                  struct error *error);
-/* Makes the files of the pod's volumes. */
-int configs_write(struct agent *agent, const struct agent_pod *pod, const struct podspec *podspec,
+/* Writes the files of the pod's volumes. ERROR_UNAVAILABLE: they are many, so a job writes them and
+ * then tries the pod again. The job may take `*podspec`, which is NULL then. */
+int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **podspec,
                   struct error *error);
 void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);
 

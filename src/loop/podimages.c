@@ -231,10 +231,13 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         stepfiles_add(agent, pod, podspec, error) == 0 &&
         devices_grant(agent->devices, agent->runtime, podspec, error) == 0 &&
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
-        podspec_translate(podspec, &place, error) == 0 &&
-        configs_write(agent, pod, podspec, error) == 0) {
-        *ret_podspec = podspec;
-        return 0;
+        podspec_translate(podspec, &place, error) == 0) {
+        if (configs_write(agent, pod, &podspec, error) == 0) {
+            *ret_podspec = podspec;
+            return 0;
+        }
+        if (error->code == ERROR_UNAVAILABLE)
+            (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
     }
     podspec_free(podspec);
     return -1;

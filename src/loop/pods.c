@@ -75,6 +75,7 @@ static void drop(struct agent *agent, struct agent_pod *pod)
     buf_fini(&pod->tag);
     buf_fini(&pod->body);
     mem_free(pod->key);
+    mem_free(pod->files_result);
     mem_free(pod);
 }
 

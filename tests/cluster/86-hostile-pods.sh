@@ -43,3 +43,34 @@ YAML
     machine_exec m1 shoal delete pod/hosts
     then_clean
 }
+
+apply_many_keys() { # VALUE
+    jq -n --arg value "$1" '{apiVersion: "v1", kind: "ConfigMap", metadata: {name: "many"},
+        data: ([range(500) | {key: "k\(.)", value: $value}] | from_entries)}' | machine_exec m1 shoal apply -f -
+}
+many_says() { machine_exec m3 shoal logs many | grep -qx "$1"; }
+
+# A job writes this many files, not the event loop.
+case_a_pod_gets_hundreds_of_config_files_and_sees_them_change() {
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    apply_many_keys old
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: many}
+spec:
+  terminationGracePeriodSeconds: 0
+  volumes: [{name: v, configMap: {name: many}}]
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [sh, -c, 'while :; do echo $(ls /v | wc -l) $(cat /v/k499); sleep 0.2; done']
+    volumeMounts: [{name: v, mountPath: /v}]
+YAML
+    expect_soon 20 "the files" many_says "500 old"
+    apply_many_keys new
+    expect_soon 20 "the files follow the change" many_says "500 new"
+    machine_exec m1 shoal delete pod/many configmap/many
+    then_clean
+}

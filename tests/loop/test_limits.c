@@ -136,7 +136,10 @@ START_TEST(one_config_map_mounted_many_times)
     struct podspec *podspec =
         make_pod(json_object(), 1, repeat(volume, rows[_i].volumes_count), NULL);
     add_config(podspec, rows[_i].keys_count, letters(rows[_i].value_bytes));
-    ck_assert_int_eq(configfiles_check(&podspec->spec, &podspec->facts, &error), rows[_i].result);
+    bool is_large = false;
+    ck_assert_int_eq(configfiles_check(&podspec->spec, &podspec->facts, &is_large, &error),
+                     rows[_i].result);
+    ck_assert(rows[_i].result < 0 || is_large);
     podspec_free(podspec);
 }
 END_TEST
