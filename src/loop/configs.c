@@ -284,7 +284,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
     int run_fd = open(agent->options->run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int secrets_fd = openat(run_fd, SECRETDIR_NAME, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     pod_id_format(pod_uid, id);
-    if (fd >= 0)
+    if (fd >= 0 && (agent->runtime == NULL || !runtime_discard(agent->runtime, fd, id)))
         (void)dirtree_remove(fd, id);
     if (secrets_fd >= 0)
         (void)dirtree_remove(secrets_fd, id);

@@ -1,5 +1,8 @@
 /* Removes what pods left behind, in short jobs: a million files take minutes on a slow disk, and
  * neither other work in the background nor the end of the agent waits so long. */
+#include <fcntl.h>
+#include <stdio.h>
+
 #include "../pod/ended.h"
 #include "../pod/shelf.h"
 #include "base/memory.h"
@@ -43,4 +46,14 @@ void runtime_empty_trash(struct runtime *runtime)
     *job = (struct trash_job){.job = {.run = run_empty_trash, .done = trash_emptied},
                               .runtime = runtime};
     worker_post(&runtime->background, &job->job);
+}
+
+bool runtime_discard(struct runtime *runtime, int dir_fd, const char *name)
+{
+    char to[RUNTIME_PATH_BYTES_MAX];
+    snprintf(to, sizeof(to), "%s/trash/discarded-%s", runtime->data_dir, name);
+    if (renameat(dir_fd, name, AT_FDCWD, to) < 0)
+        return false;
+    runtime_empty_trash(runtime);
+    return true;
 }

@@ -151,6 +151,9 @@ int runtime_connect_edge(const struct runtime *runtime, struct error *error);
 size_t runtime_pods_count(const struct runtime *runtime);
 /* Some pod has this hostPath as a volume. O(pods). */
 bool runtime_uses_path(struct runtime *runtime, const char *host_path);
+/* Moves the directory `name` in `dir_fd` to the trash, which is emptied in the background. Returns
+ * false if it cannot be moved, for example because it is on another file system. */
+bool runtime_discard(struct runtime *runtime, int dir_fd, const char *name);
 
 /* Stops all pods as if by runtime_stop_pod, then ends the keeper; `on_done` is called when nothing
  * is left. The runtime must still be closed. */
