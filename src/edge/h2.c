@@ -206,7 +206,16 @@ static void submit(struct request *request, const struct http_head *head)
                                   request->ended ? NULL : &provider);
 }
 
-/* Takes the head off the answer. Returns false if it is not whole. 1xx is left out. */
+/* Tells a client that sent "Expect: 100-continue" to send its body (RFC 9113 8.1). */
+static void submit_continue(struct request *request)
+{
+    struct h2_fields fields = {.count = 0};
+    h2_add_field(&fields, H2_TEXT(":status"), H2_TEXT("100"));
+    (void)nghttp2_submit_headers(request->h2->session, NGHTTP2_FLAG_NONE, request->id, NULL,
+                                 fields.all, fields.count, NULL);
+}
+
+/* Takes the head off the answer. Returns false if it is not whole. */
 static bool take_head(struct request *request)
 {
     static struct http_head head; /* large, and used by one at a time */
@@ -218,6 +227,8 @@ static bool take_head(struct request *request)
             return false; /* our own words are never refused */
         if (head.status >= 200)
             submit(request, &head);
+        else if (head.status == 100)
+            submit_continue(request);
         buf_consume(answer, head.size_bytes);
     } while (head.status < 200);
     return true;
@@ -241,8 +252,10 @@ static void on_write(void *user, struct bytes data)
         put_body(request, data);
     } else {
         buf_append(&request->answer, data.data, data.size_bytes);
-        if (!take_head(request))
+        if (!take_head(request)) {
+            flush(request->h2); /* an interim response */
             return;
+        }
         if (request->answer.size_bytes > 0)
             put_body(request, (struct bytes){request->answer.data, request->answer.size_bytes});
         buf_fini(&request->answer);

@@ -152,6 +152,12 @@ class ApiProxy(unittest.TestCase):
         link.sendall(request(b"/a", b"Expect: 100-continue\r\nContent-Length: 2\r\n", b"POST"))
         self.accept()[0].sendall(CONTINUE)
         self.assertEqual(read_head(link), CONTINUE)
+        curl = self.curl("--http2", "-H", "Expect: 100-continue", "--expect100-timeout", "100", "-d", "ab")
+        channel, _ = self.accept()
+        channel.sendall(CONTINUE)
+        self.assertEqual(channel.recv(2), b"ab")
+        channel.sendall(response(201))
+        self.assertEqual(curl.stdout.read(), b" 201 2")
 
     def test_malformed_requests_stop_at_the_proxy(self):
         for headers in b"A: b\nC: d\r\n", b"A : b\r\n", b"Content-Length: 1\r\nTransfer-Encoding: chunked\r\n":
