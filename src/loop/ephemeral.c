@@ -6,6 +6,8 @@
 #include "base/memory.h"
 #include "claims.h"
 #include "configs.h"
+#include "imagescope.h"
+#include "logins.h"
 #include "podaccess.h"
 #include "podspec.h"
 #include "pulls.h"
@@ -33,6 +35,24 @@ static void finish(struct addition *addition, const struct error *error)
     mem_free(addition);
 }
 
+/* Returns false if the image is stored here, but is private to other namespaces. */
+static bool is_granted(const struct addition *addition)
+{
+    struct agent *agent = addition->agent;
+    const struct spec_pod *spec = &addition->podspec->spec;
+    struct image_reference reference;
+    struct image_known known;
+    struct error ignored = ERROR_INIT;
+    struct buf secrets = BUF_INIT;
+    if (image_reference_parse(spec->containers[0].image, &reference, &ignored) < 0 ||
+        !image_store_has(agent->images, &reference, &known))
+        return true;
+    logins_name(agent, spec, &secrets);
+    bool granted = imagescope_is_granted(agent->options->data_dir, &known, buf_text(&secrets));
+    buf_fini(&secrets);
+    return granted;
+}
+
 /* Holds the image as long as the pod is there. */
 static int hold_image(const struct addition *addition, struct error *error)
 {
@@ -47,6 +67,12 @@ static int hold_image(const struct addition *addition, struct error *error)
                          error) < 0)
         return -1;
     podspec->images_count = 1;
+    if (imagescope_check(podspec->images[0], podspec->spec.namespace_name, error) < 0)
+        return -1;
+    if (!is_granted(addition))
+        return error_set(error, ERROR_DENIED,
+                         "image \"%s\" needs imagePullSecrets of this namespace",
+                         podspec->spec.containers[0].image);
     pin_name(addition->pod_uid, status.containers_count, pin);
     return image_store_pin(agent->images, pin, podspec->images[0]->id, error);
 }
@@ -97,7 +123,7 @@ static bool has_image(const struct addition *addition)
     const struct spec_container *container = &addition->podspec->spec.containers[0];
     struct error ignored = ERROR_INIT;
     struct image *image = NULL;
-    if (container->pull_policy == SPEC_PULL_ALWAYS ||
+    if (container->pull_policy == SPEC_PULL_ALWAYS || !is_granted(addition) ||
         image_store_find(addition->agent->images, container->image, &image, &ignored) < 0)
         return container->pull_policy == SPEC_PULL_NEVER; /* then its absence is said */
     image_free(image);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "imagescope.h"
 #include "logins.h"
 #include "registry/registry.h"
 
@@ -36,6 +37,28 @@ static int obtain_loaded(struct agent *agent, const struct loaded_image *loaded,
     return pull(agent, reference, loaded->name, from, progress, error);
 }
 
+/* Pulls from a registry, and records who may use the image. One that is public stays public. */
+static int pull_and_grant(struct agent *agent, const char *text, const struct peers_options *from,
+                          struct image_progress *progress, struct error *error)
+{
+    const char *data_dir = agent->options->data_dir;
+    struct image_reference reference;
+    struct image_known before, known;
+    if (image_reference_parse(text, &reference, error) < 0)
+        return -1;
+    bool was_public = image_store_has(agent->images, &reference, &before) &&
+                      imagescope_is_granted(data_dir, &before, "");
+    if (pull(agent, text, NULL, from, progress, error) < 0)
+        return -1;
+    /* With a pinned digest the manifest may come from a peer, which proves nothing about who else
+     * may have the image. */
+    bool unproven = from->secrets[0] == '\0' && from->twin_digest[0] != '\0';
+    if (unproven || !image_store_has(agent->images, &reference, &known) ||
+        (was_public && strcmp(before.id, known.id) == 0))
+        return 0;
+    return imagescope_grant(data_dir, agent->images, &known, from->secrets, error);
+}
+
 /* From members and the registry that the name says. With a `digest` the image comes without the
  * name: for others the tag may mean something else by now. */
 static int obtain_registered(struct agent *agent, const struct obtain_order *order,
@@ -58,7 +81,7 @@ static int obtain_registered(struct agent *agent, const struct obtain_order *ord
     if (result == 0) {
         from->registry = registry_source(registry);
         from->twin_digest = digest;
-        result = pull(agent, reference, NULL, from, progress, error);
+        result = pull_and_grant(agent, reference, from, progress, error);
     }
     if (result < 0 && missing.size_bytes > 0) {
         const struct error refused = *error;

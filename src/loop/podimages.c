@@ -7,6 +7,7 @@
 #include "claims.h"
 #include "configs.h"
 #include "devices.h"
+#include "imagescope.h"
 #include "logins.h"
 #include "nfsservers.h"
 #include "podaccess.h"
@@ -26,6 +27,7 @@ struct wanted_image {
     const char *name;
     enum spec_pull_policy policy;
     const char *container; /* that runs it; NULL: a volume has its files */
+    const char *namespace_name;
 };
 
 /* Has the node what is wanted, without asking anybody? */
@@ -41,7 +43,8 @@ static bool has_it(struct agent *agent, const struct wanted_image *wanted,
     }
     if (order->loaded.digest[0] != '\0')
         return has && strcmp(known.manifest_digest, order->loaded.digest) == 0;
-    return has && (wanted->policy != SPEC_PULL_ALWAYS || !known.is_pulled);
+    return has && (wanted->policy != SPEC_PULL_ALWAYS || !known.is_pulled) &&
+           imagescope_is_granted(agent->options->data_dir, &known, order->secrets);
 }
 
 /* Is the image there, as its policy wants it? If not, somebody has to do something: `wait` says who
@@ -52,7 +55,8 @@ static bool is_there(struct agent *agent, struct agent_pod *pod, const struct wa
     struct image_reference reference;
     struct error error = ERROR_INIT;
     struct obtain_order order = {.image = wanted->name, .secrets = secrets};
-    if (image_reference_parse(wanted->name, &reference, &error) < 0) {
+    if (image_reference_parse(wanted->name, &reference, &error) < 0 ||
+        imagescope_check_name(reference.name, wanted->namespace_name, &error) < 0) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
         (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
         return false;
@@ -87,12 +91,13 @@ static bool all_are_there(struct agent *agent, struct agent_pod *pod, const stru
     for (size_t i = 0; i < containers_count; i++) {
         const struct spec_container *container = podspec_container(podspec, i);
         const struct wanted_image wanted = {container->image, container->pull_policy,
-                                            container->name};
+                                            container->name, spec->namespace_name};
         ready = is_there(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
     }
     for (size_t i = 0; i < spec->volumes_count; i++) {
         const struct spec_volume *volume = &spec->volumes[i];
-        const struct wanted_image wanted = {volume->image, volume->pull_policy, NULL};
+        const struct wanted_image wanted = {volume->image, volume->pull_policy, NULL,
+                                            spec->namespace_name};
         if (volume->kind == SPEC_VOLUME_IMAGE)
             ready = is_there(agent, pod, &wanted, buf_text(&secrets), &wait) && ready;
     }
@@ -120,6 +125,8 @@ static int hold_image(struct agent *agent, struct podspec *podspec, const struct
         image_store_find(agent->images, container->image, image, error) < 0)
         return -1;
     pin_name(pod->uid, podspec->images_count++, name);
+    if (imagescope_check(*image, podspec->spec.namespace_name, error) < 0)
+        return -1;
     return image_store_pin(agent->images, name, (*image)->id, error);
 }
 
@@ -131,7 +138,8 @@ static int hold_volume(struct agent *agent, struct podspec *podspec, const struc
     struct image **image = &podspec->volume_images[index];
     if (volume->kind != SPEC_VOLUME_IMAGE)
         return 0;
-    if (image_store_find(agent->images, volume->image, image, error) < 0)
+    if (image_store_find(agent->images, volume->image, image, error) < 0 ||
+        imagescope_check(*image, podspec->spec.namespace_name, error) < 0)
         return -1;
     pin_volume_name(pod->uid, index, name);
     return image_store_pin(agent->images, name, (*image)->id, error);

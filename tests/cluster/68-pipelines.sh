@@ -66,6 +66,7 @@ case_a_pipeline_hands_on_files() {
     expect_match "what the last one saw" "hills sea 5 the .*read-only" "$(machine_exec m3 shoal pipeline logs one show | xargs)"
     digest=$(machine_exec m4 shoal get pipelinerun one -o 'jsonpath={.status.steps[0].outputs.files}')
     expect_match "the digest of its files" "^sha256:" "$digest"
+    _files_are_private "$digest"
     machine_exec m1 shoal pipeline run words --name two --wait
     expect_equal "the same files have the same digest" "$digest" \
         "$(machine_exec m5 shoal get pipelinerun two -o 'jsonpath={.status.steps[0].outputs.files}')"
@@ -84,6 +85,32 @@ deep_files='{apiVersion: shoal.dev/v1, kind: Pipeline, metadata: {name: deep}, s
         "cd $SHOAL_FILES; i=0; while [ $i -lt 300 ]; do mkdir d; cd d; i=$((i + 1)); done"]}]}}},
     {name: use, after: [dig], files: [dig], template: {spec: {containers: [{name: main, image: "shoal.example/busybox:1"}]}}}]}}'
 _files_known() { machine_exec "$1" shoal get images.shoal.dev -o json | jq '[.items[] | select(.image | startswith("files.shoal.dev/"))] | length'; }
+# neighbor_pod NAME IMAGE [NODE]: a pod of the namespace "neighbor" that mounts the image.
+neighbor_pod() {
+    machine_exec m1 shoal apply -f - <<YAML
+apiVersion: v1
+kind: Pod
+metadata: {name: $1, namespace: neighbor}
+spec:
+  nodeName: ${3:-m1}
+  containers: [{name: main, image: 'shoal.example/web:1', volumeMounts: [{name: x, mountPath: /x}]}]
+  volumes: [{name: x, image: {reference: '$2'}}]
+YAML
+}
+# neighbor_sees POD PATTERN
+neighbor_sees() { machine_exec m1 shoal -n neighbor describe pod "$1" | grep -E "$2"; }
+# _files_are_private DIGEST: another namespace gets them neither by name nor by the digest of their manifest.
+_files_are_private() {
+    local manifest node
+    manifest=$(machine_exec m1 shoal get images.shoal.dev -o json | jq -r --arg hex "${1#*:}" '.items[] | select(.image | endswith($hex)) | .manifest')
+    node=$(machine_exec m1 shoal get pods -l shoal.dev/step=show -o 'jsonpath={.items[0].spec.nodeName}')
+    machine_exec m1 shoal create namespace neighbor
+    neighbor_pod named "files.shoal.dev/default:${1#*:}" "$node"
+    neighbor_pod pinned "shoal.example/any@$manifest" "$node"
+    expect_soon 10 "not by name" neighbor_sees named 'do not belong to the namespace neighbor'
+    expect_soon 10 "not by digest" neighbor_sees pinned 'do not belong to the namespace neighbor'
+    machine_exec m1 shoal delete namespace neighbor
+}
 _knows_no_files() { [[ $(_files_known "$1") == 0 ]]; }
 
 case_a_run_is_sent_to_mlflow() {

@@ -42,16 +42,27 @@ login_secret() {
         metadata: {name: $name}, stringData: {".dockerconfigjson": $config}}' | machine_exec m1 shoal apply -f -
 }
 
+# _unique_image DIRECTORY: web:1 with a label, so that no node has loaded this image.
+_unique_image() {
+    local config digest
+    skopeo --insecure-policy copy -q "oci-archive:$SHOAL_CACHE/images/web-1.tar" "dir:$1"
+    config=$(jq -c '.config.Labels.private = "yes"' "$1/$(jq -r '.config.digest | ltrimstr("sha256:")' "$1/manifest.json")")
+    digest=$(printf %s "$config" | sha256sum | cut -c -64)
+    printf %s "$config" >"$1/$digest"
+    jq -c --arg digest "sha256:$digest" --argjson size "$(stat -c %s -- "$1/$digest")" '.config += {$digest, $size}' "$1/manifest.json" >"$1/new"
+    mv -- "$1/new" "$1/manifest.json"
+}
+
 # One image, five machines: those that ask the registry for others do so by the pods' Secret.
 case_a_private_image_comes_by_the_pods_secret() {
-    local name
+    local name digest
     given_cluster
     registry_start m6
     for name in $(cluster_names); do
         sed -i '/auth:/d' "$(machine_dir "$name")/disk/etc-shoal/registries.yaml"
     done
-    cp -- "$SHOAL_CACHE/images/web-1.tar" "$MACHINES_DIR/shared/"
-    registry_push m6 "oci-archive:$MACHINES_DIR/shared/web-1.tar" private/web:1
+    _unique_image "$MACHINES_DIR/shared/private"
+    registry_push m6 "dir:$MACHINES_DIR/shared/private" private/web:1
     login_secret wrong guessed
     machine_exec m1 shoal apply -f - <<YAML
 apiVersion: apps/v1
@@ -71,6 +82,14 @@ YAML
         "machine_exec m2 shoal describe deployment private | grep -q 'secrets/default/right not found'"
     login_secret right secret
     await_ready m1 5 "" 60
+    # Every node has the image now, but not for another namespace, by name or by digest.
+    digest=$(machine_exec m1 shoal get pods -o 'jsonpath={.items[0].status.containerStatuses[0].imageID}')
+    machine_exec m1 shoal create namespace neighbor
+    for name in "$REGISTRY_HOST/private/web:1" "$REGISTRY_HOST/private/web@${digest##*@}"; do
+        neighbor_pod "p${#name}" "$name"
+        expect_soon 20 "$name is not for it" neighbor_sees "p${#name}" 'ErrImagePull|ImagePullBackOff'
+    done
+    machine_exec m1 shoal delete namespace neighbor
     machine_exec m1 shoal delete deployment/private secret/wrong secret/right
     machine_signal m6 registry KILL
     then_clean

@@ -13,3 +13,5 @@ foreach name : ['limits', 'walkers']
     dependencies: [loop_test_deps, api_dep, build_dep, dirtree_dep, disk_dep, dockerfile_dep, net_dep, podnet_dep, seal_dep, tarball_dep]),
     suite: 'unit', timeout: 120)
 endforeach
+test('loop/imagescope', executable('test_loop_imagescope', 'test_imagescope.c', c_args: gnu_source,
+  include_directories: loop_test_inc, dependencies: [loop_test_deps, dirtree_dep]), suite: 'unit', timeout: 60)
