@@ -12,6 +12,8 @@
 void access_take(struct api_connection *connection);
 /* By a bearer's token. False: nobody. */
 bool access_find_token(struct api *api, const char *token, struct access_user *user);
+/* Returns true if an access is confined to this namespace. */
+bool access_has_tenants(struct api *api, const char *namespace_name);
 /* By name, whoever that may be. */
 void access_find_name(struct api *api, const char *name, struct access_user *user);
 /* Makes an owner of whom a binding to cluster-admin names. */
@@ -49,8 +51,8 @@ bool escalation_allows_pods(struct api_connection *connection, const struct spec
  * `sees_files`, its service account does not matter. */
 bool escalation_allows_entering(struct api_connection *connection, const struct wire_claim *claim,
                                 bool sees_files);
-/* Checks "escalate" for a role and "bind" for a binding. Other objects pass. */
-bool escalation_allows_rbac(struct api_connection *connection, const struct spec_object *object);
+/* Checks "escalate" for a role, "bind" for a binding, and the pinned images of a ReplicaSet. */
+bool escalation_allows_object(struct api_connection *connection, const struct spec_object *object);
 
 /* ---- accesses.c, reviews.c */
 void accesses_list(struct api_connection *connection);

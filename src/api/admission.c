@@ -158,7 +158,7 @@ bool admission_allows(struct api_connection *connection, const char *key,
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
     if (info->kind == SPEC_KIND_NAMESPACE)
         warn_of_existing(connection, object, after);
-    if (!escalation_allows_rbac(connection, object))
+    if (!escalation_allows_object(connection, object))
         return false;
     if (info->pod_keys != NULL && makes_no_pods(info, object_body(api, key), after))
         return true;

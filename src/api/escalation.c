@@ -12,6 +12,7 @@
 #include "rbac.h"
 #include "spec/field.h"
 #include "spec/podsecurity.h"
+#include "spec/revision.h"
 
 /* ---- service accounts */
 
@@ -150,6 +151,31 @@ bool escalation_allows_entering(struct api_connection *connection, const struct 
     return allowed;
 }
 
+static const json_t *pinned_images(const json_t *object)
+{
+    return json_object_get(field_at(object, "metadata.annotations"), SPEC_ANNOTATION_IMAGES);
+}
+
+/* Nodes trust these digests without asking a registry, so they would open any private image. */
+static bool allows_pinned_images(struct api_connection *connection,
+                                 const struct spec_object *object)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    json_t *after = json_loadb(object->canonical, object->size_bytes, 0, NULL);
+    json_t *before = object_stored(connection->api, spec_key_format(&object->key, key));
+    bool allowed = access_is_owner(&connection->user) || pinned_images(after) == NULL ||
+                   json_equal(pinned_images(before), pinned_images(after));
+    if (!allowed)
+        respond_failure(
+            connection, 403, "Forbidden", NULL,
+            "replicasets \"%s\" is forbidden: Shoal writes the annotation " SPEC_ANNOTATION_IMAGES
+            "; remove it",
+            object->key.name);
+    json_decref(before);
+    json_decref(after);
+    return allowed;
+}
+
 /* ---- roles and bindings */
 
 static struct access_wish rbac_wish(const char *verb, const struct spec_kind_info *kind,
@@ -163,28 +189,52 @@ static struct access_wish rbac_wish(const char *verb, const struct spec_kind_inf
                                 .name = name};
 }
 
+/* Only administrators of the cluster may learn which namespaces have accesses. */
+static void warn_of_tenants(struct api_connection *connection, const json_t *binding,
+                            const char *namespace_name)
+{
+    const json_t *subjects = json_object_get(binding, "subjects");
+    struct buf text = BUF_INIT;
+    for (size_t i = 0; i < json_array_size(subjects) && text.size_bytes == 0; i++) {
+        const json_t *subject = json_array_get(subjects, i);
+        const char *own = field_text(subject, "namespace");
+        if (strcmp(own, namespace_name) != 0 && access_has_tenants(connection->api, own))
+            buf_printf(&text,
+                       "the namespace %s has users of its own, who may gain these rights through "
+                       "pods of the service account %s; see `shoal access list`",
+                       own, field_text(subject, "name"));
+    }
+    if (text.size_bytes > 0 && access_is_owner(&connection->user))
+        respond_warning(connection, buf_text(&text));
+    buf_fini(&text);
+}
+
 static bool allows_binding(struct api_connection *connection, const struct spec_object *object)
 {
     const char *namespace_name = object->key.namespace_name;
-    /* A RoleBinding grants at most what the administrator of its namespace has, and whoever may
-     * write any Role there can grant that anyway. */
-    const struct access_wish any_role = rbac_wish("escalate", &spec_kind_role, namespace_name, "");
-    if (namespace_name[0] != '\0' && access_may(connection->api, &connection->user, &any_role))
-        return true;
     json_t *binding = json_loadb(object->canonical, object->size_bytes, 0, NULL);
     bool is_role = strcmp(field_text(binding, "roleRef.kind"), "Role") == 0;
     const struct access_wish bind =
         rbac_wish("bind", is_role ? &spec_kind_role : &spec_kind_clusterrole, namespace_name,
                   field_text(binding, "roleRef.name"));
-    bool allowed = access_requires(connection, &bind);
+    /* A RoleBinding grants at most what the administrator of its namespace has, and whoever may
+     * write any Role there can grant that anyway. */
+    const struct access_wish any_role = rbac_wish("escalate", &spec_kind_role, namespace_name, "");
+    bool allowed =
+        (namespace_name[0] != '\0' && access_may(connection->api, &connection->user, &any_role)) ||
+        access_requires(connection, &bind);
+    if (allowed)
+        warn_of_tenants(connection, binding, namespace_name);
     json_decref(binding);
     return allowed;
 }
 
 /* Kubernetes also lets users grant permissions that they hold themselves. Shoal does not. */
-bool escalation_allows_rbac(struct api_connection *connection, const struct spec_object *object)
+bool escalation_allows_object(struct api_connection *connection, const struct spec_object *object)
 {
     const struct spec_key *key = &object->key;
+    if (key->kind == SPEC_KIND_REPLICASET)
+        return allows_pinned_images(connection, object);
     if (key->kind == SPEC_KIND_ROLEBINDING || key->kind == SPEC_KIND_CLUSTERROLEBINDING)
         return allows_binding(connection, object);
     if (key->kind != SPEC_KIND_ROLE && key->kind != SPEC_KIND_CLUSTERROLE)

@@ -271,6 +271,15 @@ void access_find_name(struct api *api, const char *name, struct access_user *use
     access_promote(api, user);
 }
 
+bool access_has_tenants(struct api *api, const char *namespace_name)
+{
+    const struct accesses *accesses = all_of(api);
+    for (size_t i = 0; i < accesses->count && namespace_name[0] != '\0'; i++)
+        if (strcmp(accesses->users[i].namespace_name, namespace_name) == 0)
+            return true;
+    return false;
+}
+
 /* Whom a binding makes administrator of the cluster is one in all that follows. */
 void access_promote(struct api *api, struct access_user *user)
 {

@@ -111,6 +111,7 @@ START_TEST(an_account_with_rights_elsewhere_is_not_for_tenants)
     again("POST", RBAC "/namespaces/default/rolebindings", BINDING("b", ROBOT, "edit"), 201);
     ck_assert_int_eq(as(tenant, "POST", PODS, POD("before", AS_ROBOT)), 201);
     again("POST", outside[_i], BINDING("b", ROBOT, "view"), 201);
+    ck_assert_ptr_nonnull(strstr(answer.head, "default has users of its own"));
     again("POST", PODS, POD("robot", AS_ROBOT), 201);
     rig_turn(&rig, 2000);
     ck_assert_int_eq(as(tenant, "POST", ACCOUNTS "/robot/token", "{}"), 403);
@@ -144,6 +145,21 @@ START_TEST(a_tenant_does_not_take_the_name_of_the_default_access)
     ck_assert_int_eq(as(tenant, "POST", "/shoal/v1/access",
                         "{\"name\":\"admin\",\"role\":\"view\",\"namespace\":\"default\"}"),
                      403);
+}
+END_TEST
+
+START_TEST(a_tenant_does_not_pin_an_image_by_hand)
+{
+#define REPLICASETS "/apis/apps/v1/namespaces/default/replicasets"
+#define HEX16       "0123456789abcdef"
+    static const char body[] =
+        "{\"metadata\":{\"name\":\"r\",\"annotations\":{\"shoal.dev/images\":"
+        "\"main=sha256:" HEX16 HEX16 HEX16 HEX16 "\"}},\"spec\":{\"selector\":{\"matchLabels\":"
+        "{\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
+        "\"containers\":[{\"name\":\"main\",\"image\":\"i\"}]}}}}";
+    ck_assert_int_eq(as(tenant, "POST", REPLICASETS, body), 403);
+    again("POST", REPLICASETS, body, 201);
+    ck_assert_int_eq(as(tenant, "PUT", REPLICASETS "/r", body), 200);
 }
 END_TEST
 
@@ -269,6 +285,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_account_with_rights_elsewhere_is_not_for_tenants, 0, 2);
     tcase_add_test(tcase, a_tenant_does_not_enter_a_pod_that_is_root_on_its_node);
     tcase_add_test(tcase, a_tenant_does_not_take_the_name_of_the_default_access);
+    tcase_add_test(tcase, a_tenant_does_not_pin_an_image_by_hand);
     tcase_add_test(tcase, binding_a_role_takes_the_verb_bind_on_that_role);
     tcase_add_test(tcase, writing_a_role_takes_the_verb_escalate);
     tcase_add_test(tcase, patch_does_not_create_and_status_shows_no_secret);
