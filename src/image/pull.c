@@ -69,7 +69,8 @@ static int get_manifest(struct pull *pull, const struct image_reference *referen
 {
     struct buf *text = &pull->manifest_text;
     buf_clear(text);
-    if (reference->digest[0] != '\0' && read_own(pull, reference->digest, text))
+    if (reference->digest[0] != '\0' && !pull->source->authorizes &&
+        read_own(pull, reference->digest, text))
         return 0;
     int result = 0;
     do {

@@ -38,7 +38,7 @@ static int obtain_loaded(struct agent *agent, const struct loaded_image *loaded,
 }
 
 /* Pulls from a registry, and records who may use the image. One that is public stays public. */
-static int pull_and_grant(struct agent *agent, const char *text, const struct peers_options *from,
+static int pull_and_grant(struct agent *agent, const char *text, struct peers_options *from,
                           struct image_progress *progress, struct error *error)
 {
     const char *data_dir = agent->options->data_dir;
@@ -46,14 +46,17 @@ static int pull_and_grant(struct agent *agent, const char *text, const struct pe
     struct image_known before, known;
     if (image_reference_parse(text, &reference, error) < 0)
         return -1;
-    bool was_public = image_store_has(agent->images, &reference, &before) &&
-                      imagescope_is_granted(data_dir, &before, "");
+    bool has = image_store_has(agent->images, &reference, &before);
+    bool was_public = has && imagescope_is_granted(data_dir, &before, "");
+    /* A replica of a running version may get the manifest from a peer. That proves the right of its
+     * own namespace, but not that the image is public. */
+    bool pinned = from->twin_digest[0] != '\0';
+    from->authorizes = !pinned && !(has && reference.digest[0] != '\0' &&
+                                    imagescope_is_granted(data_dir, &before, from->secrets));
     if (pull(agent, text, NULL, from, progress, error) < 0)
         return -1;
-    /* With a pinned digest the manifest may come from a peer, which proves nothing about who else
-     * may have the image. */
-    bool unproven = from->secrets[0] == '\0' && from->twin_digest[0] != '\0';
-    if (unproven || !image_store_has(agent->images, &reference, &known) ||
+    if ((!from->authorizes && from->secrets[0] == '\0') ||
+        !image_store_has(agent->images, &reference, &known) ||
         (was_public && strcmp(before.id, known.id) == 0))
         return 0;
     return imagescope_grant(data_dir, agent->images, &known, from->secrets, error);

@@ -324,8 +324,11 @@ struct peers *peers_new(const struct peers_options *options)
     struct peers *peers = MEM_NEW(struct peers);
     peers->options = *options;
     memcpy(peers->running, options->twin_digest, strlen(options->twin_digest) + 1);
-    peers->source =
-        (struct image_source){.context = peers, .manifest = manifest, .blob = blob, .doubt = doubt};
+    peers->source = (struct image_source){.context = peers,
+                                          .manifest = manifest,
+                                          .blob = blob,
+                                          .doubt = doubt,
+                                          .authorizes = options->authorizes};
     ASSERT(pthread_mutex_init(&peers->lock, NULL) == 0);
     return peers;
 }

@@ -26,6 +26,7 @@ struct peers_options {
     const struct image_source *registry; /* NULL: the image was loaded by hand */
     const char *twin_digest;             /* of a manifest that the pod's version runs already */
     const struct loaded_image *loaded;   /* then: what is known of it */
+    bool authorizes;                     /* see struct image_source */
     const atomic_bool *cancelled;
     struct peers_news *news;
 };

@@ -44,6 +44,9 @@ struct image_source {
     /* What came for the digest is something else. True: ask again, it will come from elsewhere; at
      * most once for each digest. NULL: there is no elsewhere. */
     bool (*doubt)(void *context, const char *digest);
+    /* The source decides who may have the image, so it is asked for each manifest even if the store
+     * has one with that digest. */
+    bool authorizes;
 };
 
 /* How far a pull is, written by its threads; `cancelled` is written by whoever wants its end. */
