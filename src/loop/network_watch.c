@@ -195,6 +195,7 @@ static bool visit_node(void *context, const struct brain_member *member)
     if (member->record->tunnel_key.size_bytes == sizeof(node->key))
         memcpy(node->key, member->record->tunnel_key.data, sizeof(node->key));
     memcpy(node->machine.ip, member->record->address.ip, sizeof(node->machine.ip));
+    node->machine.port = member->record->address.port;
     if (!subnet_decode(member->record->pod_subnet, &subnet))
         return true;
     node->subnet = subnet.network;

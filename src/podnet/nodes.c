@@ -174,6 +174,7 @@ static struct podnet_peer *copy_nodes(struct podnet *podnet, const struct podnet
                         node->prefix_bits >= PODNET_PREFIX_BITS_MIN &&
                         node->prefix_bits <= PODNET_PREFIX_BITS_MAX;
         peers[count++] = (struct podnet_peer){.machine = podnet_ip_of(&node->machine),
+                                              .gossip_port = node->machine.port,
                                               .network = has_pods ? podnet_ip_of(&node->subnet) : 0,
                                               .prefix_bits = has_pods ? node->prefix_bits : 0,
                                               .may_tunnel = node->may_tunnel,
@@ -191,9 +192,10 @@ static struct podnet_peer *copy_nodes(struct podnet *podnet, const struct podnet
 
 static bool is_same(const struct podnet_peer *a, const struct podnet_peer *b)
 {
-    return a->machine == b->machine && a->network == b->network &&
-           a->prefix_bits == b->prefix_bits && a->may_tunnel == b->may_tunnel &&
-           a->encrypts == b->encrypts && memcmp(a->key, b->key, sizeof(a->key)) == 0;
+    return a->machine == b->machine && a->gossip_port == b->gossip_port &&
+           a->network == b->network && a->prefix_bits == b->prefix_bits &&
+           a->may_tunnel == b->may_tunnel && a->encrypts == b->encrypts &&
+           memcmp(a->key, b->key, sizeof(a->key)) == 0;
 }
 
 /* Both lists are sorted. What stays as it is keeps its way; routes to what is gone are removed. */

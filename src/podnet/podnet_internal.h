@@ -33,6 +33,7 @@ struct podnet_attached {
 
 struct podnet_peer {
     uint32_t machine; /* host order, as `network` */
+    uint16_t gossip_port;
     uint32_t network;
     uint8_t prefix_bits; /* 0: no pods there, or its subnet is another node's */
     bool may_tunnel, encrypts;
@@ -213,6 +214,7 @@ bool podnet_find_overlaps(struct podnet *podnet);
 int podnet_repair_peers(struct podnet *podnet, struct error *error);
 
 /* ---- tunnel.c */
+void podnet_name_tunnel(const struct podnet *podnet, char name[static IFNAMSIZ]);
 /* `index`: of the interface that leads to the peer's machine. */
 int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, int index,
                        struct error *error);
@@ -222,6 +224,7 @@ int podnet_remove_tunnel(struct podnet *podnet, struct error *error);
 unsigned podnet_mtu_of(struct podnet *podnet, int index);
 
 /* ---- wireguard.c */
+void podnet_name_wireguard(const struct podnet *podnet, char name[static IFNAMSIZ]);
 /* Makes or adopts the device. */
 int podnet_open_wireguard(struct podnet *podnet, struct error *error);
 int podnet_remove_wireguard(struct podnet *podnet, struct error *error);
@@ -245,6 +248,12 @@ int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error);
  * to which `guard` would drop the answers. */
 void podnet_masquerade(const struct podnet *podnet, struct nft *nft);
 int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error *error);
+
+/* ---- guard.c */
+/* Adds the chains that keep pods away from the ports of nodes. Needs the sets of rules.c. */
+void podnet_put_guard(const struct podnet *podnet, struct nft *nft);
+/* Fills the set "gossip" with the addresses and ports of the other agents. */
+void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft);
 
 /* ---- ports.c */
 /* Both: ERROR_UNAVAILABLE: a program of the machine listens there. */

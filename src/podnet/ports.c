@@ -112,6 +112,11 @@ int podnet_check_port(const struct podnet_port *port, struct error *error)
     at.sin_addr.s_addr = all ? htonl(INADDR_ANY) : htonl(podnet_ip_of(&port->host));
     if (!tcp && port->protocol != IPPROTO_UDP)
         return 0;
+    /* A tunnel is created when it is first needed, so nobody may be listening yet. */
+    if (!tcp && (port->host.port == PODNET_TUNNEL_PORT || port->host.port == PODNET_WIREGUARD_PORT))
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "hostPort %u: reserved for the tunnels between nodes; use another port",
+                         port->host.port);
     int fd = socket(AF_INET, (tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return error_set_errno(error, errno, "look at port %u", port->host.port);

@@ -11,6 +11,10 @@
  *         ip saddr . ip daddr @hairpins snat to 10.1.2.1
  *         # 127.0.0.1 to a published port:
  *         ip saddr 127.0.0.0/8 ip daddr 10.1.2.0/24 snat to 10.1.2.1
+ *         # NetworkPolicies must see the pod, also behind a Service that is masqueraded:
+ *         ct status dnat ip saddr @pods ip daddr @pods snat to ip saddr
+ *         # Nor may they take a client for this node. A tunnel would lend it the gateway's address:
+ *         ct status dnat oifname { "wgshoal0", "vxshoal0" } snat to 10.1.2.0
  *         # Who came in by a port of this machine to a pod of another gets the answers from here:
  *         ct status dnat ip daddr != 10.1.2.0/24 ip daddr @pods ip saddr != @pods masquerade
  *         # Out to the world:
@@ -24,11 +28,8 @@
  *         ip saddr @pods accept        # and of other nodes
  *         ip saddr @nodes accept
  *         drop }                       # a neighbour who has found a route
- *     chain guard { type filter hook prerouting priority raw;
- *         iifname "sh*" ip daddr 127.0.0.0/8 drop
- *         iifname "sh*" th dport 7600 ip daddr @nodes drop      # of agents; TCP and UDP
- *         udp dport 7601 fib daddr type local ip saddr != @nodes drop } # VXLAN, if it is used
  *
+ * guard.c adds the chains that protect the node's own ports.
  * Only elements of sets and maps change while pods come and go.
  */
 #include <stdio.h>
@@ -51,6 +52,7 @@
 static const struct nft_set sets[] = {
     {.name = "pods", .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4, .ranges = true},
     {.name = "nodes", .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4},
+    {.name = "gossip", .key_type = NFT_TYPE_2(NFT_TYPE_ADDRESS, NFT_TYPE_PORT), .key_bytes = 8},
     {.name = "hairpins",
      .key_type = NFT_TYPE_2(NFT_TYPE_ADDRESS, NFT_TYPE_ADDRESS),
      .key_bytes = 8},
@@ -82,7 +84,6 @@ static const struct nft_chain chains[] = {
      .type = "filter",
      .hook = NF_INET_FORWARD,
      .priority = NF_IP_PRI_FILTER - 1},
-    {.name = "guard", .type = "filter", .hook = NF_INET_PRE_ROUTING, .priority = NF_IP_PRI_RAW},
 };
 
 /* ---- rules */
@@ -137,6 +138,32 @@ void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
     nft_masquerade(nft, 0, 1);
 }
 
+/* NetworkPolicies let a node's gateway through, so no Service may lend that address to a client. */
+static void put_honest_sources(const struct podnet *podnet, struct nft *nft)
+{
+    char tunnels[2][IFNAMSIZ];
+    uint32_t network = htonl(podnet->network);
+    nft_rule_begin(nft, "postrouting");
+    nft_match_status(nft, IPS_DST_NAT);
+    nft_load_address(nft, NFT_DESTINATION, 0);
+    nft_match_set(nft, "pods", 0, true);
+    nft_load_address(nft, NFT_SOURCE, 0);
+    nft_match_set(nft, "pods", 0, true);
+    nft_translate_source(nft, 0);
+    nft_rule_end(nft);
+
+    podnet_name_wireguard(podnet, tunnels[0]);
+    podnet_name_tunnel(podnet, tunnels[1]);
+    for (size_t i = 0; i < 2; i++) {
+        nft_rule_begin(nft, "postrouting");
+        nft_match_status(nft, IPS_DST_NAT);
+        nft_match_output(nft, tunnels[i]);
+        nft_load_value(nft, &network, sizeof(network), 0);
+        nft_translate_source(nft, 0);
+        nft_rule_end(nft);
+    }
+}
+
 static void put_postrouting(const struct podnet *podnet, struct nft *nft)
 {
     uint32_t gateway = htonl(podnet_gateway_ip(podnet));
@@ -154,6 +181,8 @@ static void put_postrouting(const struct podnet *podnet, struct nft *nft)
     nft_load_value(nft, &gateway, sizeof(gateway), 0);
     nft_translate_source(nft, 0);
     nft_rule_end(nft);
+
+    put_honest_sources(podnet, nft);
 
     nft_rule_begin(nft, "postrouting");
     nft_match_status(nft, IPS_DST_NAT);
@@ -221,45 +250,6 @@ static void put_forward(const struct podnet *podnet, struct nft *nft)
     nft_rule_end(nft);
 }
 
-/* Pods with ports published on 127.0.0.1 have route_localnet on their interface. */
-static void put_loopback(struct nft *nft)
-{
-    nft_rule_begin(nft, "guard");
-    nft_match_input(nft, PODNET_LINK_PREFIX);
-    nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, LOOPBACK_PREFIX_BITS, true);
-    nft_verdict(nft, NF_DROP, NULL);
-    nft_rule_end(nft);
-}
-
-/* A flood from here would come to the other agents in the name of this node. */
-static void put_agents(const struct podnet *podnet, struct nft *nft)
-{
-    static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP};
-    for (size_t i = 0; i < 2 && podnet->agents_port != 0; i++) {
-        nft_rule_begin(nft, "guard");
-        nft_match_input(nft, PODNET_LINK_PREFIX);
-        nft_match_port(nft, protocols[i], podnet->agents_port);
-        nft_load_address(nft, NFT_DESTINATION, 0);
-        nft_match_set(nft, "nodes", 0, true);
-        nft_verdict(nft, NF_DROP, NULL);
-        nft_rule_end(nft);
-    }
-}
-
-/* Only machines of the cluster send into the tunnel. */
-static void put_tunnel(const struct podnet *podnet, struct nft *nft)
-{
-    if (podnet->tunnel_index == 0)
-        return;
-    nft_rule_begin(nft, "guard");
-    nft_match_port(nft, IPPROTO_UDP, PODNET_TUNNEL_PORT);
-    nft_match_local_destination(nft);
-    nft_load_address(nft, NFT_SOURCE, 0);
-    nft_match_set(nft, "nodes", 0, false);
-    nft_verdict(nft, NF_DROP, NULL);
-    nft_rule_end(nft);
-}
-
 /* ---- elements */
 
 static void put_range(struct nft *nft, const char *set, uint64_t begin, uint64_t end)
@@ -314,6 +304,7 @@ static void put_peers(const struct podnet *podnet, struct nft *nft)
     struct range range = {.end = 0};
     bool own_put = false;
     put_machines(podnet, nft);
+    podnet_put_gossip_peers(podnet, nft);
     for (size_t i = 0; i < podnet->peers_count; i++) {
         const struct podnet_peer *peer = &podnet->peers[i];
         if (peer->prefix_bits == 0)
@@ -397,9 +388,7 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
     put_published(&nft);
     put_postrouting(podnet, &nft);
     put_forward(podnet, &nft);
-    put_loopback(&nft);
-    put_agents(podnet, &nft);
-    put_tunnel(podnet, &nft);
+    podnet_put_guard(podnet, &nft);
     put_elements(podnet, &nft);
     int result = podnet_commit(podnet, &nft, error);
     uncover(podnet, name);
@@ -440,6 +429,7 @@ int podnet_write_peers(struct podnet *podnet, struct error *error)
     cover(podnet, name);
     nft_init(&nft, podnet->name);
     nft_set_clear(&nft, "nodes");
+    nft_set_clear(&nft, "gossip");
     nft_set_clear(&nft, "pods");
     put_peers(podnet, &nft);
     int result = podnet_commit_elements(podnet, &nft, error);

@@ -121,6 +121,8 @@ int podnet_restrict_link(const char *link, struct error *error)
         /* A pod is no router: else one advertisement would make it the node's. */
         {"ipv6", "accept_ra", "0"},
         {"ipv6", "accept_redirects", "0"},
+        /* The rules cover IPv4 only, and a link-local address would lead to every listener. */
+        {"ipv6", "disable_ipv6", "1"},
     };
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         if (podnet_sysctl(settings[i].family, link, settings[i].name, settings[i].value, error) ==

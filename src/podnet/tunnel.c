@@ -58,7 +58,7 @@ static int make_device(struct podnet *podnet, const char *name, int index, struc
                : 0;
 }
 
-static void name_device(const struct podnet *podnet, char name[static IFNAMSIZ])
+void podnet_name_tunnel(const struct podnet *podnet, char name[static IFNAMSIZ])
 {
     /* Not by the prefix of pods' interfaces, which rules match. */
     (void)snprintf(name, IFNAMSIZ, "vx%.13s", podnet->name);
@@ -92,7 +92,7 @@ int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, in
 {
     char name[IFNAMSIZ];
     bool is_new = podnet->tunnel_index == 0;
-    name_device(podnet, name);
+    podnet_name_tunnel(podnet, name);
     if (make_device(podnet, name, index, error) < 0 ||
         podnet_link_up(podnet->socket, name, &podnet->tunnel_index, error) < 0 ||
         podnet_add_neighbour(podnet->socket, podnet->tunnel_index, peer->network + POOL_GATEWAY,
@@ -108,7 +108,7 @@ int podnet_remove_tunnel(struct podnet *podnet, struct error *error)
     char name[IFNAMSIZ];
     struct rtnl_link *link = rtnl_link_alloc();
     ASSERT(link != NULL);
-    name_device(podnet, name);
+    podnet_name_tunnel(podnet, name);
     rtnl_link_set_name(link, name);
     int code = rtnl_link_delete(podnet->socket, link);
     rtnl_link_put(link);

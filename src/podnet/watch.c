@@ -131,10 +131,22 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
             podnet->attached[i].doubted = true;
 }
 
+/* Writing conf.all.disable_ipv6=0 enables IPv6 on every interface again. */
+static void doubt_pod_at(struct podnet *podnet, unsigned index)
+{
+    char name[IFNAMSIZ];
+    if (if_indextoname(index, name) == NULL)
+        return;
+    for (size_t i = 0; i < podnet->attached_count; i++)
+        podnet->attached[i].doubted |= strcmp(podnet->attached[i].link, name) == 0;
+}
+
 static void read_address(struct podnet *podnet, struct nlmsghdr *header,
                          struct podnet_news *ret_news)
 {
     const struct ifaddrmsg *address = nlmsg_data(header);
+    if (header->nlmsg_type == RTM_NEWADDR && address->ifa_family == AF_INET6)
+        doubt_pod_at(podnet, address->ifa_index);
     if (podnet->wireguard_index != 0 && (int)address->ifa_index == podnet->wireguard_index)
         return; /* that of the gateway, once more */
     if ((int)address->ifa_index != podnet->gateway_index)
@@ -229,6 +241,7 @@ static void read_all(struct podnet *podnet, struct nl_sock *socket, struct podne
         if (size_bytes < 0 && errno == ENOBUFS) { /* some were lost */
             doubt_all(podnet);
             podnet->rules_doubted = podnet->frontends_doubted = ret_news->machine_moved = true;
+            podnet->fences_lost |= podnet->fenced;
             continue;
         }
         if (size_bytes <= 0)

@@ -24,7 +24,7 @@
 
 _Static_assert(PODNET_KEY_BYTES == WG_KEY_LEN, "one size of keys");
 
-static void name_device(const struct podnet *podnet, char name[static IFNAMSIZ])
+void podnet_name_wireguard(const struct podnet *podnet, char name[static IFNAMSIZ])
 {
     (void)snprintf(name, IFNAMSIZ, "wg%.13s", podnet->name);
 }
@@ -164,7 +164,7 @@ static int make_device(struct podnet *podnet, const char *name, struct error *er
 int podnet_open_wireguard(struct podnet *podnet, struct error *error)
 {
     char name[IFNAMSIZ];
-    name_device(podnet, name);
+    podnet_name_wireguard(podnet, name);
     podnet->wireguard_index = 0;
     if (make_device(podnet, name, error) < 0)
         return -1;
@@ -186,7 +186,7 @@ int podnet_remove_wireguard(struct podnet *podnet, struct error *error)
     char name[IFNAMSIZ];
     struct rtnl_link *link = rtnl_link_alloc();
     ASSERT(link != NULL);
-    name_device(podnet, name);
+    podnet_name_wireguard(podnet, name);
     rtnl_link_set_name(link, name);
     int code = rtnl_link_delete(podnet->socket, link);
     rtnl_link_put(link);

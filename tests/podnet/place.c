@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -49,6 +50,12 @@ struct podnet *place_network(const char *cidr)
     ck_assert_int_eq(podnet_parse_cidr(cidr, &config.subnet, &config.prefix_bits, &error), 0);
     ck_assert_msg(podnet_open(&config, &podnet, &error) == 0, "%s", error.message);
     return podnet;
+}
+
+void place_unguard(void)
+{
+    ck_assert_int_eq(
+        system("nft 'flush chain ip shoal0 guard-input; flush chain ip shoal0 guard-forward'"), 0);
 }
 
 void place_attach(struct podnet *podnet, int place, unsigned number,

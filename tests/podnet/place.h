@@ -15,6 +15,9 @@ void place_enter(int place);
 #define PLACE_AGENTS_PORT 7600
 #define PLACE_VIRTUALS    "10.96.0.0/16"
 struct podnet *place_network(const char *cidr);
+/* For a network whose pods stand for nodes: lets them use the ports of nodes. Call it in the
+ * network's place, after the first pod is attached. */
+void place_unguard(void);
 void place_attach(struct podnet *podnet, int place, unsigned number,
                   const struct podnet_port *ports, size_t ports_count, struct address *ret_address);
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <netinet/in.h>
+#include <poll.h>
 
 #include "place.h"
 
@@ -29,6 +30,7 @@ static void set_up(struct scene *scene, const struct podnet_port *ports, size_t 
     place_enter(scene->world);
     scene->world_network = place_network("10.77.1.0/24");
     place_attach(scene->world_network, scene->node, 1, NULL, 0, &scene->node_address);
+    place_unguard();
     podnet_gateway(scene->world_network, &scene->world_address);
     place_enter(scene->node);
     scene->network = place_network("10.77.2.0/24");
@@ -112,15 +114,60 @@ START_TEST(pods_do_not_reach_the_agents_of_other_nodes)
     struct scene scene;
     struct error error = ERROR_INIT;
     set_up(&scene, NULL, 0);
-    const struct podnet_node member = {.machine = scene.world_address};
-    place_listen(scene.world, &scene.world_address, SOCK_STREAM, PLACE_AGENTS_PORT);
-    place_listen(scene.world, &scene.world_address, SOCK_STREAM, 80);
-    ck_assert_int_eq(place_connect(scene.pod, &scene.world_address, PLACE_AGENTS_PORT), 0);
+    struct podnet_node member = {.machine = scene.world_address};
+    member.machine.port = 443;
+    /* The default port is closed on any address, and a custom one on the node's. */
+    ck_assert(place_is_cut_off(scene.pod, &scene.world_address, PODNET_GOSSIP_PORT));
+    ck_assert(!place_is_cut_off(scene.pod, &scene.world_address, 443));
     place_enter(scene.node);
     ck_assert_int_eq(podnet_set_nodes(scene.network, &member, 1, &error), 0);
-    ck_assert(place_is_cut_off(scene.pod, &scene.world_address, PLACE_AGENTS_PORT));
-    ck_assert_int_eq(place_connect(scene.pod, &scene.world_address, 80), 0);
-    ck_assert_int_eq(place_connect(scene.node, &scene.world_address, PLACE_AGENTS_PORT), 0);
+    ck_assert(place_is_cut_off(scene.pod, &scene.world_address, 443));
+    ck_assert(!place_is_cut_off(scene.pod, &scene.world_address, 80));
+    ck_assert(!place_is_cut_off(scene.node, &scene.world_address, 443));
+    ck_assert(!place_is_cut_off(scene.node, &scene.world_address, PODNET_GOSSIP_PORT));
+    ck_assert(!place_is_cut_off(scene.pod, &scene.other_address, PODNET_GOSSIP_PORT));
+    tear_down(&scene);
+}
+END_TEST
+
+/* Returns true if a datagram from the pod arrives at a port of its node. */
+static bool arrives(const struct scene *scene, int client, uint16_t port)
+{
+    const struct address any = {.port = 0};
+    struct pollfd listener = {place_listen(scene->node, &any, SOCK_DGRAM, port), POLLIN, 0};
+    ck_assert_int_eq(write(client, "x", 1), 1);
+    bool arrived = poll(&listener, 1, 200) == 1;
+    close(listener.fd);
+    return arrived;
+}
+
+START_TEST(pods_do_not_reach_the_ports_of_their_node)
+{
+    struct scene scene;
+    struct address gateway;
+    set_up(&scene, NULL, 0);
+    podnet_gateway(scene.network, &gateway);
+    const struct address *to = _i == 0 ? &gateway : &scene.node_address;
+    for (uint16_t port = PODNET_GOSSIP_PORT; port <= PODNET_TUNNEL_PORT; port++)
+        ck_assert(!arrives(&scene, place_client(scene.pod, to, port), port));
+    ck_assert(arrives(&scene, place_client(scene.pod, to, 7603), 7603));
+    ck_assert(place_is_cut_off(scene.pod, to, PODNET_GOSSIP_PORT));
+    tear_down(&scene);
+}
+END_TEST
+
+START_TEST(a_pod_cannot_forge_its_source_under_loose_rp_filter)
+{
+    struct scene scene;
+    set_up(&scene, NULL, 0);
+    place_enter(scene.node);
+    ck_assert_int_eq(system("echo 2 >/proc/sys/net/ipv4/conf/all/rp_filter"), 0);
+    ck_assert(arrives(&scene, place_client(scene.pod, &scene.node_address, 9), 9));
+    place_enter(scene.pod);
+    ck_assert_int_eq(system("ip address add 198.51.100.7/32 dev eth0 && "
+                            "ip route replace default via 10.77.2.1 src 198.51.100.7"),
+                     0);
+    ck_assert(!arrives(&scene, place_client(scene.pod, &scene.node_address, 9), 9));
     tear_down(&scene);
 }
 END_TEST
@@ -285,6 +332,8 @@ int main(void)
     tcase_add_test(tcase, a_firewall_that_drops_is_noticed);
     tcase_add_test(tcase, udp_clients_follow_the_port);
     tcase_add_test(tcase, the_node_ignores_routers_among_pods);
+    tcase_add_loop_test(tcase, pods_do_not_reach_the_ports_of_their_node, 0, 2);
+    tcase_add_test(tcase, a_pod_cannot_forge_its_source_under_loose_rp_filter);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -41,6 +41,7 @@ static void set_up(int between, struct podnet *router, unsigned number, const ch
     side->place = place_new();
     place_enter(between);
     place_attach(router, side->place, number, NULL, 0, &side->machine);
+    place_unguard();
     place_enter(side->place);
     side->network = place_network(cidr);
     ck_assert_msg(podnet_settle(side->network, &error) == 0, "%s", error.message);
@@ -236,6 +237,48 @@ START_TEST(who_asks_for_encryption_gets_it_on_one_link)
 }
 END_TEST
 
+/* NetworkPolicies let a gateway's address through, and the WireGuard device has that address. */
+START_TEST(a_service_does_not_lend_the_gateway_address)
+{
+    static const char cidr_one[] = "10.77.1.0/24", cidr_two[] = "10.77.2.0/24";
+    struct side one, two;
+    struct address gateway, peer;
+    struct error error = ERROR_INIT;
+    int between = place_new();
+    place_enter(between);
+    struct podnet *router = place_network("10.77.9.0/24");
+    set_up(between, router, 1, cidr_one, &one);
+    set_up(between, router, 2, cidr_two, &two);
+    const struct podnet_node to_one = node_of(&one, cidr_one, true);
+    const struct podnet_node to_two = node_of(&two, cidr_two, true);
+    ck_assert_int_eq(podnet_set_nodes(two.network, &to_one, 1, &error), 0);
+    place_enter(one.place);
+    ck_assert_int_eq(podnet_set_nodes(one.network, &to_two, 1, &error), 0);
+    if (_i == 1) {
+        tell(&two, &one, cidr_one);
+        tell(&one, &two, cidr_two);
+    }
+    const struct podnet_backend backend = {0x0a4d0200u + two.pod_address.ip[15], 80};
+    struct podnet_frontend frontend = {.protocol = IPPROTO_TCP,
+                                       .port = 30080,
+                                       .masqueraded = true,
+                                       .backends = &backend,
+                                       .backends_count = 1};
+    const struct podnet_owner owner = {.frontends = &frontend, .frontends_count = 1};
+    ck_assert_int_eq(podnet_set_frontends(one.network, &owner, 1, &error), 0);
+    ck_assert_int_eq(podnet_settle_frontends(one.network, &error), 0);
+    podnet_gateway(one.network, &gateway);
+    int listener = place_listen(two.pod, &two.pod_address, SOCK_STREAM, 80);
+    ck_assert_int_eq(place_connect(one.pod, &one.machine, 30080), 0);
+    place_accept(listener, &peer);
+    ck_assert_mem_eq(peer.ip, one.pod_address.ip, sizeof(peer.ip));
+    ck_assert_int_eq(place_connect(between, &one.machine, 30080), 0);
+    place_accept(listener, &peer);
+    ck_assert_mem_ne(peer.ip, gateway.ip, sizeof(peer.ip));
+    tear_down(router, &one, &two);
+}
+END_TEST
+
 int main(int count, char **arguments)
 {
     Suite *suite = suite_create("podnet_tunnel");
@@ -243,9 +286,11 @@ int main(int count, char **arguments)
     tcase_set_timeout(tcase, 60);
     if (count > 1 && strcmp(arguments[1], "wireguard") == 0) {
         tcase_add_test(tcase, wireguard_outlives_agents_devices_and_keys);
+        tcase_add_loop_test(tcase, a_service_does_not_lend_the_gateway_address, 1, 2);
         tcase_add_test(tcase, who_asks_for_encryption_gets_it_on_one_link);
     }
     tcase_add_test(tcase, pods_behind_a_router_reach_each_other);
+    tcase_add_loop_test(tcase, a_service_does_not_lend_the_gateway_address, 0, 1);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

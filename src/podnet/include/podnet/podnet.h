@@ -27,6 +27,7 @@
 #define PODNET_NAME_BYTES_MAX    16
 #define PODNET_OVERLAP_BYTES_MAX 161  /* what `overlap` of proto/gossip.toml holds, and a NUL */
 #define PODNET_KEY_BYTES         32   /* of WireGuard: Curve25519 */
+#define PODNET_GOSSIP_PORT       7600 /* the default of the agents: TCP and UDP */
 #define PODNET_TUNNEL_PORT       7601 /* of VXLAN: UDP, beside that of the agents */
 #define PODNET_WIREGUARD_PORT    7602 /* UDP */
 
@@ -42,7 +43,7 @@ struct podnet_config {
     /* IPv4 network whose addresses stand for pods (podnet_set_frontends); not set: none. */
     struct address virtual_network;
     uint8_t virtual_bits;
-    /* Of the agents of podnet_set_nodes: pods do not reach it there. 0: none. */
+    /* This agent's gossip port, which pods must not reach. 0: none. */
     uint16_t agents_port;
     /* What pods of other machines are sent goes by WireGuard also on one link, or not at all. */
     bool encrypts;
@@ -120,8 +121,8 @@ int podnet_attend(struct podnet *podnet, struct podnet_news *ret_news, struct er
 /* Another machine of the cluster. It and its pods may reach pods on every port; others reach what
  * is published. */
 struct podnet_node {
-    struct address machine;
-    struct address subnet; /* of its pods; not set: they have none */
+    struct address machine; /* with its gossip port; 0: the same as this agent's */
+    struct address subnet;  /* of its pods; not set: they have none */
     uint8_t prefix_bits;
     bool may_tunnel;               /* by plain VXLAN, if it is not on one link with this machine */
     bool encrypts;                 /* as in its podnet_config */

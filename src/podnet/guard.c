@@ -1,0 +1,163 @@
+/*
+ * Keeps pods away from the ports on which nodes talk to each other. A packet that a pod sends to
+ * another node is masqueraded, so that node would take it for this node's. As `nft list ruleset`
+ * shows it, with one rule for each protocol and port:
+ *
+ *     chain guard { type filter hook prerouting priority raw;
+ *         iifname "sh*" ip daddr 127.0.0.0/8 drop
+ *         iifname "sh*" fib saddr . iif oif 0 drop                      # a forged source
+ *         udp dport 7601 fib daddr type local ip saddr != @nodes drop } # VXLAN, if it is used
+ *     chain guard-input { type filter hook input priority filter - 4;
+ *         ct state established,related accept
+ *         iifname "sh*" jump own-ports
+ *         ct status dnat jump own-ports
+ *         ip daddr 10.1.2.1 jump own-ports }                            # pods of other nodes
+ *     chain own-ports { th dport { 7600, 7601, 7602 } drop }
+ *     chain guard-forward { type filter hook forward priority filter - 4;
+ *         ct state established,related accept
+ *         ip daddr @pods accept
+ *         iifname "sh*" jump other-ports
+ *         ct status dnat jump other-ports }
+ *     chain other-ports { ip daddr . th dport @gossip drop; th dport { 7600, 7601, 7602 } drop }
+ *
+ * Input and forward come after DNAT, so they see where a Service really leads. Only one address of
+ * each node is known, so the default ports are closed on every address outside the pod network. A
+ * custom gossip port could be 443, so it is closed only on known addresses. IPv6 is disabled on the
+ * interfaces of pods (sysctl.c).
+ */
+#include <arpa/inet.h>
+#include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter_ipv4.h>
+
+#include "nft.h"
+#include "podnet_internal.h"
+
+#define LOOPBACK_NETWORK     0x7f000000u
+#define LOOPBACK_PREFIX_BITS 8
+
+static const struct nft_chain chains[] = {
+    {.name = "own-ports"},
+    {.name = "other-ports"},
+    {.name = "guard", .type = "filter", .hook = NF_INET_PRE_ROUTING, .priority = NF_IP_PRI_RAW},
+    {.name = "guard-input",
+     .type = "filter",
+     .hook = NF_INET_LOCAL_IN,
+     .priority = NF_IP_PRI_FILTER - 4},
+    {.name = "guard-forward",
+     .type = "filter",
+     .hook = NF_INET_FORWARD,
+     .priority = NF_IP_PRI_FILTER - 4},
+};
+
+static void end_rule(struct nft *nft, int verdict, const char *target)
+{
+    nft_verdict(nft, verdict, target);
+    nft_rule_end(nft);
+}
+
+static void put_prerouting(const struct podnet *podnet, struct nft *nft)
+{
+    /* Pods with ports published on 127.0.0.1 have route_localnet on their interface. */
+    nft_rule_begin(nft, "guard");
+    nft_match_input(nft, PODNET_LINK_PREFIX);
+    nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, LOOPBACK_PREFIX_BITS, true);
+    end_rule(nft, NF_DROP, NULL);
+
+    /* The interface's rp_filter is not enough: conf.all.rp_filter=2 overrides it. */
+    nft_rule_begin(nft, "guard");
+    nft_match_input(nft, PODNET_LINK_PREFIX);
+    nft_match_forged_source(nft);
+    end_rule(nft, NF_DROP, NULL);
+
+    if (podnet->tunnel_index == 0)
+        return;
+    nft_rule_begin(nft, "guard");
+    nft_match_port(nft, IPPROTO_UDP, PODNET_TUNNEL_PORT);
+    nft_match_local_destination(nft);
+    nft_load_address(nft, NFT_SOURCE, 0);
+    nft_match_set(nft, "nodes", 0, false);
+    end_rule(nft, NF_DROP, NULL);
+}
+
+static void drop_ports(struct nft *nft, const char *chain, uint16_t gossip_port)
+{
+    const struct {
+        uint8_t protocol;
+        uint16_t port;
+    } ports[] = {{IPPROTO_TCP, gossip_port},
+                 {IPPROTO_UDP, gossip_port},
+                 {IPPROTO_UDP, PODNET_TUNNEL_PORT},
+                 {IPPROTO_UDP, PODNET_WIREGUARD_PORT}};
+    for (size_t i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
+        nft_rule_begin(nft, chain);
+        nft_match_port(nft, ports[i].protocol, ports[i].port);
+        end_rule(nft, NF_DROP, NULL);
+    }
+}
+
+static void accept_established(struct nft *nft, const char *chain)
+{
+    nft_rule_begin(nft, chain);
+    nft_match_state(nft, NF_CT_STATE_BIT(IP_CT_ESTABLISHED) | NF_CT_STATE_BIT(IP_CT_RELATED));
+    end_rule(nft, NF_ACCEPT, NULL);
+}
+
+/* Jumps for what a tenant controls: the packets of a pod, and the backends of a Service. */
+static void jump_for_tenants(struct nft *nft, const char *chain, const char *target)
+{
+    nft_rule_begin(nft, chain);
+    nft_match_input(nft, PODNET_LINK_PREFIX);
+    end_rule(nft, NFT_JUMP, target);
+    nft_rule_begin(nft, chain);
+    nft_match_status(nft, IPS_DST_NAT);
+    end_rule(nft, NFT_JUMP, target);
+}
+
+static void put_input(const struct podnet *podnet, struct nft *nft)
+{
+    accept_established(nft, "guard-input");
+    jump_for_tenants(nft, "guard-input", "own-ports");
+    nft_rule_begin(nft, "guard-input");
+    nft_match_address(nft, NFT_DESTINATION, podnet_gateway_ip(podnet), 32, true);
+    end_rule(nft, NFT_JUMP, "own-ports");
+    drop_ports(nft, "own-ports", podnet->agents_port);
+}
+
+static void put_forward(struct nft *nft)
+{
+    accept_established(nft, "guard-forward");
+    nft_rule_begin(nft, "guard-forward");
+    nft_load_address(nft, NFT_DESTINATION, 0);
+    nft_match_set(nft, "pods", 0, true);
+    end_rule(nft, NF_ACCEPT, NULL);
+    jump_for_tenants(nft, "guard-forward", "other-ports");
+    nft_rule_begin(nft, "other-ports");
+    nft_load_address(nft, NFT_DESTINATION, 0);
+    nft_load_port(nft, NFT_DESTINATION, 1);
+    nft_match_set(nft, "gossip", 0, true);
+    end_rule(nft, NF_DROP, NULL);
+    drop_ports(nft, "other-ports", PODNET_GOSSIP_PORT);
+}
+
+void podnet_put_guard(const struct podnet *podnet, struct nft *nft)
+{
+    for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
+        nft_chain(nft, &chains[i]);
+    put_prerouting(podnet, nft);
+    put_input(podnet, nft);
+    put_forward(nft);
+}
+
+void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft)
+{
+    for (size_t i = 0; i < podnet->peers_count; i++) {
+        const struct podnet_peer *peer = &podnet->peers[i];
+        const struct {
+            uint32_t ip;
+            uint16_t port[2];
+        } key = {htonl(peer->machine),
+                 {htons(peer->gossip_port != 0 ? peer->gossip_port : podnet->agents_port)}};
+        nft_element_add(nft, "gossip",
+                        &(struct nft_element){.key = &key, .key_bytes = sizeof(key)});
+    }
+}
