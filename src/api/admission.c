@@ -142,6 +142,9 @@ static bool jobs_are_allowed(struct api_connection *connection, const struct spe
         if (spec_load_json(json_array_get(jobs, i), NULL, &job, &issues) == 0) {
             allowed = admission_allows(connection, spec_key_format(&job.key, key), &job);
             spec_object_fini(&job);
+        } else { /* a Job that cannot be checked is not allowed */
+            respond_issues(connection, 422, "Invalid", &issues);
+            allowed = false;
         }
         spec_issues_fini(&issues);
     }

@@ -78,17 +78,18 @@ bool escalation_confines_token(const struct api_connection *connection, const ch
 static bool allows_privileges(struct api_connection *connection, const struct spec_key *key,
                               struct bytes body)
 {
-    spec_privileges_t wanted = spec_privileges_of(body) & ~spec_privilege_find("hostPort");
     const struct access_user *user = &connection->user;
-    if (wanted != 0)
+    struct buf reason = BUF_INIT;
+    bool forbidden = spec_needs_administrator(body, &reason);
+    if (forbidden)
         respond_failure(connection, 403, "Forbidden", NULL,
-                        "%s \"%s\" is forbidden: its pods have %s, which is root on a machine; "
-                        "User \"%s\" has the role %s%s%s",
-                        spec_kind_info(key->kind)->plural, key->name, spec_privilege_name(wanted),
-                        user->name, access_role_name(user->role),
+                        "%s \"%s\" is forbidden: %s; User \"%s\" has the role %s%s%s",
+                        spec_kind_info(key->kind)->plural, key->name, buf_text(&reason), user->name,
+                        access_role_name(user->role),
                         user->namespace_name[0] != '\0' ? " in the namespace " : "",
                         user->namespace_name);
-    return wanted == 0;
+    buf_fini(&reason);
+    return !forbidden;
 }
 
 bool escalation_allows_pods(struct api_connection *connection, const struct spec_key *key,

@@ -6,6 +6,7 @@
 #include "decode.h"
 #include "json.h"
 #include "podsecurity.h"
+#include "spec/priority.h"
 
 /* ---- the rules, in the order and with the names of Kubernetes' messages */
 
@@ -390,18 +391,56 @@ spec_privileges_t spec_pod_privileges(const json_t *pod)
     return walk.privileges;
 }
 
-spec_privileges_t spec_privileges_of(struct bytes canonical)
+/* Returns the pod or pod template of an object of any kind, or NULL. */
+static const json_t *pod_of(json_t *root)
 {
-    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
     const char *api_version = spec_json_text(root, "apiVersion");
     const char *kind = spec_json_text(root, "kind");
     const struct spec_kind_info *info =
         api_version != NULL && kind != NULL ? spec_kind_find_api(api_version, kind) : NULL;
-    spec_privileges_t privileges = info != NULL && info->pod_keys != NULL
-                                       ? spec_pod_privileges(spec_pod_template(info, root))
-                                       : 0;
+    return info != NULL && info->pod_keys != NULL ? spec_pod_template(info, root) : NULL;
+}
+
+spec_privileges_t spec_privileges_of(struct bytes canonical)
+{
+    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    const json_t *pod = pod_of(root);
+    spec_privileges_t privileges = pod != NULL ? spec_pod_privileges(pod) : 0;
     json_decref(root);
     return privileges;
+}
+
+static bool has_nfs_volume(const json_t *spec)
+{
+    const json_t *volumes = json_object_get(spec, "volumes");
+    for (size_t i = 0; i < json_array_size(volumes); i++)
+        if (json_object_get(json_array_get(volumes, i), "nfs") != NULL)
+            return true;
+    return false;
+}
+
+bool spec_needs_administrator(struct bytes canonical, struct buf *reason)
+{
+    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    const json_t *pod = pod_of(root), *spec = json_object_get(pod, "spec");
+    const char *priority = spec_json_text(spec, "priorityClassName");
+    spec_privileges_t privileges =
+        pod != NULL ? spec_pod_privileges(pod) & ~((spec_privileges_t)1 << RULE_HOST_PORT) : 0;
+    bool needs = true;
+    if (privileges != 0)
+        buf_printf(reason, "its pods have %s, which is root on a machine",
+                   spec_privilege_name(privileges));
+    else if (has_nfs_volume(spec))
+        buf_append_text(reason, "its pods have an nfs volume, which the node mounts as root (claim "
+                                "a PersistentVolume that an administrator created instead)");
+    else if (priority != NULL &&
+             spec_priority_builtin_find(priority) < SPEC_PRIORITY_BUILTINS_COUNT)
+        buf_printf(reason, "the PriorityClass %s is reserved for the system (use another class)",
+                   priority);
+    else
+        needs = false;
+    json_decref(root);
+    return needs;
 }
 
 spec_privileges_t spec_privilege_find(const char *name)

@@ -192,9 +192,19 @@ END_TEST
     "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"steps\":[{\"name\":\"a\",\"template\":{"    \
     "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"" PRIVILEGED "}]}}}]}}"
 
+#define NFS_VOLUME      "\"volumes\":[{\"name\":\"v\",\"nfs\":{\"server\":\"s\",\"path\":\"/\"}}],"
+#define SYSTEM_PRIORITY "\"priorityClassName\":\"system-node-critical\","
+#define STEP(spec)                                                                                 \
+    "{\"metadata\":{\"name\":\"r\"},\"spec\":{\"steps\":[{\"name\":\"a\",\"template\":" POD_SPEC(  \
+        spec) "}]}}"
+#define POD_SPEC(spec) "{\"spec\":{" spec "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}"
+
 static const char *const rooted[] = {
     POD("\"hostNetwork\":true,"),
     POD("\"volumes\":[{\"name\":\"v\",\"hostPath\":{\"path\":\"/etc\"}}],"),
+    POD(NFS_VOLUME),
+    POD(SYSTEM_PRIORITY),
+    POD("\"priorityClassName\":\"system-cluster-critical\","),
     CONTAINER("\"securityContext\":{\"privileged\":true}"),
     CONTAINER("\"securityContext\":{\"capabilities\":{\"add\":[\"SYS_ADMIN\"]}}"),
 };
@@ -241,6 +251,19 @@ static const struct {
      "{\"spec\":{\"schedule\":\"@daily\"}}"},
     {"POST", PODS, "",
      "{\"apiVersion\":\"v1\",\"kind\":\"List\",\"items\":[" POD("\"hostNetwork\":true,") "]}"},
+    {"POST", RUNS, "", STEP(NFS_VOLUME)},
+    {"POST", RUNS, "", STEP(SYSTEM_PRIORITY)},
+    {"PATCH", DEPLOYMENTS "/web", "Content-Type: application/merge-patch+json\r\n",
+     "{\"spec\":{\"template\":{\"spec\":{" NFS_VOLUME "\"hostname\":null}}}}"},
+    {"PATCH", DEPLOYMENTS "/web", "Content-Type: application/merge-patch+json\r\n",
+     "{\"spec\":{\"template\":{\"spec\":{" SYSTEM_PRIORITY "\"hostname\":null}}}}"},
+    {"POST", "/api/v1/persistentvolumes", "",
+     "{\"metadata\":{\"name\":\"v\"},\"spec\":{\"capacity\":{\"storage\":\"1Gi\"},\"accessModes\":["
+     "\"ReadWriteMany\"],\"nfs\":{\"server\":\"s\",\"path\":\"/\"}}}"},
+    {"POST", "/apis/scheduling.k8s.io/v1/priorityclasses", "",
+     "{\"metadata\":{\"name\":\"high\"},\"value\":1000000000}"},
+    {"POST", "/apis/storage.k8s.io/v1/storageclasses", "",
+     "{\"metadata\":{\"name\":\"s\"},\"provisioner\":\"shoal.dev/local\"}"},
     {"POST", PODS, "", POD("\"hostPID\":true,")},
     {"POST", PODS, "", POD("\"hostIPC\":true,")},
     {"POST", PODS, "", POD("\"initContainers\":[{\"name\":\"i\",\"image\":\"i\"" PRIVILEGED "}],")},

@@ -35,6 +35,12 @@ void spec_pod_security_format(const struct spec_pod_security *security, struct b
 size_t spec_pod_security_check(struct bytes canonical, const struct spec_pod_security *security,
                                bool warning, struct spec_issues *issues);
 
+/* ---- what only administrators of the cluster may ask for */
+
+/* Returns true if the object's pods would act with the rights of a node or of the system, and
+ * appends to `reason` which field does so and what to use instead. */
+bool spec_needs_administrator(struct bytes canonical, struct buf *reason);
+
 /* ---- what a node can refuse to give: `shoal agent --forbid NAME,...` */
 
 /* The privilege of that name, "hostPath", or of "all" of them; 0: no such name. */
