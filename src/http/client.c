@@ -96,9 +96,9 @@ const char *http_header(const struct http_exchange *exchange, const char *name, 
     return http_response_header(&exchange->response, name, nth);
 }
 
-enum http_scope http_scope(const struct http_exchange *exchange)
+enum address_scope http_scope(const struct http_exchange *exchange)
 {
-    return http_scope_of(&exchange->line.address);
+    return address_scope_of(&exchange->line.address);
 }
 
 /* Fills `piece`, unless the body has ended. */

@@ -17,49 +17,6 @@
 /* For each address of a host: the next one is tried after that. */
 #define CONNECT_MS_MAX 10000
 
-/* ---- which addresses a server may send us to */
-
-struct network {
-    uint8_t ip[16];
-    unsigned int bits;
-    enum http_scope scope;
-};
-
-#define IPV4(a, b, c, d)                                                                           \
-    {                                                                                              \
-        0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, (a), (b), (c), (d)                               \
-    }
-
-static const struct network networks[] = {
-    {IPV4(127, 0, 0, 0), 96 + 8, HTTP_SCOPE_LOOPBACK},
-    {IPV4(0, 0, 0, 0), 96 + 8, HTTP_SCOPE_LOOPBACK}, /* Linux connects to itself */
-    {{0}, 127, HTTP_SCOPE_LOOPBACK},                 /* :: and ::1 */
-    {IPV4(169, 254, 0, 0), 96 + 16, HTTP_SCOPE_LINK_LOCAL},
-    {{0xfe, 0x80}, 10, HTTP_SCOPE_LINK_LOCAL},
-    /* Metadata services that have other addresses: AWS (IPv6), Alibaba, Azure, Oracle. */
-    {{0xfd, 0x00, 0x0e, 0xc2}, 32, HTTP_SCOPE_LINK_LOCAL},
-    {IPV4(100, 100, 100, 200), 128, HTTP_SCOPE_LINK_LOCAL},
-    {IPV4(168, 63, 129, 16), 128, HTTP_SCOPE_LINK_LOCAL},
-    {IPV4(192, 0, 0, 192), 128, HTTP_SCOPE_LINK_LOCAL},
-};
-
-static bool is_inside(const struct network *network, const uint8_t ip[static 16])
-{
-    unsigned int bytes = network->bits / 8;
-    unsigned int bits = network->bits % 8;
-    if (memcmp(network->ip, ip, bytes) != 0)
-        return false;
-    return bits == 0 || ((network->ip[bytes] ^ ip[bytes]) >> (8 - bits)) == 0;
-}
-
-enum http_scope http_scope_of(const struct address *address)
-{
-    for (size_t i = 0; i < sizeof(networks) / sizeof(networks[0]); i++)
-        if (is_inside(&networks[i], address->ip))
-            return networks[i].scope;
-    return HTTP_SCOPE_GLOBAL;
-}
-
 /* ---- patience */
 
 static uint64_t now_ms(void)
@@ -138,21 +95,39 @@ static int dial(struct line *line, const struct address *address, uint16_t port,
                                         : -1;
 }
 
+int http_resolve(const struct http_url *url, const atomic_bool *cancelled,
+                 struct address *ret_address, struct error *error)
+{
+    const struct patience patience = {.silence_ms_max = HTTP_SILENCE_MS, .cancelled = cancelled};
+    struct address addresses[LOOKUP_ADDRESSES_MAX];
+    size_t count = 0, i = 0;
+    if (lookup(url->host, &patience, addresses, &count, error) < 0)
+        return -1;
+    while (i < count && !address_is_ipv4(&addresses[i]))
+        i++;
+    *ret_address = addresses[i < count ? i : 0];
+    ret_address->port = url->port;
+    return 0;
+}
+
 static int connect_any(const struct http_request *request, struct line *line, struct error *error)
 {
     struct address addresses[LOOKUP_ADDRESSES_MAX];
-    size_t count = 0;
-    if (lookup(request->url->host, &line->patience, addresses, &count, error) < 0)
+    size_t count = 1;
+    uint16_t port = request->address != NULL ? request->address->port : request->url->port;
+    if (request->address != NULL)
+        addresses[0] = *request->address;
+    else if (lookup(request->url->host, &line->patience, addresses, &count, error) < 0)
         return -1;
     for (size_t i = 0; i < count; i++) {
         char text[ADDRESS_TEXT_BYTES_MAX];
-        enum http_scope scope = http_scope_of(&addresses[i]);
-        addresses[i].port = request->url->port;
+        addresses[i].port = port;
         (void)address_format(&addresses[i], text);
-        if (((unsigned int)scope & ~request->scopes) != 0) {
-            (void)error_set(error, ERROR_DENIED,
-                            "refused to follow it to %s, an address of this machine or link", text);
-        } else if (dial(line, &addresses[i], request->url->port, error) == 0) {
+        if (!address_is_allowed(&addresses[i], request->scopes)) {
+            (void)error_set(
+                error, ERROR_DENIED,
+                "connecting to %s is not allowed: it is a loopback or link-local address", text);
+        } else if (dial(line, &addresses[i], port, error) == 0) {
             line->address = addresses[i];
             return 0;
         } else {

@@ -189,7 +189,7 @@ static int add_endpoint(const char *address, struct http_url *endpoints, size_t 
 
 int config_endpoints(const struct config *config, const char *host,
                      struct http_url endpoints[static CONFIG_ENDPOINTS_MAX], size_t *ret_count,
-                     struct error *error)
+                     size_t *ret_listed_count, struct error *error)
 {
     char own[HTTP_AUTHORITY_BYTES_MAX + 16];
     size_t count = 0;
@@ -202,7 +202,11 @@ int config_endpoints(const struct config *config, const char *host,
         if (add_endpoint(address != NULL ? address : "", endpoints, &count, error) < 0)
             return error_prefix(error, "registries.yaml: mirrors.%s.endpoint", host);
     }
-    (void)snprintf(own, sizeof(own), "%s://%s", is_localhost(host) ? "http" : "https", host);
+    bool listed =
+        mirror != NULL || json_object_get(json_object_get(config->root, "configs"), host) != NULL;
+    size_t mirrors_count = count;
+    (void)snprintf(own, sizeof(own), "%s://%s", listed && is_localhost(host) ? "http" : "https",
+                   host);
     /* With a plain-HTTP endpoint of the same address the encrypted one need not be tried. */
     struct http_url url;
     if (http_url_parse(registry_is_hub(host) ? HUB_ADDRESS : own, &url, error) < 0)
@@ -216,6 +220,7 @@ int config_endpoints(const struct config *config, const char *host,
         add_endpoint(registry_is_hub(host) ? HUB_ADDRESS : own, endpoints, &count, error) < 0)
         return -1;
     *ret_count = count;
+    *ret_listed_count = listed ? count : mirrors_count;
     return 0;
 }
 

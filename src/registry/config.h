@@ -33,10 +33,11 @@ int config_new(const struct registry_options *options, struct config **ret_confi
 void config_free(struct config *config);
 
 /* Where to ask for images of the registry `host` ("docker.io", "registry.lan:5000"): its mirrors,
- * last its own address. Each target is a prefix like "/v2". */
+ * last its own address. Each target is a prefix like "/v2". The first `ret_listed_count` are named
+ * in registries.yaml. The author of the pod chose any other. */
 int config_endpoints(const struct config *config, const char *host,
                      struct http_url endpoints[static CONFIG_ENDPOINTS_MAX], size_t *ret_count,
-                     struct error *error);
+                     size_t *ret_listed_count, struct error *error);
 
 /* Who we may be at `authority` for `repository`: by the pod's Secrets first, then by this node's
  * files. An empty list: nobody. Freed by credentials_fini() one by one. */

@@ -125,7 +125,8 @@ static int request_over_redirects(struct endpoint *endpoint, const struct http_u
                                   struct error *error)
 {
     struct http_url url = *first;
-    unsigned int scopes = HTTP_SCOPES_ALL; /* the address of the registry is the user's choice */
+    const unsigned int home_scopes = endpoint->listed ? ADDRESS_SCOPES_ALL : ADDRESS_SCOPES_TENANT;
+    unsigned int scopes = home_scopes;
     for (int redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
         struct http_exchange *exchange = NULL;
         struct buf text = BUF_INIT;
@@ -134,10 +135,12 @@ static int request_over_redirects(struct endpoint *endpoint, const struct http_u
         const struct http_request request = {.url = &url,
                                              .headers = buf_text(&text),
                                              .tls = endpoint->tls,
-                                             .scopes = home ? HTTP_SCOPES_ALL : scopes,
+                                             .scopes = home ? home_scopes : scopes,
                                              .cancelled = endpoint->cancelled};
         int result = http_begin(&request, &exchange, error);
         buf_fini(&text);
+        if (result < 0 && home && !endpoint->listed && error->code == ERROR_DENIED)
+            return error_prefix(error, "%s is not listed in registries.yaml", endpoint->authority);
         if (result < 0)
             return -1;
         if (redirects == 0)

@@ -11,6 +11,7 @@
 struct endpoint {
     struct http_url url; /* its target is the prefix: "/v2" */
     char authority[HTTP_AUTHORITY_BYTES_MAX];
+    bool listed; /* in registries.yaml: only then may it have a loopback or link-local address */
     char *repository; /* "library/nginx" */
     struct http_tls *tls;
     struct credentials credentials;

@@ -171,7 +171,7 @@ static int blob(void *context, const struct image_reference *reference, const ch
 /* ---- life */
 
 /* One endpoint for each of the credentials, or one without any. */
-static int open_address(struct registry *registry, const struct http_url *url,
+static int open_address(struct registry *registry, const struct http_url *url, bool listed,
                         const char *repository, const atomic_bool *cancelled, struct error *error)
 {
     struct credentials_list list;
@@ -184,6 +184,7 @@ static int open_address(struct registry *registry, const struct http_url *url,
         if (result == 0 && registry->endpoints_count < ENDPOINTS_MAX) {
             result = endpoint_init(&registry->endpoints[registry->endpoints_count], url, repository,
                                    registry->config, &list.items[i], cancelled, error);
+            registry->endpoints[registry->endpoints_count].listed = listed;
             registry->endpoints_count += result == 0;
         }
         credentials_fini(&list.items[i]);
@@ -195,10 +196,10 @@ static int open_endpoints(struct registry *registry, const char *host, const cha
                           const atomic_bool *cancelled, struct error *error)
 {
     struct http_url *urls = MEM_NEW_ARRAY(struct http_url, CONFIG_ENDPOINTS_MAX);
-    size_t count = 0;
-    int result = config_endpoints(registry->config, host, urls, &count, error);
+    size_t count = 0, listed_count = 0;
+    int result = config_endpoints(registry->config, host, urls, &count, &listed_count, error);
     for (size_t i = 0; result == 0 && i < count; i++)
-        result = open_address(registry, &urls[i], repository, cancelled, error);
+        result = open_address(registry, &urls[i], i < listed_count, repository, cancelled, error);
     mem_free(urls);
     return result;
 }

@@ -94,7 +94,7 @@ static int fetch(const struct endpoint *endpoint, const struct http_request *req
 
 /* The password goes to the service that the registry names: the protocol is so. It never goes there
  * in the clear if the registry itself is encrypted. */
-static int bearer(const struct endpoint *endpoint, enum http_scope scope,
+static int bearer(const struct endpoint *endpoint, enum address_scope scope,
                   const struct challenge *challenge, char **ret_authorization, struct error *error)
 {
     const struct credentials *credentials = &endpoint->credentials;

@@ -93,22 +93,23 @@ END_TEST
 
 static const struct {
     const char *address;
-    enum http_scope scope;
+    enum address_scope scope;
 } scopes[] = {
-    {"127.0.0.1", HTTP_SCOPE_LOOPBACK},
-    {"127.9.9.9", HTTP_SCOPE_LOOPBACK},
-    {"0.0.0.0", HTTP_SCOPE_LOOPBACK},
-    {"::1", HTTP_SCOPE_LOOPBACK},
-    {"::ffff:127.0.0.1", HTTP_SCOPE_LOOPBACK},
-    {"169.254.169.254", HTTP_SCOPE_LINK_LOCAL},
-    {"fe80::1", HTTP_SCOPE_LINK_LOCAL},
-    {"fd00:ec2::254", HTTP_SCOPE_LINK_LOCAL},
-    {"100.100.100.200", HTTP_SCOPE_LINK_LOCAL},
-    {"100.100.100.201", HTTP_SCOPE_GLOBAL},
-    {"10.0.0.1", HTTP_SCOPE_GLOBAL},
-    {"2001:db8::1", HTTP_SCOPE_GLOBAL},
-    {"fd00::1", HTTP_SCOPE_GLOBAL},
-    {"128.0.0.1", HTTP_SCOPE_GLOBAL},
+    {"127.0.0.1", ADDRESS_SCOPE_LOOPBACK},
+    {"127.9.9.9", ADDRESS_SCOPE_LOOPBACK},
+    {"0.0.0.0", ADDRESS_SCOPE_LOOPBACK},
+    {"::1", ADDRESS_SCOPE_LOOPBACK},
+    {"::ffff:127.0.0.1", ADDRESS_SCOPE_LOOPBACK},
+    {"169.254.169.254", ADDRESS_SCOPE_LINK_LOCAL},
+    {"64:ff9b::a9fe:a9fe", ADDRESS_SCOPE_LINK_LOCAL},
+    {"fe80::1", ADDRESS_SCOPE_LINK_LOCAL},
+    {"fd00:ec2::254", ADDRESS_SCOPE_LINK_LOCAL},
+    {"100.100.100.200", ADDRESS_SCOPE_LINK_LOCAL},
+    {"100.100.100.201", ADDRESS_SCOPE_GLOBAL},
+    {"10.0.0.1", ADDRESS_SCOPE_GLOBAL},
+    {"2001:db8::1", ADDRESS_SCOPE_GLOBAL},
+    {"fd00::1", ADDRESS_SCOPE_GLOBAL},
+    {"128.0.0.1", ADDRESS_SCOPE_GLOBAL},
 };
 
 START_TEST(addresses_of_this_machine_and_link_are_known)
@@ -116,7 +117,7 @@ START_TEST(addresses_of_this_machine_and_link_are_known)
     struct error error = ERROR_INIT;
     struct address address;
     ck_assert_msg(address_parse(scopes[_i].address, 0, &address, &error) == 0, "%s", error.message);
-    ck_assert_msg(http_scope_of(&address) == scopes[_i].scope, "%s", scopes[_i].address);
+    ck_assert_msg(address_scope_of(&address) == scopes[_i].scope, "%s", scopes[_i].address);
 }
 END_TEST
 

@@ -151,10 +151,8 @@ static int ask_as(json_t *logins, const char *config, long offset_bytes)
     struct image_reference reference;
     const struct image_sink sink = {.write = on_bytes};
     struct registry_options options = {.logins = logins, .cancelled = &cancelled};
-    if (config != NULL) {
-        write_config(config);
-        options.config_file = config_file;
-    }
+    write_config(config != NULL ? config : "configs: {'127.0.0.1:%d': {}}\n");
+    options.config_file = config_file;
     (void)snprintf(name, sizeof(name), "127.0.0.1:%d/lib/web:1", server.port);
     ck_assert_int_eq(image_reference_parse(name, &reference, &error), 0);
     buf_clear(&got);
@@ -166,8 +164,7 @@ static int ask_as(json_t *logins, const char *config, long offset_bytes)
                                                  (uint64_t)offset_bytes, &sink, &error);
     }
     registry_free(registry);
-    if (config != NULL)
-        (void)unlink(config_file);
+    (void)unlink(config_file);
     return result;
 }
 
@@ -372,6 +369,19 @@ START_TEST(a_wrong_configuration_is_refused)
 }
 END_TEST
 
+/* Neither a wildcard nor another port makes the node's loopback available to a pod's author. */
+static const char *const unlisted[] = {"", "configs: {'127.0.0.1:1': {}}\n",
+                                       "mirrors: {'*': {endpoint: []}}\n"};
+
+START_TEST(a_local_registry_must_be_listed)
+{
+    server.port = 5000;
+    ck_assert_int_eq(ask(unlisted[_i], -1), -1);
+    ck_assert_int_eq(error.code, ERROR_DENIED);
+    ck_assert_msg(strstr(error.message, "loopback") != NULL, "%s", error.message);
+}
+END_TEST
+
 int main(void)
 {
     (void)signal(SIGPIPE, SIG_IGN);
@@ -389,6 +399,8 @@ int main(void)
     tcase_add_test(tcase, redirects_in_a_circle_end);
     tcase_add_test(tcase, mirrors_are_asked_first);
     tcase_add_loop_test(tcase, a_wrong_configuration_is_refused, 0, COUNT(configs));
+    tcase_add_loop_test(tcase, a_local_registry_must_be_listed, 0,
+                        sizeof(unlisted) / sizeof(unlisted[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -18,19 +18,11 @@
 #include "base/address.h"
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/scope.h"
 #include "http/tls.h"
 #include "http/url.h"
 
 #define HTTP_CANCEL_MS 200
-
-enum http_scope {
-    HTTP_SCOPE_GLOBAL = 0,     /* any other host, also in private networks: always allowed */
-    HTTP_SCOPE_LOOPBACK = 1,   /* this machine */
-    HTTP_SCOPE_LINK_LOCAL = 2, /* this link, and the metadata services of clouds */
-};
-#define HTTP_SCOPES_ALL 3U
-
-enum http_scope http_scope_of(const struct address *address);
 
 struct http_request {
     const struct http_url *url;
@@ -38,7 +30,8 @@ struct http_request {
     const char *form;      /* the body of a POST; NULL: a GET */
     const char *form_type; /* NULL: application/x-www-form-urlencoded */
     const struct http_tls *tls;
-    unsigned int scopes;     /* allowed ones, or'ed */
+    unsigned int scopes;           /* allowed ones, or'ed */
+    const struct address *address; /* connect here; NULL: look up the URL's host and use its port */
     int connected_fd;        /* a connection to use, from now on the exchange's; 0: makes its own */
     uint32_t silence_ms_max; /* 0: HTTP_SILENCE_MS */
     const atomic_bool *cancelled; /* or NULL */
@@ -46,6 +39,11 @@ struct http_request {
 #define HTTP_SILENCE_MS 30000
 
 struct http_exchange;
+
+/* Looks up the URL's host, and returns its first IPv4 address, or else its first address, with the
+ * URL's port. Errors as for http_begin(). */
+int http_resolve(const struct http_url *url, const atomic_bool *cancelled,
+                 struct address *ret_address, struct error *error);
 
 /* Returns when the head of the answer is there, whatever its status. ERROR_UNAVAILABLE: nobody
  * answers, or the connection broke; ERROR_TIMEOUT; ERROR_DENIED: a certificate that does not
@@ -58,7 +56,7 @@ int http_status(const struct http_exchange *exchange);
 void http_set_silence(struct http_exchange *exchange, uint32_t silence_ms_max);
 /* As http_response_header(). */
 const char *http_header(const struct http_exchange *exchange, const char *name, size_t nth);
-enum http_scope http_scope(const struct http_exchange *exchange); /* of the server's address */
+enum address_scope http_scope(const struct http_exchange *exchange); /* of the server's address */
 /* The next piece of the body, valid until the next call; size 0 at its end. An answer that is cut
  * short is ERROR_UNAVAILABLE. */
 int http_read(struct http_exchange *exchange, struct bytes *ret_piece, struct error *error);
