@@ -103,7 +103,8 @@ static void add_conditions(const struct services *services, const struct service
 {
     struct buf why = BUF_INIT;
     if (service_why(services, service, &why))
-        add_condition(status, "Available", "NoEndpoints", buf_text(&why));
+        add_condition(status, "Available", service->over_budget ? "OverBudget" : "NoEndpoints",
+                      buf_text(&why));
     buf_clear(&why);
     service_ports_taken(services, service, &why);
     if (why.size_bytes > 0)
@@ -121,7 +122,7 @@ json_t *service_status(struct api *api, const struct brain_object *object)
     if (spec_key_parse(object->key, &key))
         machines.service = services_find(services, key.namespace_name, key.name);
     if (machines.service != NULL && machines.service->spec->type == SPEC_SERVICE_LOAD_BALANCER &&
-        !machines.service->port_taken)
+        !machines.service->port_taken && !machines.service->over_budget)
         brain_each_member(api->host.brain(api->host.context), add_machine, &machines);
     if (json_array_size(machines.ingress) > 0)
         (void)json_object_set(balancer, "ingress", machines.ingress);
@@ -181,15 +182,20 @@ static bool is_used_here(const struct writing *writing, const json_t *port, uint
     return false;
 }
 
+/* Avoids the numbers that other ports of the same document have. */
 static void choose_node_port(const struct writing *writing, json_t *port, size_t index)
 {
-    size_t attempt = index;
-    uint16_t number;
-    do {
-        number = services_choose_port(writing->services, protocol_of(port), writing->namespace_name,
-                                      writing->name, attempt);
-        attempt += SPEC_SERVICE_PORTS_MAX;
-    } while (is_used_here(writing, port, number) && attempt < 100 * SPEC_SERVICE_PORTS_MAX);
+    const json_t *ports = json_object_get(writing->spec, "ports");
+    uint16_t used[SPEC_SERVICE_PORTS_MAX];
+    size_t used_count = 0;
+    for (size_t i = 0; i < json_array_size(ports) && i < SPEC_SERVICE_PORTS_MAX; i++) {
+        const json_t *other = json_array_get(ports, i);
+        if (other != port && protocol_of(other) == protocol_of(port))
+            used[used_count++] = (uint16_t)field_number(other, "nodePort", 0);
+    }
+    uint16_t number =
+        services_choose_port(writing->services, protocol_of(port), writing->namespace_name,
+                             writing->name, index, used, used_count);
     if (number != 0)
         (void)json_object_set_new(port, "nodePort", json_integer(number));
 }
@@ -389,6 +395,10 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
     bool external = strcmp(type, "ExternalName") == 0;
     bool on_nodes = strcmp(type, "NodePort") == 0 || strcmp(type, "LoadBalancer") == 0;
     json_t *ports = json_object_get(writing.spec, "ports");
+    if (json_array_size(ports) > SPEC_SERVICE_PORTS_MAX) { /* validation rejects it */
+        json_decref(stored);
+        return true;
+    }
     if (stored != NULL)
         drop_leftovers(&writing, external, on_nodes);
     complete_address(&writing, external);

@@ -60,7 +60,7 @@ static size_t put_wishes(struct entry *entry, struct wish *wishes)
                                         .address = &entry->value.cluster_ip,
                                         .replaced = true,
                                         .taken = &entry->value.address_taken};
-    for (size_t i = 0; i < spec->ports_count; i++) {
+    for (size_t i = 0; i < spec->ports_count && !entry->value.over_budget; i++) {
         const struct spec_service_port *port = &spec->ports[i];
         struct wish wish = {.kind = WISH_PORT,
                             .protocol = port->protocol,
@@ -162,7 +162,7 @@ static void grant_all(const struct services *services, const struct wish *wishes
         grant(wish, wish->kind == WISH_ADDRESS
                         ? services_choose_address(services, namespace_name, name)
                         : services_choose_port(services, wish->protocol, namespace_name, name,
-                                               wish->index));
+                                               wish->index, NULL, 0));
     }
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/memory.h"
 #include "services_internal.h"
 
 /* Below, users pick addresses by hand, and Kubernetes has some that manifests count on, such as
@@ -18,49 +19,69 @@ static uint64_t hash_of(const char *namespace_name, const char *name)
     return hash64(name, strlen(name), hash64(namespace_name, strlen(namespace_name), 0));
 }
 
-/* Somebody has it, or would have it but for an older Service. */
-static bool is_address_wanted(const struct services *services, uint32_t ip)
+/* A search of the pool of `size` values from `first`, which starts at `start` and wraps around.
+ * `wanted` covers the first `count` values in that order. */
+struct search {
+    uint32_t first, size, start, count;
+    bool *wanted;
+};
+
+/* At most `wanted_max` values will be marked. */
+static struct search begin(uint32_t first, uint32_t size, uint64_t hash, size_t wanted_max)
 {
-    for (size_t i = 0; i < services->entries_count; i++)
-        if (services->entries[i]->value.cluster_ip == ip ||
-            services->entries[i]->spec.cluster_ip == ip)
-            return true;
-    return false;
+    uint32_t count = wanted_max < size ? (uint32_t)wanted_max + 1 : size;
+    return (struct search){first, size, (uint32_t)(hash % size), count, MEM_NEW_ARRAY(bool, count)};
 }
 
-static bool is_port_wanted(const struct services *services, enum spec_protocol protocol,
-                           uint16_t port)
+/* A Service has the value, or would have it but for an older Service. */
+static void mark(struct search *search, uint32_t value)
 {
-    for (size_t i = 0; i < services->entries_count; i++) {
-        const struct spec_service *spec = &services->entries[i]->spec;
-        for (size_t j = 0; j < spec->ports_count; j++)
-            if (spec->ports[j].protocol == protocol && spec->ports[j].node_port == port)
-                return true;
-    }
-    return services_at_port(services, protocol, port) != NULL;
+    if (value - search->first >= search->size)
+        return;
+    uint32_t distance = (value - search->first + search->size - search->start) % search->size;
+    if (distance < search->count)
+        search->wanted[distance] = true;
+}
+
+/* Returns the first free value, or 0. */
+static uint32_t finish(struct search *search)
+{
+    uint32_t i = 0;
+    while (i < search->count && search->wanted[i])
+        i++;
+    mem_free(search->wanted);
+    return i < search->count ? search->first + (search->start + i) % search->size : 0;
 }
 
 uint32_t services_choose_address(const struct services *services, const char *namespace_name,
                                  const char *name)
 {
-    uint64_t hash = hash_of(namespace_name, name);
-    for (uint32_t i = 0; i <= services->entries_count * 2 && i < ADDRESSES_COUNT; i++) {
-        uint32_t ip =
-            SPEC_SERVICE_NETWORK + ADDRESSES_KEPT + (uint32_t)((hash + i) % ADDRESSES_COUNT);
-        if (!is_address_wanted(services, ip))
-            return ip;
+    struct search search = begin(SPEC_SERVICE_NETWORK + ADDRESSES_KEPT, ADDRESSES_COUNT,
+                                 hash_of(namespace_name, name), 2 * services->entries_count);
+    for (size_t i = 0; i < services->entries_count; i++) {
+        mark(&search, services->entries[i]->value.cluster_ip);
+        mark(&search, services->entries[i]->spec.cluster_ip);
     }
-    return 0;
+    return finish(&search);
 }
 
 uint16_t services_choose_port(const struct services *services, enum spec_protocol protocol,
-                              const char *namespace_name, const char *name, size_t index)
+                              const char *namespace_name, const char *name, size_t index,
+                              const uint16_t *avoid, size_t avoid_count)
 {
-    uint64_t hash = hash64_pair(hash_of(namespace_name, name), index);
-    for (uint32_t i = 0; i < PORTS_COUNT; i++) {
-        uint16_t port = (uint16_t)(SPEC_NODE_PORT_MIN + (hash + i) % PORTS_COUNT);
-        if (!is_port_wanted(services, protocol, port))
-            return port;
+    struct search search = begin(SPEC_NODE_PORT_MIN, PORTS_COUNT,
+                                 hash64_pair(hash_of(namespace_name, name), index), PORTS_COUNT);
+    for (size_t i = 0; i < avoid_count; i++)
+        mark(&search, avoid[i]);
+    for (size_t i = 0; i < services->entries_count; i++) {
+        const struct service *service = &services->entries[i]->value;
+        for (size_t j = 0; j < service->spec->ports_count; j++) {
+            if (service->spec->ports[j].protocol != protocol)
+                continue;
+            mark(&search, service->spec->ports[j].node_port);
+            mark(&search, service->node_ports[j]);
+            mark(&search, service->balancer_ports[j]);
+        }
     }
-    return 0;
+    return (uint16_t)finish(&search);
 }

@@ -9,12 +9,23 @@
 #include "services_internal.h"
 #include "store/claims.h"
 
+/* Costs in units of SERVICES_NAMESPACE_BUDGET. An endpoint also costs one for each port. */
+#define SERVICE_COST  16
+#define PORT_COST     16
+#define ENDPOINT_COST 8
+/* Bounds on the kernel's buckets for one address and port (podnet/frontends_table.c). */
+#define BUCKETS_PER_ENDPOINT 32
+#define BUCKETS_MAX          1024
+
 struct gathering {
     const struct entry *entry;
     const struct workload *workload;
     struct arena *arena;
     struct service_endpoint *endpoints;
     size_t count, capacity;
+    size_t cost; /* of the work so far; gathering stops when it exceeds the whole budget */
+    const struct face *face; /* of the last pod, and its ports */
+    const uint16_t *ports;
     bool any_whole, any_slice; /* that users wrote */
 };
 
@@ -28,10 +39,22 @@ uint32_t services_ip_of(const struct wire_claim *claim)
     return ip;
 }
 
+/* Returns false if the Service cannot fit into any budget. */
+static bool charge(struct gathering *gathering, size_t cost)
+{
+    gathering->cost += cost;
+    return gathering->cost <= SERVICES_NAMESPACE_BUDGET;
+}
+
 static const uint16_t *ports_of(struct gathering *gathering, const struct face *face)
 {
     const struct spec_service *spec = &gathering->entry->spec;
+    if (gathering->face == face)
+        return gathering->ports;
     uint16_t *ports = arena_alloc(gathering->arena, spec->ports_count + 1, sizeof(ports[0]));
+    (void)charge(gathering, spec->ports_count * face->spec.ports_count / 8);
+    gathering->face = face;
+    gathering->ports = ports;
     for (size_t i = 0; i < spec->ports_count; i++) {
         const struct spec_service_port *port = &spec->ports[i];
         ports[i] = port->target_port;
@@ -71,6 +94,8 @@ static bool visit(void *context, const struct wire_claim *claim)
     uint32_t ip = services_ip_of(claim);
     if (ip == 0 || face == NULL || !services_pod_selected(gathering->entry, face, claim))
         return true;
+    if (!charge(gathering, ENDPOINT_COST + gathering->entry->spec.ports_count))
+        return false;
     MEM_GROW(gathering->endpoints, gathering->count, gathering->capacity);
     struct service_endpoint *endpoint = &gathering->endpoints[gathering->count++];
     *endpoint = (struct service_endpoint){.node = claim->node,
@@ -113,6 +138,9 @@ static const uint16_t *written_ports(struct gathering *gathering,
 static void add_group(struct gathering *gathering, const struct spec_endpoint_group *group)
 {
     size_t ports_count = gathering->entry->spec.ports_count;
+    if (!charge(gathering, (group->endpoints_count + 1) * (ENDPOINT_COST + ports_count) +
+                               ports_count * group->ports_count / 8))
+        return;
     const uint16_t *ports = written_ports(gathering, group);
     for (size_t i = 0; i < group->endpoints_count; i++) {
         const struct spec_endpoint *written = &group->endpoints[i];
@@ -200,23 +228,64 @@ static bool are_same(const struct service *service, const struct service_endpoin
     return true;
 }
 
-void services_read_endpoints(struct services *services, const struct services_source *source,
-                             struct entry *entry)
+static void gather(const struct services *services, const struct services_source *source,
+                   struct gathering *gathering)
 {
-    struct arena arena;
-    struct gathering gathering = {.entry = entry, .arena = &arena};
-    arena_init(&arena, 0);
-    for (size_t i = 0; i < services->workloads_count; i++) {
+    const struct entry *entry = gathering->entry;
+    for (size_t i = 0; i < services->workloads_count && entry->spec.selector.count > 0; i++) {
         const struct workload *workload = &services->workloads[i];
         bool selected = false;
         for (size_t j = 0; j < workload->faces_count && !selected; j++)
             selected = services_face_selected(entry, &workload->faces[j]);
         if (!selected || strcmp(workload->namespace_name, entry->namespace_name) != 0)
             continue;
-        gathering.workload = workload;
-        store_each_claim_of(source->store, workload->uid, visit, &gathering);
+        gathering->workload = workload;
+        store_each_claim_of(source->store, workload->uid, visit, gathering);
     }
-    services_each_written(services, entry, add_written, &gathering);
+    services_each_written(services, entry, add_written, gathering);
+}
+
+/* Returns the cost of the Service's rules in the kernel. */
+static size_t rules_cost(const struct spec_service *spec, size_t endpoints_count)
+{
+    size_t buckets =
+        endpoints_count > 1 ? BUCKETS_PER_ENDPOINT * (endpoints_count - 1) : endpoints_count;
+    size_t cost = 0;
+    for (size_t i = 0; i < spec->ports_count; i++) {
+        size_t frontends = (size_t)(spec->cluster_ip != 0) + (spec->ports[i].node_port != 0) +
+                           (spec->type == SPEC_SERVICE_LOAD_BALANCER);
+        cost += PORT_COST + frontends * (buckets < BUCKETS_MAX ? buckets : BUCKETS_MAX);
+    }
+    return cost;
+}
+
+static void settle_budget(struct services *services, struct entry *entry,
+                          struct gathering *gathering, size_t allowance)
+{
+    /* Without an allowance nothing was read. A demand of 1 has it read once there is one. */
+    entry->reading_cost = allowance > 0 ? SERVICE_COST + gathering->cost : 1;
+    entry->demand =
+        entry->reading_cost + (allowance > 0 ? rules_cost(&entry->spec, gathering->count) : 0);
+    services->work_bytes += gathering->cost * SERVICES_STEP_BYTES / 64;
+    bool over_budget = entry->demand > allowance;
+    if (over_budget)
+        gathering->count = 0;
+    if (over_budget == entry->value.over_budget)
+        return;
+    entry->value.over_budget = over_budget;
+    services->addresses_stale = true;
+    services_touch(services, entry);
+}
+
+void services_read_endpoints(struct services *services, const struct services_source *source,
+                             struct entry *entry, size_t allowance)
+{
+    struct arena arena;
+    struct gathering gathering = {.entry = entry, .arena = &arena};
+    arena_init(&arena, SIZE_MAX); /* the budget limits it */
+    if (allowance > 0)
+        gather(services, source, &gathering);
+    settle_budget(services, entry, &gathering, allowance);
     keep_serving(&gathering);
     if (gathering.count > 1)
         qsort(gathering.endpoints, gathering.count, sizeof(gathering.endpoints[0]), compare);

@@ -17,9 +17,18 @@ static bool is_served(const struct store *store, const char *class_name)
 struct search {
     const struct store *store;
     wall_ms_t oldest_wall_ms;
+    const struct store_object *oldest; /* of all, served or not */
 };
 
-/* Decodes only what may be the oldest: log n of n in any order. */
+static bool find_oldest(void *context, const struct store_object *object)
+{
+    struct search *search = context;
+    if (search->oldest == NULL || object->created_wall_ms < search->oldest->created_wall_ms)
+        search->oldest = object;
+    return true;
+}
+
+/* Decodes only what may be the oldest. */
 static bool visit(void *context, const struct store_object *object)
 {
     struct search *search = context;
@@ -38,7 +47,11 @@ void services_read_ingresses(struct services *services, const struct store *stor
 {
     struct search search = {.store = store};
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    store_each_object(store, spec_key_prefix(&spec_kind_ingress, NULL, prefix), visit, &search);
+    store_each_object(store, spec_key_prefix(&spec_kind_ingress, NULL, prefix), find_oldest,
+                      &search);
+    if (search.oldest != NULL) /* it is usually served, and then no other is decoded */
+        (void)visit(&search, search.oldest);
+    store_each_object(store, prefix, visit, &search);
     services->addresses_stale |= search.oldest_wall_ms != services->ingress_wall_ms;
     services->ingress_wall_ms = search.oldest_wall_ms;
     services->ingresses_stale = false;
@@ -77,7 +90,7 @@ void service_ports_taken(const struct services *services, const struct service *
                          struct buf *text)
 {
     const struct spec_service *spec = service->spec;
-    for (size_t i = 0; i < spec->ports_count; i++) {
+    for (size_t i = 0; i < spec->ports_count && service->port_taken; i++) {
         const struct spec_service_port *port = &spec->ports[i];
         if (spec->type == SPEC_SERVICE_LOAD_BALANCER && service->balancer_ports[i] == 0)
             put_taken(services, port->protocol, port->port, text);

@@ -47,6 +47,7 @@ void services_read_policy(struct services *services, const char *key, struct byt
     }
     if (body.size_bytes == 0)
         return;
+    services->work_bytes += body.size_bytes;
     policy.key = mem_strdup(key);
     policy.unreadable = spec_network_policy_decode(body, &policy.spec, &ignored) < 0;
     MEM_GROW(services->policies, services->policies_count, services->policies_capacity);

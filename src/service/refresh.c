@@ -1,6 +1,7 @@
 /* Marks of what changed, and working them off in small steps. */
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "services_internal.h"
 #include "spec/kind.h"
@@ -179,13 +180,32 @@ static void expand_all(struct services *services, const struct store *store)
     services->all = false;
 }
 
+static void read_service(struct services *services, const struct spec_key *key,
+                         const struct store_object *object)
+{
+    struct spec_service spec;
+    struct error ignored = ERROR_INIT;
+    bool found;
+    size_t place = services_place(services, key->namespace_name, key->name, &found);
+    if (object != NULL) {
+        uint64_t hash = hash64(object->body.data, object->body.size_bytes,
+                               hash64(object->uid, sizeof(object->uid), object->created_wall_ms));
+        if (found && services->entries[place]->body_hash == hash)
+            return;
+        services->work_bytes += object->body.size_bytes;
+        if (spec_service_decode(object->body, &spec, &ignored) == 0) {
+            services_put(services, &spec, object->uid, object->created_wall_ms)->body_hash = hash;
+            return;
+        }
+    }
+    if (found)
+        services_remove(services, place);
+}
+
 static void read_object(struct services *services, const struct store *store, const char *key)
 {
     const struct store_object *object = store_object(store, key);
-    struct spec_service spec;
     struct spec_key parsed;
-    struct error ignored = ERROR_INIT;
-    bool found;
     if (!spec_key_parse(key, &parsed))
         return;
     if (parsed.kind == SPEC_KIND_NETWORKPOLICY) {
@@ -199,15 +219,8 @@ static void read_object(struct services *services, const struct store *store, co
         return;
     }
     /* The API refuses this name, but an older version or a Job's controller may have stored it. */
-    if (spec_service_is_api(parsed.namespace_name, parsed.name))
-        return;
-    if (object != NULL && spec_service_decode(object->body, &spec, &ignored) == 0) {
-        services_put(services, &spec, object->uid, object->created_wall_ms);
-        return;
-    }
-    size_t place = services_place(services, parsed.namespace_name, parsed.name, &found);
-    if (found)
-        services_remove(services, place);
+    if (!spec_service_is_api(parsed.namespace_name, parsed.name))
+        read_service(services, &parsed, object);
 }
 
 /* Objects first, then pods, then what both come to. False: nothing is left to do. */
@@ -231,18 +244,36 @@ static bool step(struct services *services, const struct services_source *source
     return true;
 }
 
+/* Returns the steps that remain after one, which counts more if it handled many bytes. */
+static size_t count_step(struct services *services, size_t steps_max)
+{
+    size_t steps = 1 + services->work_bytes / SERVICES_STEP_BYTES;
+    services->work_bytes = 0;
+    return steps < steps_max ? steps_max - steps : 0;
+}
+
+/* Hands out each namespace's budget in the order of names, so that all nodes come to the same
+ * result, and reads the Services that are marked or that have gained or lost their share. */
 static size_t read_stale(struct services *services, const struct services_source *source,
                          size_t steps_max)
 {
-    for (size_t i = 0; i < services->entries_count && services->stale_count > 0 && steps_max > 0;
-         i++) {
+    size_t allowance = 0;
+    for (size_t i = 0; i < services->entries_count; i++) {
         struct entry *entry = services->entries[i];
-        if (!entry->stale)
-            continue;
-        services_read_endpoints(services, source, entry);
-        entry->stale = false;
-        services->stale_count--;
-        steps_max--;
+        if (i == 0 || strcmp(entry->namespace_name, services->entries[i - 1]->namespace_name) != 0)
+            allowance = SERVICES_NAMESPACE_BUDGET;
+        if (entry->value.over_budget != (entry->demand > allowance))
+            services_mark_entry(services, entry);
+        if (entry->stale) {
+            if (steps_max == 0)
+                return 0;
+            services_read_endpoints(services, source, entry, allowance);
+            entry->stale = false;
+            services->stale_count--;
+            steps_max = count_step(services, steps_max);
+        }
+        size_t cost = entry->value.over_budget ? entry->reading_cost : entry->demand;
+        allowance -= cost < allowance ? cost : allowance;
     }
     return steps_max;
 }
@@ -253,8 +284,8 @@ bool services_refresh(struct services *services, const struct services_source *s
     memcpy(services->ingress_ports, source->ingress_ports, sizeof(services->ingress_ports));
     services->agent_ports = source->agent_ports;
     while (steps_max > 0 && step(services, source))
-        steps_max--;
-    if (steps_max > 0)
+        steps_max = count_step(services, steps_max);
+    if (steps_max > 0 && (services->stale_count > 0 || services->addresses_stale))
         steps_max = read_stale(services, source, steps_max);
     if (steps_max > 0 && services->addresses_stale)
         services_settle_addresses(services);

@@ -14,12 +14,21 @@
 /* More marks than these, and everything is looked at anew instead. */
 #define SERVICES_MARKS_MAX 4096
 
+/* What the Services of one namespace may cost together. A unit is about one element in the kernel,
+ * or 100 ns on the event loop. It is enough for 5,000 small Services or 50,000 endpoints. */
+#define SERVICES_NAMESPACE_BUDGET 500000
+/* The bytes of JSON that are decoded in the time of one step of services_refresh(). */
+#define SERVICES_STEP_BYTES 512
+
 struct entry {
     struct service value; /* what readers see */
     struct spec_service spec;
     char *namespace_name, *name; /* owned */
     wall_ms_t created_wall_ms;
     uint64_t filter; /* hash of the selector's first pair: most labels are ruled out by it */
+    uint64_t body_hash;
+    /* Of the namespace's budget: what it needs (at least 1), and what finding that out takes. */
+    size_t demand, reading_cost;
     struct arena endpoints;
     uint16_t *ports;             /* what node_ports and balancer_ports point to */
     struct entry *older, *newer; /* by revision */
@@ -48,7 +57,8 @@ struct workload {
 /* An object in which a user wrote addresses. */
 struct written {
     char *key, *namespace_name; /* owned */
-    bool whole;                 /* Endpoints: the pods of a selector take its place */
+    uint64_t body_hash;
+    bool whole; /* Endpoints: the pods of a selector take its place */
     struct spec_endpoints spec;
 };
 
@@ -81,6 +91,7 @@ struct services {
     struct policy *policies;
     size_t policies_count, policies_capacity;
     uint64_t policies_revision;
+    size_t work_bytes; /* decoded or copied, and not yet counted as steps */
     /* Marked: */
     bool all;
     bool policies_stale; /* what they come to may be something else */
@@ -105,8 +116,8 @@ void services_touch(struct services *services, struct entry *entry);
 void services_remove(struct services *services, size_t index);
 void services_mark_entry(struct services *services, struct entry *entry);
 /* Takes `spec`. */
-void services_put(struct services *services, struct spec_service *spec,
-                  const uint8_t uid[static 16], wall_ms_t created_wall_ms);
+struct entry *services_put(struct services *services, struct spec_service *spec,
+                           const uint8_t uid[static 16], wall_ms_t created_wall_ms);
 
 /* ---- addresses.c */
 /* Where two Services want one address or port, the older one has it. */
@@ -159,7 +170,8 @@ const char *services_policy_name(const struct policy *policy);
 /* ---- endpoints.c */
 /* Of a pod that can be talked to, host order; 0: it cannot, or has none. */
 uint32_t services_ip_of(const struct wire_claim *claim);
+/* Sets the entry's endpoints and costs. It gets no endpoints if it needs more than `allowance`. */
 void services_read_endpoints(struct services *services, const struct services_source *source,
-                             struct entry *entry);
+                             struct entry *entry, size_t allowance);
 
 #endif

@@ -219,7 +219,7 @@ static struct entry *add(struct services *services, size_t place, const struct s
     struct entry *entry = MEM_NEW(struct entry);
     entry->namespace_name = mem_strdup(spec->namespace_name);
     entry->name = mem_strdup(spec->name);
-    arena_init(&entry->endpoints, 0);
+    arena_init(&entry->endpoints, SIZE_MAX);
     MEM_GROW(services->entries, services->entries_count, services->entries_capacity);
     memmove(&services->entries[place + 1], &services->entries[place],
             (services->entries_count - place) * sizeof(services->entries[0]));
@@ -229,8 +229,8 @@ static struct entry *add(struct services *services, size_t place, const struct s
     return entry;
 }
 
-void services_put(struct services *services, struct spec_service *spec,
-                  const uint8_t uid[static 16], wall_ms_t created_wall_ms)
+struct entry *services_put(struct services *services, struct spec_service *spec,
+                           const uint8_t uid[static 16], wall_ms_t created_wall_ms)
 {
     bool found;
     size_t place = services_place(services, spec->namespace_name, spec->name, &found);
@@ -251,6 +251,7 @@ void services_put(struct services *services, struct spec_service *spec,
     services->addresses_stale = true;
     services_touch(services, entry);
     services_mark_entry(services, entry);
+    return entry;
 }
 
 void services_validate(const struct services *services)

@@ -4,6 +4,9 @@
 #include "services_internal.h"
 #include "spec/nearest.h"
 
+/* A suggestion compares at most this many names: each comparison is an edit distance. */
+#define OFFERS_MAX 256
+
 /* ---- no pod has its labels */
 
 static bool in_namespace(const struct workload *workload, const struct service *service)
@@ -11,23 +14,33 @@ static bool in_namespace(const struct workload *workload, const struct service *
     return strcmp(workload->namespace_name, service->namespace_name) == 0;
 }
 
-/* Offers what pods have in the place of the pair: its value under the same key, else its key. */
-static void offer(const struct services *services, const struct service *service,
-                  const struct spec_pair *pair, struct spec_nearest *values,
-                  struct spec_nearest *keys, bool *ret_found)
+static bool is_on_a_pod(const struct services *services, const struct service *service,
+                        const struct spec_pair *pair)
 {
     for (size_t i = 0; i < services->workloads_count; i++) {
         const struct workload *workload = &services->workloads[i];
+        for (size_t j = 0; j < workload->faces_count && in_namespace(workload, service); j++)
+            if (spec_pairs_contain(&workload->faces[j].spec.labels, &(struct spec_pairs){pair, 1}))
+                return true;
+    }
+    return false;
+}
+
+/* Offers what pods have in the place of the pair: its value under the same key, else its key. */
+static void offer(const struct services *services, const struct service *service,
+                  const struct spec_pair *pair, struct spec_nearest *values,
+                  struct spec_nearest *keys)
+{
+    size_t offers = 0;
+    for (size_t i = 0; i < services->workloads_count && offers < OFFERS_MAX; i++) {
+        const struct workload *workload = &services->workloads[i];
         for (size_t j = 0; j < workload->faces_count && in_namespace(workload, service); j++) {
             const struct spec_pairs *labels = &workload->faces[j].spec.labels;
-            for (size_t k = 0; k < labels->count; k++) {
-                bool same_key = strcmp(labels->items[k].key, pair->key) == 0;
-                *ret_found |= same_key && strcmp(labels->items[k].value, pair->value) == 0;
-                if (same_key)
+            for (size_t k = 0; k < labels->count && offers < OFFERS_MAX; k++, offers++)
+                if (strcmp(labels->items[k].key, pair->key) == 0)
                     spec_nearest_offer(values, labels->items[k].value);
                 else
                     spec_nearest_offer(keys, labels->items[k].key);
-            }
         }
     }
 }
@@ -39,12 +52,11 @@ static void tell_selector(const struct services *services, const struct service 
     for (size_t i = 0; i < selector->count; i++) {
         const struct spec_pair *pair = &selector->items[i];
         struct spec_nearest values, keys;
-        bool found = false;
+        if (is_on_a_pod(services, service, pair))
+            continue;
         spec_nearest_init(&values, pair->value);
         spec_nearest_init(&keys, pair->key);
-        offer(services, service, pair, &values, &keys, &found);
-        if (found)
-            continue;
+        offer(services, service, pair, &values, &keys);
         buf_printf(text, "no pod matches %s=%s", pair->key, pair->value);
         if (values.best != NULL)
             buf_printf(text, "; did you mean %s=%s?", pair->key, values.best);
@@ -96,6 +108,7 @@ static bool tell_port(const struct services *services, const struct service *ser
     for (size_t i = 0; i < service->spec->ports_count; i++) {
         const char *wanted = service->spec->ports[i].target_name;
         struct spec_nearest nearest;
+        size_t offers = 0;
         bool any = wanted[0] == '\0';
         for (size_t j = 0; j < service->endpoints_count; j++)
             any = any || service->endpoints[j].ports[i] != 0;
@@ -105,7 +118,8 @@ static bool tell_port(const struct services *services, const struct service *ser
         for (size_t j = 0; j < services->workloads_count; j++) {
             const struct workload *workload = &services->workloads[j];
             for (size_t k = 0; k < workload->faces_count && in_namespace(workload, service); k++)
-                for (size_t l = 0; l < workload->faces[k].spec.ports_count; l++)
+                for (size_t l = 0; l < workload->faces[k].spec.ports_count && offers++ < OFFERS_MAX;
+                     l++)
                     spec_nearest_offer(&nearest, workload->faces[k].spec.ports[l].name);
         }
         buf_printf(text, "no container of its pods names a port %s", wanted);
@@ -121,6 +135,11 @@ bool service_why(const struct services *services, const struct service *service,
     size_t ready_count = 0;
     if (service->spec->type == SPEC_SERVICE_EXTERNAL_NAME)
         return false;
+    if (service->over_budget) {
+        buf_append_text(text, "the Services of its namespace exceed their budget; use fewer "
+                              "Services, ports or endpoints");
+        return true;
+    }
     if (service->spec->selector.count == 0)
         return tell_written(service, text);
     for (size_t i = 0; i < service->endpoints_count; i++)

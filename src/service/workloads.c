@@ -175,12 +175,13 @@ static void add_workload(struct reading *reading, const struct wire_claim *claim
 }
 
 /* False: its version comes later, or never: it is nobody's endpoint until then. */
-static bool read_face(const struct services_source *source, const struct wire_claim *claim,
+static bool read_face(const struct reading *reading, const struct wire_claim *claim,
                       struct face *ret_face)
 {
     struct error ignored = ERROR_INIT;
     struct face face = {.template_hash = claim->template_hash};
-    struct bytes body = source->claim_body(source->context, claim);
+    struct bytes body = reading->source->claim_body(reading->source->context, claim);
+    reading->services->work_bytes += body.size_bytes;
     if (body.size_bytes == 0 || spec_pod_face_decode(body, &face.spec, &ignored) < 0)
         return false;
     face.filters = MEM_NEW_ARRAY(uint64_t, face.spec.labels.count + 1);
@@ -205,7 +206,7 @@ static bool visit(void *context, const struct wire_claim *claim)
     struct workload *workload = reading->workload;
     struct face *face = find_face(workload, claim->template_hash);
     if (face == NULL || (reading->anew && !face->used)) {
-        bool known = read_face(reading->source, claim, &read);
+        bool known = read_face(reading, claim, &read);
         if (face != NULL)
             face->over = !known;
         if (known && face != NULL) {

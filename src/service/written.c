@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "services_internal.h"
 #include "spec/kind.h"
@@ -48,9 +49,12 @@ void services_read_written(struct services *services, const struct spec_key *key
                            struct bytes body)
 {
     struct error ignored = ERROR_INIT;
-    struct written written = {.key = NULL};
+    struct written written = {.body_hash = hash64(body.data, body.size_bytes, 0)};
     bool found;
     size_t place = place_of(services, key, text, &found);
+    if (found && body.size_bytes > 0 && services->written[place].body_hash == written.body_hash)
+        return;
+    services->work_bytes += body.size_bytes;
     bool exists = body.size_bytes > 0 && spec_endpoints_decode(body, &written.spec, &ignored) == 0;
     if (found) {
         mark_service(services, &services->written[place]);

@@ -352,7 +352,8 @@ START_TEST(free_addresses_are_the_same_for_a_name)
     struct world world = begin();
     char spec[200];
     uint32_t ip = services_choose_address(look(&world), "default", "a");
-    uint16_t port = services_choose_port(world.services, SPEC_PROTOCOL_TCP, "default", "a", 0);
+    uint16_t port =
+        services_choose_port(world.services, SPEC_PROTOCOL_TCP, "default", "a", 0, NULL, 0);
     ck_assert_uint_eq(services_choose_address(world.services, "default", "a"), ip);
     ck_assert_uint_ne(services_choose_address(world.services, "other", "a"), ip);
     (void)snprintf(spec, sizeof(spec),
@@ -361,10 +362,10 @@ START_TEST(free_addresses_are_the_same_for_a_name)
                    ip >> 16 & 255, ip >> 8 & 255, ip & 255, port);
     put_service(&world, "a", 1, 1, spec);
     ck_assert_uint_ne(services_choose_address(look(&world), "default", "a"), ip);
-    ck_assert_uint_ne(services_choose_port(world.services, SPEC_PROTOCOL_TCP, "default", "a", 0),
-                      port);
-    ck_assert_uint_eq(services_choose_port(world.services, SPEC_PROTOCOL_UDP, "default", "a", 0),
-                      port);
+    ck_assert_uint_ne(
+        services_choose_port(world.services, SPEC_PROTOCOL_TCP, "default", "a", 0, NULL, 0), port);
+    ck_assert_uint_eq(
+        services_choose_port(world.services, SPEC_PROTOCOL_UDP, "default", "a", 0, NULL, 0), port);
     end(&world);
 }
 END_TEST
@@ -476,6 +477,63 @@ START_TEST(addresses_beside_pods)
 }
 END_TEST
 
+static void put_text(struct world *world, const char *key, struct buf *body)
+{
+    for (size_t i = 0; i < body->size_bytes; i++)
+        body->data[i] = body->data[i] == '\'' ? '"' : body->data[i];
+    world->seq++;
+    struct wire_object object =
+        make_object(key, world->seq, 1, 0, (uint8_t)world->seq, buf_text(body));
+    (void)put_object(world->store, &object);
+    services_object_changed(world->services, key);
+    buf_clear(body);
+}
+
+/* A Service with 100 ports and 100 endpoints takes a little more than a fifth of the budget. */
+static void put_wide_service(struct world *world, const char *space, unsigned number)
+{
+    char key[100];
+    struct buf body = BUF_INIT;
+    buf_printf(&body,
+               "{'metadata':{'name':'s%u','namespace':'%s'},'spec':{'clusterIP':'10.96.1.%u',"
+               "'ports':[",
+               number, space, number);
+    for (unsigned i = 1; i <= 100; i++)
+        buf_printf(&body, "{'name':'p%u','port':%u,'targetPort':1}%s", i, i, i < 100 ? "," : "]}}");
+    (void)snprintf(key, sizeof(key), "services/%s/s%u", space, number);
+    put_text(world, key, &body);
+    buf_printf(&body,
+               "{'kind':'Endpoints','metadata':{'name':'s%u','namespace':'%s'},'subsets':[{"
+               "'ports':[{'name':'p1','port':1}],'addresses':[",
+               number, space);
+    for (unsigned i = 1; i <= 100; i++)
+        buf_printf(&body, "{'ip':'192.0.2.%u'}%s", i, i < 100 ? "," : "]}]}");
+    (void)snprintf(key, sizeof(key), "endpoints/%s/s%u", space, number);
+    put_text(world, key, &body);
+    buf_fini(&body);
+}
+
+START_TEST(a_namespace_has_a_budget_of_its_own)
+{
+    struct world world = begin();
+    struct buf why = BUF_INIT;
+    for (unsigned i = 5; i > 0; i--) { /* the order of arrival does not matter */
+        put_wide_service(&world, "default", i);
+        (void)look(&world);
+    }
+    put_wide_service(&world, "other", 6);
+    const struct service *last = services_find(look(&world), "default", "s5");
+    ck_assert(last->over_budget && last->endpoints_count == 0);
+    ck_assert(service_why(world.services, last, &why) && strstr(buf_text(&why), "budget") != NULL);
+    ck_assert_uint_eq(services_find(world.services, "default", "s4")->endpoints_count, 100);
+    ck_assert_uint_eq(services_find(world.services, "other", "s6")->endpoints_count, 100);
+    remove_service(&world, "services/default/s1", 9, 100);
+    ck_assert_uint_eq(services_find(look(&world), "default", "s5")->endpoints_count, 100);
+    buf_fini(&why);
+    end(&world);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("services");
@@ -495,6 +553,7 @@ int main(void)
     tcase_add_test(tcase, an_ingress_of_another_controller_has_no_port);
     tcase_add_test(tcase, it_says_why_nobody_answers);
     tcase_add_test(tcase, free_addresses_are_the_same_for_a_name);
+    tcase_add_test(tcase, a_namespace_has_a_budget_of_its_own);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -67,6 +67,9 @@ struct service {
     /* Clients are shown EndpointSlices made from `endpoints`: of pods, or of Endpoints that a user
      * wrote. False: they stand in EndpointSlices that a user wrote. */
     bool makes_slices;
+    /* It has no endpoints and no ports of the machines, because it does not fit into what the
+     * Services with lower names have left of the namespace's budget. */
+    bool over_budget;
     uint64_t revision; /* of the last change of any of this */
 };
 
@@ -96,9 +99,10 @@ bool service_why(const struct services *services, const struct service *service,
  * choose the same. 0: there is none. O(n). */
 uint32_t services_choose_address(const struct services *services, const char *namespace_name,
                                  const char *name);
-/* A node port for the port with this index. */
+/* A free node port for the port with this index, other than those in `avoid`. 0: there is none. */
 uint16_t services_choose_port(const struct services *services, enum spec_protocol protocol,
-                              const char *namespace_name, const char *name, size_t index);
+                              const char *namespace_name, const char *name, size_t index,
+                              const uint16_t *avoid, size_t avoid_count);
 
 /* Who has the virtual address, or the port of all machines; NULL: nobody. O(n). */
 const struct service *services_at(const struct services *services, uint32_t cluster_ip);
