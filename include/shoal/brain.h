@@ -387,6 +387,11 @@ bool brain_refresh_services(struct brain *brain, size_t steps_max);
 const struct services *brain_services(struct brain *brain);
 /* What NetworkPolicies come to for the pods of this node (service/policy.h); lies in `arena`. */
 struct policy_result brain_fences(struct brain *brain, struct arena *arena);
+/* Returns NULL if the agent may connect to `to` on behalf of a namespace, or else the reason.
+ * Replaces the address of a Service by that of an endpoint. */
+struct tenant_request;
+const char *brain_route_request(struct brain *brain, const struct tenant_request *request,
+                                struct address *to);
 
 #define BRAIN_KEYS_MAX 8
 

@@ -204,6 +204,12 @@ struct policy_result brain_fences(struct brain *brain, struct arena *arena)
     return services_fences(brain_services(brain), &source, brain->node, arena);
 }
 
+const char *brain_route_request(struct brain *brain, const struct tenant_request *request,
+                                struct address *to)
+{
+    return services_route_request(brain_services(brain), brain->store, request, to);
+}
+
 /* ---- members */
 
 _Static_assert((int)BRAIN_MEMBER_UNKNOWN == (int)MEMBER_UNKNOWN &&

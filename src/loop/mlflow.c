@@ -11,6 +11,7 @@
 #include "http/client.h"
 #include "jobs.h"
 #include "nfsservers.h"
+#include "outbound.h"
 #include "spec/field.h"
 #include "spec/mlflow.h"
 #include "spec/owner.h"
@@ -23,10 +24,11 @@
 
 struct mlflow_sending {
     struct agent *agent;
-    char progress_key[SPEC_KEY_TEXT_BYTES_MAX];
+    char run_key[SPEC_KEY_TEXT_BYTES_MAX], progress_key[SPEC_KEY_TEXT_BYTES_MAX];
     char uid[SPEC_UID_TEXT_BYTES];
     json_t *run, *status;
     char base[HTTP_TARGET_BYTES_MAX]; /* "http://10.0.0.1:5000" */
+    struct address server;            /* looked up once and checked; all requests go there */
     struct buf headers;
     char run_id[64];
     struct error error;
@@ -34,6 +36,15 @@ struct mlflow_sending {
 };
 
 /* ---- in a job */
+
+static void resolve(void *context)
+{
+    struct mlflow_sending *sending = context;
+    struct http_url url;
+    if (http_url_parse(sending->base, &url, &sending->error) == 0)
+        (void)http_resolve(&url, jobs_closing(sending->agent->jobs), &sending->server,
+                           &sending->error);
+}
 
 /* A POST with a body, else a GET. False: `error` says why. An answer that is not there is
  * ERROR_NOT_FOUND. */
@@ -55,6 +66,8 @@ static json_t *ask(const struct mlflow_sending *sending, const char *path, const
                                          .form = form,
                                          .form_type = "application/json",
                                          .tls = tls,
+                                         .scopes = ADDRESS_SCOPES_TENANT,
+                                         .address = &sending->server,
                                          .silence_ms_max = SILENCE_MS,
                                          .cancelled = jobs_closing(sending->agent->jobs)};
     if (result == 0 && http_begin(&request, &exchange, error) == 0 &&
@@ -220,6 +233,25 @@ static void finish(void *context)
     sending_free(sending);
 }
 
+static void start(struct mlflow_sending *sending, void (*work)(void *), void (*done)(void *))
+{
+    if (jobs_start(sending->agent->jobs, work, done, sending))
+        return;
+    (void)error_set(&sending->error, ERROR_UNAVAILABLE, "the node is busy");
+    finish(sending);
+}
+
+static void on_resolved(void *context)
+{
+    struct mlflow_sending *sending = context;
+    struct agent *agent = sending->agent;
+    if (agent->closing || sending->error.code != ERROR_NONE ||
+        outbound_route(agent, sending->run_key, &sending->server, &sending->error) < 0)
+        finish(sending);
+    else
+        start(sending, run, finish);
+}
+
 /* "Authorization: ...", from a Secret with a token, or a username and password. */
 static int read_secret(struct mlflow_sending *sending, const char *namespace_name,
                        struct error *error)
@@ -289,6 +321,7 @@ void mlflow_send(struct agent *agent, const char *run_key)
     struct mlflow_sending *sending = MEM_NEW(struct mlflow_sending);
     *sending = (struct mlflow_sending){.agent = agent, .headers = BUF_INIT, .error = ERROR_INIT};
     (void)spec_uid_format(object.uid, sending->uid);
+    (void)spec_key_format(&key, sending->run_key);
     spec_progress_key(&key, SPEC_KIND_PIPELINERUNPROGRESS, object.uid);
     (void)spec_key_format(&key, progress_key);
     memcpy(sending->progress_key, progress_key, sizeof(progress_key));
@@ -303,7 +336,8 @@ void mlflow_send(struct agent *agent, const char *run_key)
     }
     sending->next = agent->mlflow_sendings;
     agent->mlflow_sendings = sending;
-    if (read_secret(sending, key.namespace_name, &sending->error) < 0 ||
-        !jobs_start(agent->jobs, run, finish, sending))
+    if (read_secret(sending, key.namespace_name, &sending->error) < 0)
         finish(sending);
+    else
+        start(sending, resolve, on_resolved);
 }

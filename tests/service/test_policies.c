@@ -328,6 +328,98 @@ START_TEST(a_policy_elsewhere_makes_new_pods_wait)
 }
 END_TEST
 
+/* ---- requests on behalf of the namespace "default", with the label app=run */
+
+/* Nodes are 192.0.2.0/24. */
+static enum request_place locate(void *context, const struct address *address)
+{
+    (void)context;
+    if (address->ip[12] == 10)
+        return REQUEST_POD_NETWORK;
+    if (address->ip[12] != 192)
+        return REQUEST_OUTSIDE;
+    return address->port == 7600 ? REQUEST_RESERVED
+           : address->port == 81 ? REQUEST_HOST_PORT
+                                 : REQUEST_NODE;
+}
+
+static void put_json(struct world *world, const char *key, const char *json)
+{
+    char body[500];
+    (void)snprintf(body, sizeof(body), "%s", json);
+    quote(body);
+    world->seq++;
+    struct wire_object object = make_object(key, world->seq, 1, 0, (uint8_t)world->seq, body);
+    (void)put_object(world->store, &object);
+    services_object_changed(world->services, key);
+}
+
+#define EGRESS(rules)  "default", "'podSelector':{},'policyTypes':['Egress'],'egress':[" rules "]"
+#define INGRESS(rules) "other", "'podSelector':{},'policyTypes':['Ingress'],'ingress':[" rules "]"
+#define CLIENT_POD     "10.128.3.1:9090"
+
+/* The Service at 10.96.0.9:80 and node port 30080 leads to `endpoint`, port 9090. `wanted` is the
+ * address to connect to, or a part of the reason. */
+static const struct {
+    const char *to, *endpoint, *wanted, *space, *policy;
+} requests[] = {
+    {"198.51.100.1:80", "", "198.51.100.1:80", NULL, NULL},
+    {"192.0.2.1:5000", "", "192.0.2.1:5000", NULL, NULL},
+    {"127.0.0.1:80", "", "loopback", NULL, NULL},
+    {"0.0.0.0:30080", "10.128.3.1", "loopback", NULL, NULL},
+    {"[2001:db8::1]:80", "", "IPv4", NULL, NULL},
+    {"192.0.2.1:7600", "", "reserved", NULL, NULL},
+    {"192.0.2.1:81", "", "no program", NULL, NULL},
+    {"10.96.0.1:443", "", "no Service", NULL, NULL},
+    {"10.96.0.9:81", "10.128.3.1", "no ready endpoint", NULL, NULL},
+    {"10.96.0.9:80", "169.254.169.254", "link-local", NULL, NULL},
+    {"10.96.0.9:80", "10.96.0.9", "another Service", NULL, NULL},
+    {"10.96.0.9:80", "10.128.3.1", CLIENT_POD, NULL, NULL},
+    {"10.96.0.9:80", "10.128.3.1", "ingress", INGRESS("")},
+    {"192.0.2.1:30080", "10.128.3.1", "ingress", INGRESS("")},
+    {"10.128.3.9:80", "", "no pod", INGRESS("")},
+    {CLIENT_POD, "", "ingress", INGRESS("{'from':[{'podSelector':{}}]}")},
+    {CLIENT_POD, "", "ingress", INGRESS("{'from':[{'ipBlock':{'cidr':'192.0.2.0/24'}}]}")},
+    {CLIENT_POD, "", "ingress", INGRESS("{'ports':[{'port':80}]}")},
+    {CLIENT_POD, "", "ingress", INGRESS("{},{'from':[{'ipBlock':{'cidr':'x'}}]}")},
+    {CLIENT_POD, "", CLIENT_POD,
+     INGRESS("{'from':[{'namespaceSelector':{},'podSelector':{'matchLabels':{'app':'run'}}}],"
+             "'ports':[{'port':'http'}]}")},
+    {CLIENT_POD, "", CLIENT_POD, EGRESS("{'to':[{'namespaceSelector':{}}]}")},
+    {"198.51.100.1:80", "", "egress", EGRESS("{'to':[{'namespaceSelector':{}}]}")},
+    {"198.51.100.1:80", "", "egress",
+     EGRESS("{'to':[{'ipBlock':{'cidr':'0.0.0.0/0','except':['198.0.0.0/8']}}]}")},
+    {"198.51.100.1:80", "", "198.51.100.1:80",
+     EGRESS("{'to':[{'ipBlock':{'cidr':'198.0.0.0/8'}}]}")},
+};
+
+START_TEST(the_agent_connects_only_where_a_pod_could)
+{
+    struct world world = begin();
+    struct error error = ERROR_INIT;
+    struct address to;
+    char text[500];
+    const struct tenant_request request = {
+        "default", {&(struct spec_pair){"app", "run"}, 1}, locate, NULL};
+    put_json(&world, "services/default/s",
+             "{'metadata':{'name':'s','namespace':'default'},'spec':{'type':'NodePort','clusterIP':"
+             "'10.96.0.9','ports':[{'port':80,'targetPort':80,'nodePort':30080}]}}");
+    (void)snprintf(text, sizeof(text),
+                   "{'kind':'Endpoints','metadata':{'name':'s','namespace':'default'},'subsets':[{"
+                   "'addresses':[{'ip':'%s'}],'ports':[{'port':9090}]}]}",
+                   requests[_i].endpoint);
+    put_json(&world, "endpoints/default/s", text);
+    if (requests[_i].policy != NULL)
+        put_policy_in(&world, requests[_i].space, "p", requests[_i].policy);
+    (void)refresh(&world);
+    ck_assert_int_eq(address_parse(requests[_i].to, 0, &to, &error), 0);
+    const char *problem = services_route_request(world.services, world.store, &request, &to);
+    const char *got = problem != NULL ? problem : address_format(&to, text);
+    ck_assert_msg(strstr(got, requests[_i].wanted) != NULL, "%s: %s", requests[_i].to, got);
+    end(&world);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("policies");
@@ -338,6 +430,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_namespace_over_budget_is_isolated_alone, 0,
                         sizeof(floods) / sizeof(floods[0]));
     tcase_add_test(tcase, a_policy_elsewhere_makes_new_pods_wait);
+    tcase_add_loop_test(tcase, the_agent_connects_only_where_a_pod_could, 0,
+                        sizeof(requests) / sizeof(requests[0]));
     tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

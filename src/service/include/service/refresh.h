@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "service/policy.h"
+#include "service/request.h"
 #include "service/service.h"
 #include "store/store.h"
 
@@ -43,6 +44,12 @@ bool services_refresh(struct services *services, const struct services_source *s
 struct policy_result services_fences(const struct services *services,
                                      const struct services_source *source, uint64_t node,
                                      struct arena *arena);
+
+/* Returns NULL if the request may connect to `to`, or else the reason. The address of a Service is
+ * replaced by that of an endpoint, which the caller must connect to directly. Call it after
+ * services_refresh is through. O(pods + the size of the two namespaces' policies). */
+const char *services_route_request(const struct services *services, const struct store *store,
+                                   const struct tenant_request *request, struct address *to);
 
 /* Returns true if a Service selects the claim's pod, so that others may be sending requests to it.
  * Also true while changes that would tell have not been worked off. */
