@@ -52,6 +52,12 @@ struct port_mapping {
     const char *host, *published, *target, *protocol, *mode;
 };
 
+static bool is_every_address(const char *host)
+{
+    return host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0 ||
+           strcmp(host, "[::]") == 0;
+}
+
 static void publish(struct service *service, const struct port_mapping *mapping,
                     const struct spec_path *path)
 {
@@ -64,11 +70,17 @@ static void publish(struct service *service, const struct port_mapping *mapping,
                        "write it as PUBLISHED:CONTAINER, such as 8080:80");
         return;
     }
-    bool local = strcmp(mapping->host, "127.0.0.1") == 0 || strcmp(mapping->host, "[::1]") == 0;
-    if (local || !open)
+    /* A Service listens on all addresses of all nodes, which is more than the file allows. */
+    bool local = !is_every_address(mapping->host);
+    if (local)
         convert_note(service->conversion, path,
-                     "%s. From a machine: shoal port-forward service/%s %ld",
-                     local ? "only pods reach it" : "without a published port only pods reach it",
+                     "a port bound to one address (%.50s) is not published; only pods reach it. "
+                     "From a machine: shoal port-forward service/%s %ld",
+                     mapping->host, service->object_name, target.first);
+    else if (!open)
+        convert_note(service->conversion, path,
+                     "without a published port only pods reach it. From a machine: shoal "
+                     "port-forward service/%s %ld",
                      service->object_name, target.first);
     for (long i = 0; i <= target.last - target.first; i++) {
         add_port(service->inside_ports, target.first + i, target.first + i, mapping->protocol);
@@ -117,6 +129,31 @@ static const char *text_or(struct service *service, json_t *object, const char *
     return text != NULL ? text : otherwise;
 }
 
+/* An unknown field is rejected, as in Compose: a misspelled host_ip would publish the port. */
+static void read_long(struct service *service, json_t *item, const struct spec_path *path)
+{
+    static const char *const fields[] = {"host_ip", "published", "target",      "protocol",
+                                         "mode",    "name",      "app_protocol"};
+    const char *field = NULL;
+    json_t *value = NULL;
+    json_object_foreach(item, field, value)
+    {
+        bool known = strncmp(field, "x-", 2) == 0;
+        for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+            known = known || strcmp(field, fields[i]) == 0;
+        if (!known)
+            convert_refuse(service->conversion, SPEC_PATH_KEY(path, field),
+                           "is not a field of a port; the address is host_ip");
+    }
+    publish(service,
+            &(struct port_mapping){.host = text_or(service, item, "host_ip", path, ""),
+                                   .published = text_or(service, item, "published", path, ""),
+                                   .target = text_or(service, item, "target", path, ""),
+                                   .protocol = text_or(service, item, "protocol", path, "tcp"),
+                                   .mode = text_or(service, item, "mode", path, "")},
+            path);
+}
+
 void ports_published(struct service *service, json_t *value, const struct spec_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++) {
@@ -127,14 +164,7 @@ void ports_published(struct service *service, json_t *value, const struct spec_p
         if (text != NULL)
             read_short(service, text, at);
         else if (json_is_object(item))
-            publish(
-                service,
-                &(struct port_mapping){.host = text_or(service, item, "host_ip", at, ""),
-                                       .published = text_or(service, item, "published", at, ""),
-                                       .target = text_or(service, item, "target", at, ""),
-                                       .protocol = text_or(service, item, "protocol", at, "tcp"),
-                                       .mode = text_or(service, item, "mode", at, "")},
-                at);
+            read_long(service, item, at);
     }
 }
 

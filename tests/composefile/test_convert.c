@@ -155,6 +155,8 @@ static const struct {
     {SERVICE("    volumes: ['./conf.d:/c:z,ro']\n"), "", false},
     {SERVICE("    ports: ['a:b']\n"), "write it as PUBLISHED:CONTAINER", true},
     {SERVICE("    ports: ['3000-3010:3000-3005']\n"), "write it as PUBLISHED:CONTAINER", true},
+    {SERVICE("    ports: [{target: 80, published: 80, hostip: 10.0.0.1}]\n"),
+     "the address is host_ip", true},
     {SERVICE("    volumes: ['data:/data']\n"), "'data' must stand under `volumes:`", true},
     {SERVICE("    volumes: [/var/run/docker.sock:/s]\n"), "no Docker on the machines", false},
     {SERVICE("    volumes: ['./large:/large']\n"), "./large must be on each machine", false},
@@ -190,6 +192,31 @@ START_TEST(fields)
 }
 END_TEST
 
+static const struct {
+    const char *text;
+    bool published;
+} bound_ports[] = {
+    {SERVICE("    ports: ['0.0.0.0:81:80']\n"), true},
+    {SERVICE("    ports: [{target: 80, published: 81, host_ip: '::'}]\n"), true},
+    {SERVICE("    ports: ['100.64.0.7:81:80/udp']\n"), false},
+    {SERVICE("    ports: ['127.0.0.2:81-82:81-82']\n"), false},
+    {SERVICE("    ports: ['::1:81:80', '[fd00::1]:82:80', 'localhost:83:80']\n"), false},
+    {SERVICE("    ports: [{target: 80, published: 81, host_ip: '::1'}]\n"), false},
+    {SERVICE("    ports: [{target: 80, published: 81, host_ip: 10.0.0.1, mode: host}]\n"), false},
+};
+
+START_TEST(a_port_bound_to_one_address_is_not_published)
+{
+    json_t *objects = convert(bound_ports[_i].text);
+    char *text = json_dumps(objects, 0);
+    bool published = strstr(text, "LoadBalancer") != NULL || strstr(text, "hostPort") != NULL;
+    ck_assert(published == bound_ports[_i].published);
+    ck_assert(published == (strstr(buf_text(&said), "is not published") == NULL));
+    free(text);
+    json_decref(objects);
+}
+END_TEST
+
 /* Kubernetes would put a value for $(NAME); Compose passes it on as it is. */
 START_TEST(references_stay)
 {
@@ -209,6 +236,8 @@ int main(void)
     TCase *tcase = tcase_create("convert");
     tcase_add_test(tcase, shop);
     tcase_add_loop_test(tcase, fields, 0, sizeof(cases) / sizeof(cases[0]));
+    tcase_add_loop_test(tcase, a_port_bound_to_one_address_is_not_published, 0,
+                        sizeof(bound_ports) / sizeof(bound_ports[0]));
     tcase_add_test(tcase, references_stay);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
