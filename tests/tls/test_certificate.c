@@ -74,11 +74,38 @@ START_TEST(says_why_a_certificate_cannot_be_used)
 }
 END_TEST
 
+START_TEST(reads_traditional_keys_and_rejects_encrypted_ones)
+{
+    static const unsigned char passphrase[] = "secret";
+    EVP_PKEY *key = _i == 0 ? EVP_EC_gen("P-384") : EVP_RSA_gen(2048);
+    BIO *plain = BIO_new(BIO_s_mem()), *locked = BIO_new(BIO_s_mem());
+    struct buf traditional = BUF_INIT, encrypted = BUF_INIT;
+    if (_i == 0) /* as `openssl ecparam -genkey` writes it */
+        ck_assert_int_eq(PEM_write_bio_Parameters(plain, key), 1);
+    ck_assert_int_eq(PEM_write_bio_PrivateKey_traditional(plain, key, NULL, NULL, 0, NULL, NULL),
+                     1);
+    ck_assert_int_eq(
+        PEM_write_bio_PrivateKey(locked, key, EVP_aes_128_cbc(), passphrase, 6, NULL, NULL), 1);
+    take(plain, &traditional);
+    take(locked, &encrypted);
+    struct pair pair = make_pair(key, NOW_S + 1000);
+    expect(&pair.chain, &pair.key, NULL);
+    expect(&pair.chain, &traditional, NULL);
+    expect(&pair.chain, &encrypted, "is encrypted");
+    buf_fini(&traditional);
+    buf_fini(&encrypted);
+    buf_fini(&pair.chain);
+    buf_fini(&pair.key);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("tls certificates");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, says_why_a_certificate_cannot_be_used);
+    tcase_add_loop_test(tcase, reads_traditional_keys_and_rejects_encrypted_ones, 0, 2);
+    tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
