@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "access.h"
+#include "exposure.h"
 #include "kinds.h"
 #include "spec/podsecurity.h"
 #include "spec/workload.h"
@@ -167,6 +168,8 @@ bool admission_allows(struct api_connection *connection, const char *key,
         return true;
     if (info->namespaced &&
         (!limitranges_allow(connection, object) || !quotas_allow(connection, key, object)))
+        return false;
+    if (!exposure_allows(connection, key, object))
         return false;
     if (info->jobs != NULL)
         return jobs_are_allowed(connection, object);

@@ -10,9 +10,18 @@
 #include "base/base64.h"
 #include "base/jsontext.h"
 #include "kinds.h"
-#include "service/service.h"
+#include "service/ingress.h"
 #include "spec/field.h"
 #include "spec/ingress.h"
+
+/* A chain has three certificates of 2 KiB or so. Each takes the proxy a millisecond to parse. */
+#define PEM_BYTES_MAX    ((size_t)32 << 10)
+#define CHAIN_LENGTH_MAX 10
+/* The Secrets of one Ingress are decrypted and parsed in one turn of the loop. */
+#define SECRETS_BYTES_MAX ((size_t)4 << 20)
+/* A status lists this many problems, and verifies the keys of this many Secrets. */
+#define PROBLEMS_MAX 32
+#define VERIFIED_MAX 16
 
 bool ingress_is_served(const struct brain *brain, const char *class_name)
 {
@@ -59,6 +68,8 @@ static void add_problem(json_t *problems, const char *format, ...)
 {
     struct buf text = BUF_INIT;
     va_list arguments;
+    if (json_array_size(problems) >= PROBLEMS_MAX)
+        return;
     va_start(arguments, format);
     buf_vprintf(&text, format, arguments);
     va_end(arguments);
@@ -68,6 +79,12 @@ static void add_problem(json_t *problems, const char *format, ...)
     if (text.size_bytes > 0)
         (void)json_array_append_new(problems, json_string(buf_text(&text)));
     buf_fini(&text);
+}
+
+static void add_table_problem(void *problems, const char *reason, const char *message)
+{
+    (void)reason;
+    add_problem(problems, "%s", message);
 }
 
 static void check_ports(const struct services *services, json_t *problems)
@@ -124,35 +141,100 @@ static void take_value(const json_t *secret, const char *name, struct buf *text)
         base64_decode(encoded, text);
 }
 
-static void check_secret(struct api *api, const char *namespace_name, const char *name,
-                         json_t *problems)
+static void clear_pem(struct ingress_certificate *certificate)
 {
-    const struct brain *brain = api->host.brain(api->host.context);
-    struct buf chain = BUF_INIT, private_key = BUF_INIT;
-    struct error error = ERROR_INIT;
+    if (certificate->key.data != NULL)
+        explicit_bzero(certificate->key.data, certificate->key.size_bytes);
+    buf_clear(&certificate->chain);
+    buf_clear(&certificate->key);
+}
+
+void ingress_certificate_fini(struct ingress_certificate *certificate)
+{
+    clear_pem(certificate);
+    buf_fini(&certificate->chain);
+    buf_fini(&certificate->key);
+}
+
+static int check_pem(const struct ingress_certificate *certificate, struct error *error)
+{
+    const struct buf *chain = &certificate->chain, *key = &certificate->key;
+    size_t length = 0;
+    if (strlen(buf_text(chain)) != chain->size_bytes || strlen(buf_text(key)) != key->size_bytes)
+        return error_set(error, ERROR_INVALID, "tls.crt and tls.key must be PEM");
+    for (const char *at = buf_text(chain); (at = strstr(at, "-----BEGIN")) != NULL; at++)
+        length++;
+    if (chain->size_bytes + key->size_bytes > PEM_BYTES_MAX || length > CHAIN_LENGTH_MAX)
+        return error_set(error, ERROR_LIMIT,
+                         "tls.crt and tls.key can have %zu KiB and %d certificates",
+                         PEM_BYTES_MAX >> 10, CHAIN_LENGTH_MAX);
+    return 0;
+}
+
+int ingress_certificate_read(const struct api_host *host, const char *namespace_name,
+                             const char *name, struct ingress_certificate *certificate,
+                             struct error *error)
+{
     char text[SPEC_KEY_TEXT_BYTES_MAX];
     struct spec_key key;
     struct brain_object object;
+    clear_pem(certificate);
     if (!spec_key_set(&key, SPEC_KIND_SECRET, namespace_name, name) ||
-        !brain_object(brain, spec_key_format(&key, text), &object)) {
-        add_problem(problems, "there is no Secret %s: its hosts have no certificate", name);
-        return;
-    }
+        !brain_object(host->brain(host->context), spec_key_format(&key, text), &object))
+        return error_set(error, ERROR_NOT_FOUND, "there is no Secret %s", name);
+    if (certificate->read_bytes + object.body.size_bytes > SECRETS_BYTES_MAX)
+        return error_set(error, ERROR_LIMIT, "the Secrets of one Ingress can have %zu MiB in total",
+                         SECRETS_BYTES_MAX >> 20);
+    certificate->read_bytes += object.body.size_bytes;
     json_t *secret = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
-    if (vault_open(&api->host, text, secret, &error) == 0) {
-        take_value(secret, "tls.crt", &chain);
-        take_value(secret, "tls.key", &private_key);
-        (void)api->host.check_certificate(api->host.context, buf_text(&chain),
-                                          buf_text(&private_key), &error);
+    int result = vault_open(host, text, secret, error);
+    if (result == 0) {
+        take_value(secret, "tls.crt", &certificate->chain);
+        take_value(secret, "tls.key", &certificate->key);
+        result = check_pem(certificate, error);
     }
-    if (error.code != 0)
-        add_problem(problems, "the certificate of the Secret %s is not served: %s", name,
-                    error.message);
-    buf_fini(&chain);
-    if (private_key.data != NULL)
-        explicit_bzero(private_key.data, private_key.size_bytes);
-    buf_fini(&private_key);
     json_decref(secret);
+    if (result < 0)
+        clear_pem(certificate);
+    return result;
+}
+
+static void check_secrets(struct api *api, const struct spec_ingress *ingress, json_t *problems)
+{
+    struct ingress_certificate certificate = {0};
+    for (size_t i = 0; i < ingress->certificates_count; i++) {
+        const char *name = ingress->certificates[i].secret;
+        struct error error = ERROR_INIT;
+        if (name[0] == '\0')
+            continue;
+        if (ingress_certificate_read(&api->host, ingress->namespace_name, name, &certificate,
+                                     &error) == 0 &&
+            i < VERIFIED_MAX)
+            (void)api->host.check_certificate(api->host.context, buf_text(&certificate.chain),
+                                              buf_text(&certificate.key), &error);
+        if (error.code == ERROR_NOT_FOUND)
+            add_problem(problems, "%s: its hosts have no certificate", error.message);
+        else if (error.code != 0)
+            add_problem(problems, "the certificate of the Secret %s is not served: %s", name,
+                        error.message);
+    }
+    ingress_certificate_fini(&certificate);
+}
+
+/* A certificate is never served for a host of another namespace. */
+static void check_tls_hosts(const struct services *services, const struct spec_ingress *ingress,
+                            json_t *problems)
+{
+    for (size_t i = 0; i < ingress->certificates_count; i++)
+        for (size_t j = 0; j < ingress->certificates[i].hosts_count; j++) {
+            const char *host = ingress->certificates[i].hosts[j];
+            const char *owner = host[0] != '*' ? services_host_owner(services, host) : NULL;
+            if (owner != NULL && strcmp(owner, ingress->namespace_name) != 0)
+                add_problem(
+                    problems,
+                    "its certificate is not served for %s, which belongs to the namespace %s", host,
+                    owner);
+        }
 }
 
 /* ---- requests that this machine has taken */
@@ -225,11 +307,13 @@ json_t *ingress_status(struct api *api, const struct brain_object *object)
         brain_each_member(brain, add_machine, machines);
         check_ports(services, problems);
         canary = canary_status(brain, object, &ingress, problems);
-        for (size_t i = 0; i < ingress.routes_count; i++)
-            check_backend(services, ingress.namespace_name, &ingress.routes[i], problems);
-        for (size_t i = 0; i < ingress.certificates_count; i++)
-            if (ingress.certificates[i].secret[0] != '\0')
-                check_secret(api, ingress.namespace_name, ingress.certificates[i].secret, problems);
+        services_each_ingress_problem(services, object->key, add_table_problem, problems);
+        if (services_ingress_is_admitted(services, object->key)) {
+            check_tls_hosts(services, &ingress, problems);
+            for (size_t i = 0; i < ingress.routes_count; i++)
+                check_backend(services, ingress.namespace_name, &ingress.routes[i], problems);
+            check_secrets(api, &ingress, problems);
+        }
     }
     if (error.code == 0)
         spec_ingress_fini(&ingress);

@@ -5,10 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/ingress.h"
 #include "base/memory.h"
 #include "base/tree.h"
 #include "facts.h"
-#include "service/service.h"
+#include "service/ingress.h"
 #include "spec/field.h"
 #include "spec/ingress.h"
 #include "spec/owner.h"
@@ -311,6 +312,31 @@ static void tell_port_taken(struct api *api, const struct spec_kind_info *kind,
     if (text.size_bytes > 0)
         tell_workload(api, object, true, "PortTaken", buf_text(&text));
     buf_fini(&text);
+}
+
+struct ingress_problems {
+    struct api *api;
+    struct brain_object object;
+    const char *last_reason;
+};
+
+/* One Event for each reason: an Ingress can lose hundreds of hosts. */
+static void record_ingress_problem(void *context, const char *reason, const char *message)
+{
+    struct ingress_problems *problems = context;
+    if (strcmp(reason, problems->last_reason) != 0)
+        tell_workload(problems->api, &problems->object, true, reason, message);
+    problems->last_reason = reason;
+}
+
+void ingress_record_problems(struct api *api, const char *key)
+{
+    struct brain *brain = api->host.brain(api->host.context);
+    struct ingress_problems problems = {.api = api, .last_reason = ""};
+    if (brain_object(brain, key, &problems.object) &&
+        problems.object.version.node == relay_self(api))
+        services_each_ingress_problem(brain_services(brain), key, record_ingress_problem,
+                                      &problems);
 }
 
 void record_stopped(struct api *api, const char *key)

@@ -29,6 +29,10 @@ const struct cli_option agent_command_options[] = {
      .value = "PORT|none",
      .help = "where this machine serves Ingresses, while there are any [80]"},
     {.name = "https-port", .value = "PORT|none", .help = "the same by TLS [443]"},
+    {.name = "trusted-proxies",
+     .value = "CIDR,...",
+     .help = "proxies in front of the Ingresses whose X-Forwarded-Proto is trusted [none]",
+     .many = true},
     {.name = "data-dir",
      .value = "DIR",
      .help = "identity, objects, images, pods [" AGENT_DATA_DIR_DEFAULT "]"},
@@ -71,6 +75,20 @@ static int add_join(struct agent_options *agent, char *list, struct error *error
     return 0;
 }
 
+static int add_trusted_proxies(struct agent_options *agent, char *list, struct error *error)
+{
+    char *rest = NULL;
+    for (char *range = strtok_r(list, ", ", &rest); range != NULL;
+         range = strtok_r(NULL, ", ", &rest)) {
+        if (agent->trusted_proxies_count == AGENT_TRUSTED_PROXIES_MAX)
+            return error_set(error, ERROR_LIMIT, "--trusted-proxies takes at most %d ranges",
+                             AGENT_TRUSTED_PROXIES_MAX);
+        if (cidr_parse(range, &agent->trusted_proxies[agent->trusted_proxies_count++], error) < 0)
+            return error_prefix(error, "--trusted-proxies");
+    }
+    return 0;
+}
+
 static int add_label(struct agent_options *agent, char *label, struct error *error)
 {
     char *equals = strchr(label, '=');
@@ -85,7 +103,7 @@ static int add_label(struct agent_options *agent, char *label, struct error *err
 
 /* Copies of what must be cut into pieces. */
 struct pieces {
-    char *texts[AGENT_JOIN_MAX + AGENT_LABELS_MAX];
+    char *texts[AGENT_JOIN_MAX + AGENT_LABELS_MAX + AGENT_TRUSTED_PROXIES_MAX];
     size_t count;
 };
 
@@ -165,6 +183,8 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         parse_port(arguments, "https-port", AGENT_HTTPS_PORT_DEFAULT, &agent.https_port, &error) <
             0 ||
         add_each(arguments, "join", AGENT_JOIN_MAX, add_join, &agent, &pieces, &error) < 0 ||
+        add_each(arguments, "trusted-proxies", AGENT_TRUSTED_PROXIES_MAX, add_trusted_proxies,
+                 &agent, &pieces, &error) < 0 ||
         add_each(arguments, "label", AGENT_LABELS_MAX, add_label, &agent, &pieces, &error) < 0)
         code = cli_misused(cli, arguments, "%s", error.message);
     if (code == CLI_OK && geteuid() != 0) {

@@ -48,9 +48,11 @@ static void set_certificate(struct api_proxy *proxy, struct bytes texts)
 {
     struct buf value = BUF_INIT;
     edge_put_u64(&value, 0);
+    edge_put_text(&value, ""); /* no owner: it is the default for every name */
     buf_append(&value, texts.data, texts.size_bytes);
-    ASSERT(certificates_set(proxy->http->certificates, (struct bytes){(const uint8_t *)"api", 3},
-                            (struct bytes){value.data, value.size_bytes}));
+    certificates_set(proxy->http->certificates, (struct bytes){(const uint8_t *)"api", 3},
+                     (struct bytes){value.data, value.size_bytes});
+    certificates_settle(proxy->http->certificates);
     buf_fini(&value);
     http_start(proxy->http);
 }

@@ -1,57 +1,129 @@
 #include "certificates.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#include <bsd/sys/queue.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/tree.h"
 #include "edge/feed.h"
+#include "proxy/routes.h"
+#include "tls/certificate.h"
+
+/* In the index, the host under which an owner's default certificates are listed. */
+#define DEFAULT_HOST ":"
 
 struct certificate {
-    TAILQ_ENTRY(certificate) entry; /* by order, then by key: the same on all machines */
+    RB_ENTRY(certificate) node;
     uint64_t order;
-    struct bytes key; /* owned */
-    uint8_t *names;   /* owned; `hosts` reads them */
-    struct edge_reader hosts;
-    SSL_CTX *context;
+    char *owner;
+    uint8_t *hosts; /* texts of the feed */
+    size_t hosts_bytes;
+    SSL_CTX *context; /* NULL: the certificate is missing or unusable */
+    char key[];
 };
 
-TAILQ_HEAD(certificate_queue, certificate);
-
-struct certificates {
-    struct certificate_queue all;
-    SSL_CTX *context; /* in which sessions begin; it has no certificate */
-};
-
-/* RFC 6125 6.4.3: "*.example.com" is for one label. */
-static bool host_fits(const char *pattern, const char *host)
+static int compare_keys(const struct certificate *a, const struct certificate *b)
 {
-    if (pattern[0] != '*' || pattern[1] != '.')
-        return strcasecmp(pattern, host) == 0;
-    const char *dot = strchr(host, '.');
-    return dot != NULL && dot != host && strcasecmp(pattern + 1, dot) == 0;
+    size_t a_bytes = strlen(a->key), b_bytes = strlen(b->key); /* "web 2" comes before "web 10" */
+    return a_bytes != b_bytes ? (a_bytes < b_bytes ? -1 : 1) : strcmp(a->key, b->key);
 }
 
-/* Exact names before patterns; without a match the first certificate: whoever asks by address may
- * not care. */
-static const struct certificate *choose(const struct certificates *certificates, const char *host)
+RB_HEAD(certificate_tree, certificate);
+TREE_GENERATE(certificate_tree, certificate, node, compare_keys)
+
+struct name {
+    const char *host;
+    const struct certificate *certificate;
+};
+
+struct certificates {
+    struct certificate_tree all;
+    struct name *names; /* by host and owner, then the best certificate first */
+    size_t names_count;
+    const struct certificate *oldest; /* for a host without an owner */
+    bool stale;
+    SSL_CTX *context; /* in which sessions begin; it has no certificate */
+    certificates_owner_fn *owner_of;
+    void *owner_context;
+};
+
+/* ---- lookup */
+
+/* Usable ones first, then by order and key: the same on all nodes. */
+static int compare_ranks(const struct certificate *a, const struct certificate *b)
 {
-    const struct certificate *certificate, *best = NULL;
-    TAILQ_FOREACH (certificate, &certificates->all, entry)
-        for (struct edge_reader hosts = certificate->hosts; edge_more(&hosts);) {
-            const char *pattern = edge_take_text(&hosts);
-            if (!host_fits(pattern, host))
-                continue;
-            if (pattern[0] != '*')
-                return certificate;
-            if (best == NULL)
-                best = certificate;
-        }
-    return best != NULL ? best : TAILQ_FIRST(&certificates->all);
+    if ((a->context == NULL) != (b->context == NULL))
+        return a->context == NULL ? 1 : -1;
+    return a->order != b->order ? (a->order < b->order ? -1 : 1) : compare_keys(a, b);
+}
+
+static int compare_to(const struct name *name, const char *host, const char *owner)
+{
+    int order = strcmp(name->host, host);
+    return order != 0 || owner == NULL ? order : strcmp(name->certificate->owner, owner);
+}
+
+static int compare_names(const void *left, const void *right)
+{
+    const struct name *a = left, *b = right;
+    int order = compare_to(a, b->host, b->certificate->owner);
+    return order != 0 ? order : compare_ranks(a->certificate, b->certificate);
+}
+
+/* `owner` NULL: of any owner. */
+static const struct certificate *find(const struct certificates *certificates, const char *owner,
+                                      const char *host, bool usable)
+{
+    size_t low = 0, high = certificates->names_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (compare_to(&certificates->names[middle], host, owner) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    if (low == certificates->names_count || compare_to(&certificates->names[low], host, owner) != 0)
+        return NULL;
+    const struct certificate *certificate = certificates->names[low].certificate;
+    return certificate->context != NULL || !usable ? certificate : NULL;
+}
+
+/* The exact name comes before its wildcard, which stands for one label (RFC 6125 6.4.3). */
+static const struct certificate *match(const struct certificates *certificates, const char *owner,
+                                       struct bytes host, bool usable)
+{
+    char name[ROUTE_HOST_BYTES_MAX];
+    routes_clean_host(host, name);
+    const struct certificate *certificate = find(certificates, owner, name, usable);
+    char *dot = strchr(name, '.');
+    if (certificate != NULL || dot == NULL || dot == name)
+        return certificate;
+    dot[-1] = '*';
+    return find(certificates, owner, dot - 1, usable);
+}
+
+bool certificates_cover(const struct certificates *certificates, const char *owner,
+                        struct bytes host, bool hostless)
+{
+    return match(certificates, owner, host, false) != NULL ||
+           (hostless && find(certificates, owner, "", false) != NULL);
+}
+
+/* Without a match, the owner's oldest certificate: a client that asks by address may not care. */
+static const struct certificate *choose(const struct certificates *certificates, const char *name)
+{
+    const struct bytes host = {(const uint8_t *)name, strlen(name)};
+    const char *owner =
+        host.size_bytes > 0 ? certificates->owner_of(certificates->owner_context, host) : NULL;
+    const struct certificate *certificate = match(certificates, owner, host, true);
+    if (certificate != NULL)
+        return certificate;
+    return owner != NULL ? find(certificates, owner, DEFAULT_HOST, true) : certificates->oldest;
 }
 
 static int on_name(SSL *ssl, int *alert, void *context)
@@ -65,6 +137,8 @@ static int on_name(SSL *ssl, int *alert, void *context)
     *alert = SSL_AD_UNRECOGNIZED_NAME;
     return SSL_TLSEXT_ERR_ALERT_FATAL;
 }
+
+/* ---- contexts */
 
 /* RFC 7301. HTTP/2 shows itself by its first words, too. */
 static int on_protocols(SSL *ssl, const unsigned char **ret_chosen, unsigned char *ret_bytes,
@@ -91,10 +165,12 @@ static SSL_CTX *context_new(void)
     return context;
 }
 
-struct certificates *certificates_new(void)
+struct certificates *certificates_new(certificates_owner_fn *owner_of, void *context)
 {
     struct certificates *certificates = MEM_NEW(struct certificates);
-    TAILQ_INIT(&certificates->all);
+    RB_INIT(&certificates->all);
+    certificates->owner_of = owner_of;
+    certificates->owner_context = context;
     certificates->context = context_new();
     (void)SSL_CTX_set_tlsext_servername_callback(certificates->context, on_name);
     (void)SSL_CTX_set_tlsext_servername_arg(certificates->context, certificates);
@@ -117,91 +193,91 @@ static bool use_chain(SSL_CTX *context, const char *text)
     return good;
 }
 
-static bool use_key(SSL_CTX *context, const char *text)
+/* Returns NULL if the chain or the key is unusable. The agent reports why. */
+static SSL_CTX *load(const char *chain, const char *key_text)
 {
-    BIO *bio = BIO_new_mem_buf(text, -1);
-    static char passphrase[] = ""; /* else OpenSSL asks for one at the terminal */
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, NULL, passphrase);
-    bool good = key != NULL && SSL_CTX_use_PrivateKey(context, key) == 1 &&
-                SSL_CTX_check_private_key(context) == 1;
+    struct error ignored = ERROR_INIT;
+    SSL_CTX *context = context_new();
+    EVP_PKEY *key = NULL;
+    if (use_chain(context, chain))
+        key = tls_certificate_read_key(SSL_CTX_get0_certificate(context), key_text, &ignored);
+    if (key == NULL || SSL_CTX_use_PrivateKey(context, key) != 1) {
+        SSL_CTX_free(context);
+        context = NULL;
+    }
     EVP_PKEY_free(key);
-    BIO_free(bio);
-    return good;
+    ERR_clear_error();
+    return context;
 }
 
-static struct certificate *find(struct certificates *certificates, struct bytes key)
-{
-    struct certificate *certificate;
-    TAILQ_FOREACH (certificate, &certificates->all, entry)
-        if (certificate->key.size_bytes == key.size_bytes &&
-            memcmp(certificate->key.data, key.data, key.size_bytes) == 0)
-            return certificate;
-    return NULL;
-}
+/* ---- the table */
 
-static void certificate_free(struct certificate *certificate)
+static void drop(struct certificates *certificates, struct certificate *certificate)
 {
+    RB_REMOVE(certificate_tree, &certificates->all, certificate);
     SSL_CTX_free(certificate->context);
-    mem_free((void *)(uintptr_t)certificate->key.data);
-    mem_free(certificate->names);
+    mem_free(certificate->owner);
+    mem_free(certificate->hosts);
     mem_free(certificate);
 }
 
-static void drop(struct certificates *certificates, struct bytes key)
+void certificates_set(struct certificates *certificates, struct bytes key, struct bytes value)
 {
-    struct certificate *certificate = find(certificates, key);
-    if (certificate == NULL)
-        return;
-    TAILQ_REMOVE(&certificates->all, certificate, entry);
-    certificate_free(certificate);
-}
-
-static bool comes_before(const struct certificate *a, const struct certificate *b)
-{
-    size_t a_bytes = a->key.size_bytes, b_bytes = b->key.size_bytes;
-    if (a->order != b->order)
-        return a->order < b->order;
-    return a_bytes != b_bytes ? a_bytes < b_bytes : memcmp(a->key.data, b->key.data, a_bytes) < 0;
-}
-
-static void insert(struct certificates *certificates, struct certificate *certificate)
-{
-    struct certificate *next = TAILQ_FIRST(&certificates->all);
-    while (next != NULL && comes_before(next, certificate))
-        next = TAILQ_NEXT(next, entry);
-    if (next != NULL)
-        TAILQ_INSERT_BEFORE(next, certificate, entry);
-    else
-        TAILQ_INSERT_TAIL(&certificates->all, certificate, entry);
-}
-
-bool certificates_set(struct certificates *certificates, struct bytes key, struct bytes value)
-{
-    if (value.size_bytes == 0) {
-        drop(certificates, key);
-        return true;
+    struct certificate *certificate = mem_alloc(1, sizeof(*certificate) + key.size_bytes + 1);
+    memcpy(certificate->key, key.data, key.size_bytes);
+    struct certificate *old = RB_INSERT(certificate_tree, &certificates->all, certificate);
+    if (old != NULL) {
+        mem_free(certificate);
+        certificate = old;
     }
-    struct certificate *certificate = MEM_NEW(struct certificate);
+    certificates->stale = true;
+    if (value.size_bytes == 0) {
+        drop(certificates, certificate);
+        return;
+    }
     struct edge_reader reader = {value.data, value.data + value.size_bytes, false};
     certificate->order = edge_take_number(&reader, 8);
+    mem_free(certificate->owner);
+    certificate->owner = mem_strdup(edge_take_text(&reader));
     const char *chain = edge_take_text(&reader);
     const char *private_key = edge_take_text(&reader);
-    size_t names_bytes = (size_t)(reader.end - reader.at);
-    certificate->key = (struct bytes){mem_dup(key.data, key.size_bytes), key.size_bytes};
-    certificate->names = mem_dup(reader.at, names_bytes);
-    certificate->hosts =
-        (struct edge_reader){certificate->names, certificate->names + names_bytes, reader.bad};
-    certificate->context = context_new();
-    bool good = !reader.bad && use_chain(certificate->context, chain) &&
-                use_key(certificate->context, private_key);
-    ERR_clear_error();
-    if (!good) {
-        certificate_free(certificate);
-        return false;
+    mem_free(certificate->hosts);
+    certificate->hosts_bytes = (size_t)(reader.end - reader.at);
+    certificate->hosts = mem_dup(reader.at, certificate->hosts_bytes);
+    SSL_CTX *context = chain[0] != '\0' ? load(chain, private_key) : NULL;
+    if (context == NULL && chain[0] != '\0')
+        return;
+    SSL_CTX_free(certificate->context);
+    certificate->context = context;
+}
+
+static void add_name(struct certificates *certificates, size_t *capacity, struct name name)
+{
+    MEM_GROW(certificates->names, certificates->names_count, *capacity);
+    certificates->names[certificates->names_count++] = name;
+}
+
+void certificates_settle(struct certificates *certificates)
+{
+    struct certificate *certificate;
+    size_t capacity = 0;
+    if (!certificates->stale)
+        return;
+    certificates->stale = false;
+    certificates->names_count = 0;
+    certificates->oldest = NULL;
+    RB_FOREACH (certificate, certificate_tree, &certificates->all) {
+        struct edge_reader hosts = {certificate->hosts,
+                                    certificate->hosts + certificate->hosts_bytes, false};
+        while (edge_more(&hosts))
+            add_name(certificates, &capacity, (struct name){edge_take_text(&hosts), certificate});
+        add_name(certificates, &capacity, (struct name){DEFAULT_HOST, certificate});
+        if (certificate->context != NULL &&
+            (certificates->oldest == NULL || compare_ranks(certificate, certificates->oldest) < 0))
+            certificates->oldest = certificate;
     }
-    drop(certificates, key);
-    insert(certificates, certificate);
-    return true;
+    if (certificates->names_count > 0)
+        qsort(certificates->names, certificates->names_count, sizeof(struct name), compare_names);
 }
 
 SSL *certificates_session(struct certificates *certificates)

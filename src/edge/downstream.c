@@ -96,6 +96,21 @@ uint32_t downstream_number(struct http *http)
     return http->requests_count;
 }
 
+/* Returns true if the client used TLS, to this proxy or to a trusted one in front of it. */
+static bool is_secure(const struct downstream *client, const struct http_head *head)
+{
+    const struct http *http = client->http;
+    struct address peer;
+    struct error ignored = ERROR_INIT;
+    if (client->secure || http->trusted_count == 0 || !http_forwarded_as_https(head) ||
+        address_parse(client->address, 0, &peer, &ignored) < 0)
+        return client->secure;
+    for (size_t i = 0; i < http->trusted_count; i++)
+        if (cidr_contains(&http->trusted[i], peer.ip))
+            return true;
+    return false;
+}
+
 /* `normal`: the target as routes see it. Pods get it as the client wrote it, unless it is
  * rewritten. */
 static void note_request(struct downstream *client, const struct http_head *head,
@@ -105,7 +120,7 @@ static void note_request(struct downstream *client, const struct http_head *head
     struct buf target = BUF_INIT;
     const struct target *options = route != NULL ? route->target : NULL;
     const struct http_client from = {.address = client->address,
-                                     .secure = client->secure,
+                                     .secure = is_secure(client, head),
                                      .request_id = next_id(client->http, id)};
     client->head_only = http_text_is(head->method, "HEAD");
     client->safe = client->head_only || http_text_is(head->method, "GET") ||
@@ -159,11 +174,23 @@ static struct target *choose_version(struct downstream *client, const struct rou
     return route->target;
 }
 
+static bool needs_https(const struct downstream *client, const struct route *route,
+                        const struct http_head *head)
+{
+    const struct target *target = route->target;
+    if (target->redirect == EDGE_REDIRECT_NONE || is_secure(client, head) ||
+        routes_is_acme_challenge(head->target))
+        return false;
+    return target->redirect == EDGE_REDIRECT_ALL ||
+           certificates_cover(client->http->certificates, route->owner, head->host,
+                              route->host[0] == '\0');
+}
+
 static void follow_route(struct downstream *client, const struct route *route,
                          const struct http_head *head)
 {
     struct target *target = route->target;
-    bool redirects = target->redirects && !client->secure;
+    bool redirects = needs_https(client, route, head);
     client->target = target;
     target->references++;
     exchange_choose(client, redirects ? target : choose_version(client, route, head));

@@ -109,6 +109,12 @@ static void open_listener(struct http *http, struct listener *listener, int fd)
     ASSERT(uv_tcp_open(&listener->tcp, fd) == 0);
 }
 
+static const char *owner_of(void *context, struct bytes host)
+{
+    const struct http *http = context;
+    return routes_owner(http->routes, http->found_count, host);
+}
+
 struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files_max, uint64_t seed)
 {
     struct http *http = MEM_NEW(struct http);
@@ -118,7 +124,7 @@ struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files
     http->has_plain = plain_fd >= 0;
     http->has_secure = secure_fd >= 0;
     http->backends = backends_new(loop, seed);
-    http->certificates = certificates_new();
+    http->certificates = certificates_new(owner_of, http);
     LIST_INIT(&http->clients);
     LIST_INIT(&http->h2s);
     TAILQ_INIT(&http->ready);
@@ -169,6 +175,16 @@ bool http_set_backend(void *context, struct bytes key, struct bytes value)
 /* One that cannot be used is the agent's to report; the others are served. */
 bool http_set_certificate(void *context, struct bytes key, struct bytes value)
 {
-    (void)certificates_set(((struct http *)context)->certificates, key, value);
+    certificates_set(((struct http *)context)->certificates, key, value);
     return true;
+}
+
+bool http_set_trusted_proxies(void *context, struct bytes key, struct bytes value)
+{
+    struct http *http = context;
+    (void)key;
+    mem_free(http->trusted);
+    http->trusted = mem_dup(value.data, value.size_bytes);
+    http->trusted_count = value.size_bytes / sizeof(struct cidr);
+    return value.size_bytes % sizeof(struct cidr) == 0;
 }

@@ -18,6 +18,7 @@ void http_start(struct http *http);
 bool http_set_backend(void *http, struct bytes key, struct bytes value);
 bool http_set_routes(void *http, struct bytes key, struct bytes value);
 bool http_set_certificate(void *http, struct bytes key, struct bytes value);
+bool http_set_trusted_proxies(void *http, struct bytes key, struct bytes value);
 /* After changes: they are in force from the next request on. */
 void http_settle(struct http *http);
 

@@ -13,6 +13,7 @@
 #include <bsd/sys/queue.h>
 
 #include "backends.h"
+#include "base/cidr.h"
 #include "base/tree.h"
 #include "certificates.h"
 #include "edge/feed.h"
@@ -31,7 +32,7 @@ struct target {
     size_t references;
     char *replacement; /* of the path; NULL: it stays (proxy/routes.h) */
     bool replaces_all;
-    bool redirects; /* to https */
+    enum edge_redirect redirect;
     bool pods_speak_h2;
     uint64_t body_bytes_max;
     uint64_t silence_ms_max; /* of pod or client, in the middle of a request */
@@ -121,6 +122,9 @@ struct http {
     struct route *routes; /* sorted; canaries stand behind the `found_count` others */
     size_t routes_count, found_count;
     bool routes_stale;
+    struct buf dropped;   /* EDGE_COUNTS frames for the targets that are gone */
+    struct cidr *trusted; /* proxies whose X-Forwarded-Proto counts */
+    size_t trusted_count;
 };
 
 /* targets.c */

@@ -148,6 +148,7 @@ static void open_edge(struct edge *edge, size_t files_max)
                   [EDGE_RESOLVER] = {set_resolver, edge},
                   [EDGE_NAME] = {set_name, edge},
                   [EDGE_BACKEND] = {http_set_backend, edge->http},
+                  [EDGE_TRUSTED_PROXIES] = {http_set_trusted_proxies, edge->http},
                   [EDGE_ROUTES] = {http_set_routes, edge->http},
                   [EDGE_CERTIFICATE] = {http_set_certificate, edge->http}},
         .context = edge,

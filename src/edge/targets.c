@@ -65,6 +65,8 @@ static void put_counts(const struct target *target, struct buf *frames)
 void http_counts(struct http *http, bool all, struct buf *frames)
 {
     struct target *target;
+    buf_append(frames, http->dropped.data, http->dropped.size_bytes);
+    buf_fini(&http->dropped);
     RB_FOREACH (target, targets, &http->targets) {
         if (target->told && !all)
             continue;
@@ -95,6 +97,8 @@ void target_release(struct http *http, struct target *target)
     if (--target->references > 0)
         return;
     RB_REMOVE(targets, &http->targets, target);
+    edge_put(&http->dropped, EDGE_COUNTS,
+             (struct bytes){(const uint8_t *)target->key, strlen(target->key)}, (struct bytes){0});
     backend_release(http->backends, target->backend);
     mem_free(target->replacement);
     mem_free(target);
@@ -105,7 +109,7 @@ static struct route take_route(struct http *http, const char *set, const struct 
 {
     const char *host = edge_take_text(reader), *path = edge_take_text(reader);
     bool exact = edge_take_number(reader, 1) != 0;
-    bool redirects = edge_take_number(reader, 1) != 0;
+    enum edge_redirect redirect = (enum edge_redirect)edge_take_number(reader, 1);
     const char *backend_key = edge_take_text(reader);
     struct backend *backend = backends_hold(http->backends, backend_key);
     const char *replacement = edge_take_text(reader);
@@ -117,7 +121,7 @@ static struct route take_route(struct http *http, const char *set, const struct 
     target->backend = backend;
     target->replacement = replacement[0] != '\0' ? mem_strdup(replacement) : NULL;
     target->replaces_all = edge_take_number(reader, 1) != 0;
-    target->redirects = redirects;
+    target->redirect = redirect;
     target->pods_speak_h2 = options->pods_speak_h2;
     target->body_bytes_max = options->body_bytes_max;
     target->silence_ms_max = options->silence_ms_max;
@@ -179,6 +183,7 @@ void http_settle(struct http *http)
     struct route *old = http->routes;
     size_t old_count = http->routes_count, capacity = 0;
     struct route_set *set;
+    certificates_settle(http->certificates);
     if (!http->routes_stale)
         return;
     http->routes_stale = false;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/ingress.h"
 #include "apiservice.h"
 #include "base/assert.h"
 #include "base/hash.h"
@@ -14,6 +15,7 @@
 #include "edge_entries.h"
 #include "edge_ingress.h"
 #include "edge_mirror.h"
+#include "service/ingress.h"
 #include "services.h"
 #include "spec/kind.h"
 
@@ -47,10 +49,11 @@ struct edge {
     bool served;            /* the keeper has said so */
     bool repeating;         /* a full table is on its way */
     boot_ms_t opened_boot_ms;
-    uint64_t seen_revision;
-    bool ingresses_stale, services_stale; /* all of them have to be looked at */
-    bool serves_http;                     /* there are Ingresses */
-    uint16_t ports[2];                    /* that are open for them */
+    uint64_t seen_revision, seen_ingress_revision;
+    bool ingresses_stale, services_stale;                /* all of them have to be looked at */
+    char marked_namespace[SPEC_NAMESPACE_CHARS_MAX + 1]; /* marked since the last turn */
+    bool serves_http;                                    /* there are Ingresses */
+    uint16_t ports[2];                                   /* that are open for them */
     struct edge_counts *counts;
     char trouble[ERROR_MESSAGE_BYTES_MAX]; /* that was told in the log */
 };
@@ -146,12 +149,15 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     plan(edge, CONNECT_AGAIN_MS);
 }
 
-static void put_domain(struct buf *frames)
+static void put_settings(const struct agent_options *options, struct buf *frames)
 {
     struct buf value = BUF_INIT;
     edge_put_text(&value, CLUSTER_DOMAIN);
     edge_put(frames, EDGE_DOMAIN, (struct bytes){0}, (struct bytes){value.data, value.size_bytes});
     buf_fini(&value);
+    edge_put(frames, EDGE_TRUSTED_PROXIES, (struct bytes){0},
+             (struct bytes){(const uint8_t *)options->trusted_proxies,
+                            options->trusted_proxies_count * sizeof(struct cidr)});
 }
 
 /* Appends the node's resolver configuration if it has changed, or `always`. */
@@ -191,7 +197,7 @@ static bool connect_edge(struct edge *edge)
     ASSERT(uv_read_start((uv_stream_t *)edge->pipe, on_alloc, on_read) == 0);
     edge_counts_clear(edge->counts);
     edge_put(&frames, EDGE_BEGIN, (struct bytes){0}, (struct bytes){0});
-    put_domain(&frames);
+    put_settings(edge->agent->options, &frames);
     put_resolver(edge, true, &frames);
     (void)uv_timer_start(&edge->resolver_check, on_resolver_check, RESOLVER_MS, RESOLVER_MS);
     edge_mirror_rewind(edge->mirror);
@@ -228,22 +234,37 @@ static bool visit_ingress(void *context, const struct brain_object *object)
     return true;
 }
 
-static void each_ingress(const struct agent *agent, brain_object_visit visit, void *context)
+/* It has lost or won a host, or its place in the budget. */
+static void on_problems_changed(void *context, const char *text)
+{
+    struct edge *edge = context;
+    struct spec_key key;
+    if (spec_key_parse(text, &key))
+        mark_ingress(edge, &key);
+    ingress_record_problems(edge->agent->api, text);
+}
+
+/* `namespace_name` NULL: of all namespaces. */
+static void each_ingress(const struct agent *agent, const char *namespace_name,
+                         brain_object_visit visit, void *context)
 {
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    brain_each_object(agent->brain, spec_key_prefix(&spec_kind_ingress, NULL, prefix), visit,
-                      context);
+    brain_each_object(agent->brain, spec_key_prefix(&spec_kind_ingress, namespace_name, prefix),
+                      visit, context);
 }
 
 /* Returns false if there is more to look at. */
 static bool mark_changes(struct edge *edge)
 {
     if (edge->ingresses_stale)
-        each_ingress(edge->agent, visit_ingress, edge);
+        each_ingress(edge->agent, NULL, visit_ingress, edge);
     edge->ingresses_stale = false;
+    edge->marked_namespace[0] = '\0';
     if (!brain_refresh_services(edge->agent->brain, SERVICES_MAX))
         return false;
     const struct services *services = brain_services(edge->agent->brain);
+    edge->seen_ingress_revision = services_each_changed_ingress(
+        services, edge->seen_ingress_revision, on_problems_changed, edge);
     if (edge->services_stale ||
         !services_each_changed(services, edge->seen_revision, mark_service, edge)) {
         services_each(services, NULL, mark_service, edge);
@@ -289,6 +310,12 @@ static bool work_off(struct edge *edge, uint64_t end_us, struct buf *changes)
     while ((object = edge_mirror_marked(edge->mirror)) != NULL) {
         struct buf frames = BUF_INIT;
         put_entries(edge, object, &frames);
+        if (strncmp(object, SERVICE_PREFIX, strlen(SERVICE_PREFIX)) == 0 &&
+            !edge_mirror_admit(edge->mirror, object, &frames))
+            agent_log(edge->agent,
+                      "Service %s has no DNS names and gets no Ingress requests: its "
+                      "namespace has more than %zu MiB of them",
+                      object + strlen(SERVICE_PREFIX), EDGE_MIRROR_GROUP_BYTES_MAX >> 20);
         edge_mirror_set(edge->mirror, object, &frames, changes);
         if (now_us() >= end_us || changes->size_bytes >= TURN_BYTES)
             return edge_mirror_marked(edge->mirror) == NULL;
@@ -401,6 +428,14 @@ void edge_serve_here(struct agent *agent)
     runtime_serve_edge(agent->runtime, &served);
 }
 
+/* One namespace's Secrets do not make the agent rebuild the Ingresses of all others. */
+static void mark_namespace(struct edge *edge, const char *namespace_name)
+{
+    if (!edge->ingresses_stale && strcmp(edge->marked_namespace, namespace_name) != 0)
+        each_ingress(edge->agent, namespace_name, visit_ingress, edge);
+    (void)snprintf(edge->marked_namespace, sizeof(edge->marked_namespace), "%s", namespace_name);
+}
+
 void edge_object_changed(struct agent *agent, struct bytes key)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -412,8 +447,10 @@ void edge_object_changed(struct agent *agent, struct bytes key)
     const struct spec_kind_info *kind = spec_key_kind(text);
     if (kind == &spec_kind_ingress && spec_key_parse(text, &parsed))
         mark_ingress(agent->edge, &parsed);
-    else if (kind == &spec_kind_secret || kind == &spec_kind_ingressclass ||
-             kind == &spec_kind_canaryprogress)
+    else if ((kind == &spec_kind_secret || kind == &spec_kind_canaryprogress) &&
+             spec_key_parse(text, &parsed))
+        mark_namespace(agent->edge, parsed.namespace_name);
+    else if (kind == &spec_kind_ingressclass)
         agent->edge->ingresses_stale = true;
     else
         return;
@@ -478,7 +515,7 @@ void edge_open(struct agent *agent)
     edge->counts = edge_counts_new();
     edge->ingresses_stale = true;
     /* What an earlier agent has opened stays open. */
-    each_ingress(agent, note_ingress, &edge->serves_http);
+    each_ingress(agent, NULL, note_ingress, &edge->serves_http);
     (void)choose_ports(edge);
     agent->edge = edge;
     edge_serve_here(agent);

@@ -92,6 +92,11 @@ static bool take(struct edge_counts *counts, const struct edge_frame *frame)
     struct entry *entry = frame->kind == EDGE_COUNTS ? obtain(counts, frame->key) : NULL;
     if (entry == NULL)
         return false;
+    if (frame->value.size_bytes == 0) {
+        RB_REMOVE(entries, &counts->entries, entry);
+        mem_free(entry);
+        return true;
+    }
     for (size_t i = 0; i < EDGE_CODES_COUNT; i++)
         entry->codes[i] = edge_take_number(&reader, 8);
     for (size_t i = 0; i <= EDGE_BUCKETS_COUNT; i++)

@@ -4,14 +4,18 @@
 #include <string.h>
 
 #include "api/ingress.h"
-#include "api/vault.h"
-#include "base/base64.h"
 #include "edge/feed.h"
 #include "edge_entries.h"
 #include "proxy/routes.h"
-#include "spec/field.h"
-#include "spec/ingress.h"
+#include "service/ingress.h"
 #include "tls/certificate.h"
+
+/* An admitted Ingress always fits a frame, with a certificate of at most 32 KiB. */
+_Static_assert(INGRESS_BYTES_MAX + (64 << 10) <= EDGE_FRAME_BYTES_MAX, "a frame holds an Ingress");
+
+static const uint8_t redirects[] = {[SPEC_INGRESS_REDIRECT_TLS_HOSTS] = EDGE_REDIRECT_TLS_HOSTS,
+                                    [SPEC_INGRESS_REDIRECT_NONE] = EDGE_REDIRECT_NONE,
+                                    [SPEC_INGRESS_REDIRECT_ALL] = EDGE_REDIRECT_ALL};
 
 /* In the one spelling in which the paths of requests are compared. */
 static void put_path(const char *path, struct buf *value)
@@ -24,8 +28,9 @@ static void put_path(const char *path, struct buf *value)
     buf_fini(&space);
 }
 
-static void put_routes(const struct spec_ingress *ingress, wall_ms_t created_wall_ms,
-                       struct buf *frames)
+/* Leaves out the routes for hosts of other namespaces. */
+static void put_routes(const struct services *services, const struct spec_ingress *ingress,
+                       wall_ms_t created_wall_ms, struct buf *frames)
 {
     char key[SPEC_KEY_TEXT_BYTES_MAX], backend[EDGE_BACKEND_BYTES_MAX];
     struct buf value = BUF_INIT;
@@ -42,10 +47,13 @@ static void put_routes(const struct spec_ingress *ingress, wall_ms_t created_wal
     edge_put_text(&value, ingress->canary.cookie);
     for (size_t i = 0; i < ingress->routes_count; i++) {
         const struct spec_ingress_route *route = &ingress->routes[i];
+        const char *owner = services_host_owner(services, route->host);
+        if (owner == NULL || strcmp(owner, ingress->namespace_name) != 0)
+            continue;
         edge_put_text(&value, route->host);
         put_path(route->path, &value);
         edge_put_u8(&value, route->exact);
-        edge_put_u8(&value, route->redirects);
+        edge_put_u8(&value, redirects[ingress->redirect]);
         edge_put_text(&value, edge_backend_key(ingress->namespace_name, route->service, route->port,
                                                backend));
         edge_put_text(&value, route->replacement);
@@ -57,61 +65,45 @@ static void put_routes(const struct spec_ingress *ingress, wall_ms_t created_wal
     buf_fini(&value);
 }
 
-/* Appends a value of a Secret as text. Returns false if it has none. */
-static bool put_secret_text(const json_t *secret, const char *name, struct buf *value)
-{
-    const char *encoded = json_string_value(json_object_get(json_object_get(secret, "data"), name));
-    struct buf text = BUF_INIT;
-    if (encoded != NULL)
-        base64_decode(encoded, &text);
-    bool good = text.size_bytes > 0 && strlen(buf_text(&text)) == text.size_bytes;
-    if (good)
-        edge_put_text(value, buf_text(&text));
-    buf_fini(&text);
-    return good;
-}
-
-static json_t *open_secret(struct agent *agent, const char *namespace_name, const char *name)
-{
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    struct brain_object object;
-    struct api_host host;
-    struct error error = ERROR_INIT;
-    if (!spec_key_set(&key, SPEC_KIND_SECRET, namespace_name, name) ||
-        !brain_object(agent->brain, spec_key_format(&key, text), &object))
-        return NULL;
-    json_t *secret = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
-    host_init(agent, &host);
-    if (vault_open(&host, text, secret, &error) == 0)
-        return secret;
-    agent_log(agent, "the certificate of %s is not served: %s", text, error.message);
-    json_decref(secret);
-    return NULL;
-}
-
-/* For the hosts that it names, or else for those of the rules. */
-static void put_certificate(struct agent *agent, const struct spec_ingress *ingress, size_t index,
-                            wall_ms_t created_wall_ms, struct buf *frames)
+/* For the hosts that it names, or else for those of the rules. Without a certificate they are still
+ * TLS hosts, so that their requests are not served in plain text. */
+static void put_certificate(const struct spec_ingress *ingress, size_t index,
+                            const struct ingress_certificate *pem, wall_ms_t created_wall_ms,
+                            struct buf *frames)
 {
     const struct spec_ingress_certificate *certificate = &ingress->certificates[index];
     char key[SPEC_KEY_TEXT_BYTES_MAX];
     struct buf value = BUF_INIT;
-    json_t *secret = open_secret(agent, ingress->namespace_name, certificate->secret);
     edge_put_u64(&value, created_wall_ms);
-    bool good =
-        put_secret_text(secret, "tls.crt", &value) && put_secret_text(secret, "tls.key", &value);
+    edge_put_text(&value, ingress->namespace_name);
+    edge_put_text(&value, buf_text(&pem->chain));
+    edge_put_text(&value, buf_text(&pem->key));
     for (size_t i = 0; i < certificate->hosts_count; i++)
         edge_put_text(&value, certificate->hosts[i]);
-    for (size_t i = 0; i < ingress->routes_count && certificate->hosts_count == 0; i++)
-        edge_put_text(&value, ingress->routes[i].host);
+    for (size_t i = 0; i < ingress->hosts_count && certificate->hosts_count == 0; i++)
+        edge_put_text(&value, ingress->hosts[i].name);
     int key_bytes =
         snprintf(key, sizeof(key), "%s/%s %zu", ingress->namespace_name, ingress->name, index);
-    if (good)
-        edge_put(frames, EDGE_CERTIFICATE, (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
-                 (struct bytes){value.data, value.size_bytes});
+    edge_put(frames, EDGE_CERTIFICATE, (struct bytes){(const uint8_t *)key, (size_t)key_bytes},
+             (struct bytes){value.data, value.size_bytes});
     buf_fini(&value);
-    json_decref(secret);
+}
+
+static void put_certificates(struct agent *agent, const struct spec_ingress *ingress,
+                             wall_ms_t created_wall_ms, struct buf *frames)
+{
+    struct ingress_certificate pem = {0};
+    struct api_host host;
+    host_init(agent, &host);
+    for (size_t i = 0; i < ingress->certificates_count; i++) {
+        struct error ignored = ERROR_INIT; /* the status of the Ingress shows it */
+        if (!ingress->certificates[i].requires_tls)
+            continue;
+        (void)ingress_certificate_read(&host, ingress->namespace_name,
+                                       ingress->certificates[i].secret, &pem, &ignored);
+        put_certificate(ingress, i, &pem, created_wall_ms, frames);
+    }
+    ingress_certificate_fini(&pem);
 }
 
 void edge_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
@@ -122,17 +114,15 @@ void edge_entries_of_ingress(struct agent *agent, const char *namespace_name, co
     struct brain_object object;
     struct spec_ingress ingress;
     struct error error = ERROR_INIT;
+    const struct services *services = brain_services(agent->brain);
     if (!spec_key_set(&key, SPEC_KIND_INGRESS, namespace_name, name) ||
         !brain_object(agent->brain, spec_key_format(&key, text), &object) ||
+        !services_ingress_is_admitted(services, text) ||
         spec_ingress_decode(object.body, &ingress, &error) < 0)
         return;
-    if (ingress_is_served(agent->brain, ingress.class_name)) {
-        (void)ingress_join_progress(agent->brain, object.uid, &ingress);
-        put_routes(&ingress, object.created_wall_ms, frames);
-        for (size_t i = 0; i < ingress.certificates_count; i++)
-            if (ingress.certificates[i].secret[0] != '\0')
-                put_certificate(agent, &ingress, i, object.created_wall_ms, frames);
-    }
+    (void)ingress_join_progress(agent->brain, object.uid, &ingress);
+    put_routes(services, &ingress, object.created_wall_ms, frames);
+    put_certificates(agent, &ingress, object.created_wall_ms, frames);
     spec_ingress_fini(&ingress);
 }
 

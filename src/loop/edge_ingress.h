@@ -4,7 +4,8 @@
 
 #include "agent_internal.h"
 
-/* Nothing for one that is not there, or that another controller serves. */
+/* Nothing for one that is not there, that another controller serves, or that is over its
+ * namespace's budget. */
 void edge_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
                              struct buf *frames);
 

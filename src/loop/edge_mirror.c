@@ -16,6 +16,7 @@ struct object {
     RB_ENTRY(object) node;
     TAILQ_ENTRY(object) in_marked;
     bool marked;
+    size_t rejected_bytes; /* of frames that did not fit; 0: none */
     struct buf frames;
     char name[];
 };
@@ -29,7 +30,23 @@ RB_HEAD(objects, object);
 TREE_GENERATE(objects, object, node, compare)
 TAILQ_HEAD(object_queue, object);
 
+/* The budget of the objects with one prefix. It exists while it has bytes or rejected objects. */
+struct group {
+    RB_ENTRY(group) node;
+    size_t size_bytes, rejected_count;
+    char prefix[];
+};
+
+static int compare_groups(const struct group *a, const struct group *b)
+{
+    return strcmp(a->prefix, b->prefix);
+}
+
+RB_HEAD(groups, group);
+TREE_GENERATE(groups, group, node, compare_groups)
+
 struct edge_mirror {
+    struct groups groups;
     struct objects objects;
     struct object_queue marked;
     struct object *next;            /* of edge_mirror_repeat */
@@ -40,6 +57,7 @@ struct edge_mirror *edge_mirror_new(void)
 {
     struct edge_mirror *mirror = MEM_NEW(struct edge_mirror);
     RB_INIT(&mirror->objects);
+    RB_INIT(&mirror->groups);
     TAILQ_INIT(&mirror->marked);
     mirror->pointers = edge_pointers_new();
     return mirror;
@@ -56,6 +74,12 @@ static void drop(struct edge_mirror *mirror, struct object *object)
     mem_free(object);
 }
 
+static void drop_group(struct edge_mirror *mirror, struct group *group)
+{
+    RB_REMOVE(groups, &mirror->groups, group);
+    mem_free(group);
+}
+
 void edge_mirror_free(struct edge_mirror *mirror)
 {
     if (mirror == NULL)
@@ -63,6 +87,8 @@ void edge_mirror_free(struct edge_mirror *mirror)
     edge_pointers_free(mirror->pointers);
     while (!RB_EMPTY(&mirror->objects))
         drop(mirror, RB_ROOT(&mirror->objects));
+    while (!RB_EMPTY(&mirror->groups))
+        drop_group(mirror, RB_ROOT(&mirror->groups));
     mem_free(mirror);
 }
 
@@ -85,6 +111,67 @@ const char *edge_mirror_marked(const struct edge_mirror *mirror)
 {
     const struct object *object = TAILQ_FIRST(&mirror->marked);
     return object != NULL ? object->name : NULL;
+}
+
+/* Returns the first object whose name starts with the prefix, or NULL. */
+static struct object *first_with(const struct edge_mirror *mirror, const char *prefix)
+{
+    struct object *object = RB_ROOT(&mirror->objects), *found = NULL;
+    while (object != NULL) {
+        bool before = strcmp(object->name, prefix) < 0;
+        found = before ? found : object;
+        object = before ? RB_RIGHT(object, node) : RB_LEFT(object, node);
+    }
+    return found != NULL && strncmp(found->name, prefix, strlen(prefix)) == 0 ? found : NULL;
+}
+
+/* ---- budgets */
+
+static struct group *obtain_group(struct edge_mirror *mirror, const char *name)
+{
+    const char *slash = strrchr(name, '/');
+    size_t prefix_bytes = slash != NULL ? (size_t)(slash + 1 - name) : 0;
+    struct group *group = mem_alloc(1, sizeof(*group) + prefix_bytes + 1);
+    memcpy(group->prefix, name, prefix_bytes);
+    struct group *old = RB_INSERT(groups, &mirror->groups, group);
+    if (old != NULL)
+        mem_free(group);
+    return old != NULL ? old : group;
+}
+
+/* Marks as many of the rejected objects as fit now. */
+static void retry_rejected(struct edge_mirror *mirror, const struct group *group)
+{
+    size_t free_bytes = EDGE_MIRROR_GROUP_BYTES_MAX - group->size_bytes;
+    for (struct object *object = first_with(mirror, group->prefix);
+         object != NULL && strncmp(object->name, group->prefix, strlen(group->prefix)) == 0;
+         object = RB_NEXT(objects, &mirror->objects, object)) {
+        if (object->rejected_bytes == 0 || object->rejected_bytes > free_bytes)
+            continue;
+        free_bytes -= object->rejected_bytes;
+        edge_mirror_mark(mirror, object->name);
+    }
+}
+
+bool edge_mirror_admit(struct edge_mirror *mirror, const char *name, struct buf *frames)
+{
+    struct object *object = TAILQ_FIRST(&mirror->marked);
+    struct group *group = obtain_group(mirror, name);
+    ASSERT(object != NULL && strcmp(object->name, name) == 0);
+    group->size_bytes -= object->frames.size_bytes;
+    group->rejected_count -= object->rejected_bytes > 0;
+    size_t wanted_bytes = frames->overflowed ? SIZE_MAX : frames->size_bytes;
+    bool fits = wanted_bytes <= EDGE_MIRROR_GROUP_BYTES_MAX - group->size_bytes;
+    object->rejected_bytes = fits ? 0 : wanted_bytes;
+    if (!fits)
+        buf_fini(frames);
+    group->size_bytes += frames->size_bytes;
+    group->rejected_count += !fits;
+    if (group->rejected_count > 0 && frames->size_bytes < object->frames.size_bytes)
+        retry_rejected(mirror, group);
+    if (group->size_bytes == 0 && group->rejected_count == 0)
+        drop_group(mirror, group);
+    return fits;
 }
 
 /* ---- what differs */
@@ -181,19 +268,13 @@ void edge_mirror_set(struct edge_mirror *mirror, const char *name, struct buf *f
     *frames = BUF_INIT;
     TAILQ_REMOVE(&mirror->marked, object, in_marked);
     object->marked = false;
-    if (object->frames.size_bytes == 0)
+    if (object->frames.size_bytes == 0 && object->rejected_bytes == 0)
         drop(mirror, object);
 }
 
 bool edge_mirror_has(const struct edge_mirror *mirror, const char *prefix)
 {
-    const struct object *object = RB_ROOT(&mirror->objects), *found = NULL;
-    while (object != NULL) {
-        bool before = strcmp(object->name, prefix) < 0;
-        found = before ? found : object;
-        object = before ? RB_RIGHT(object, node) : RB_LEFT(object, node);
-    }
-    return found != NULL && strncmp(found->name, prefix, strlen(prefix)) == 0;
+    return first_with(mirror, prefix) != NULL;
 }
 
 void edge_mirror_rewind(struct edge_mirror *mirror)

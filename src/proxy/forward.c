@@ -132,6 +132,19 @@ void http_forward_response(const struct http_head *head, bool closes, struct buf
     buf_append_text(out, "\r\n");
 }
 
+bool http_forwarded_as_https(const struct http_head *head)
+{
+    struct bytes value = {0};
+    for (size_t i = 0; i < head->fields_count; i++)
+        if (http_text_is(head->fields[i].name, "x-forwarded-proto"))
+            value = head->fields[i].value;
+    size_t start = value.size_bytes;
+    while (start > 0 && strchr(", \t", value.data[start - 1]) == NULL)
+        start--;
+    return start < value.size_bytes &&
+           http_text_is((struct bytes){value.data + start, value.size_bytes - start}, "https");
+}
+
 void http_redirect(const struct http_head *head, bool closes, struct buf *out)
 {
     struct bytes host = head->host;

@@ -71,8 +71,8 @@ static bool path_fits(const struct route *route, struct bytes path)
            (path.size_bytes == size_bytes || path.data[size_bytes] == '/');
 }
 
-static const struct route *find_of_host(const struct route *routes, size_t count, const char *host,
-                                        struct bytes path)
+/* Returns the index of the host's first route, or `count`. */
+static size_t first_of_host(const struct route *routes, size_t count, const char *host)
 {
     size_t low = 0, high = count;
     while (low < high) {
@@ -82,14 +82,19 @@ static const struct route *find_of_host(const struct route *routes, size_t count
         else
             high = middle;
     }
-    for (; low < count && strcmp(routes[low].host, host) == 0; low++)
-        if (path_fits(&routes[low], path))
-            return &routes[low];
+    return low < count && strcmp(routes[low].host, host) == 0 ? low : count;
+}
+
+static const struct route *find_of_host(const struct route *routes, size_t count, size_t first,
+                                        const char *owner, struct bytes path)
+{
+    for (size_t i = first; i < count && strcmp(routes[i].host, routes[first].host) == 0; i++)
+        if (strcmp(routes[i].owner, owner) == 0 && path_fits(&routes[i], path))
+            return &routes[i];
     return NULL;
 }
 
-/* In lower case, without port and without the dot at the end. */
-static void clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX])
+void routes_clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX])
 {
     size_t size_bytes = 0;
     while (size_bytes < host.size_bytes && host.data[size_bytes] != ':' &&
@@ -117,21 +122,58 @@ static struct bytes path_of(struct bytes target)
                           query != NULL ? (size_t)(query - target.data) : target.size_bytes};
 }
 
-const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
-                                struct bytes target)
+/* The name itself, its wildcard, and the routes for every host. */
+#define LEVELS_COUNT 3
+
+/* Finds the first route of each level (`count`: none). Returns the owner, or NULL. */
+static const char *find_levels(const struct route *routes, size_t count, struct bytes host,
+                               size_t ret_first[static LEVELS_COUNT])
 {
     char name[ROUTE_HOST_BYTES_MAX];
-    struct bytes path = path_of(target);
-    const struct route *route = NULL;
-    clean_host(host, name);
-    if (name[0] != '\0' && name[0] != '*')
-        route = find_of_host(routes, count, name, path);
+    routes_clean_host(host, name);
+    ret_first[0] = name[0] != '\0' && name[0] != '*' ? first_of_host(routes, count, name) : count;
+    ret_first[1] = count;
     char *dot = strchr(name, '.');
     if (dot != NULL && dot != name) {
         dot[-1] = '*';
-        route = better(route, find_of_host(routes, count, dot - 1, path));
+        ret_first[1] = first_of_host(routes, count, dot - 1);
     }
-    return better(route, find_of_host(routes, count, "", path));
+    ret_first[2] = first_of_host(routes, count, "");
+    for (size_t i = 0; i < LEVELS_COUNT; i++)
+        if (ret_first[i] < count)
+            return routes[ret_first[i]].owner;
+    return NULL;
+}
+
+const char *routes_owner(const struct route *routes, size_t count, struct bytes host)
+{
+    size_t first[LEVELS_COUNT];
+    return find_levels(routes, count, host, first);
+}
+
+const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
+                                struct bytes target)
+{
+    size_t first[LEVELS_COUNT];
+    const struct route *route = NULL;
+    const char *owner = find_levels(routes, count, host, first);
+    for (size_t i = 0; i < LEVELS_COUNT && owner != NULL; i++)
+        route = better(route, find_of_host(routes, count, first[i], owner, path_of(target)));
+    return route;
+}
+
+bool routes_is_acme_challenge(struct bytes target)
+{
+    static const char prefix[] = "/.well-known/acme-challenge/";
+    static const char letters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+    struct bytes path = path_of(target);
+    size_t at = sizeof(prefix) - 1;
+    if (path.size_bytes <= at || memcmp(path.data, prefix, at) != 0 || path.data[at] == '.')
+        return false;
+    while (at < path.size_bytes && memchr(letters, path.data[at], sizeof(letters) - 1) != NULL)
+        at++;
+    return at == path.size_bytes;
 }
 
 /* ---- other spellings of a path */

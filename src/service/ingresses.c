@@ -1,60 +1,33 @@
 /* Since when the Ingresses have ports of the machines: no Service that comes later takes them. */
+#include <string.h>
+
 #include "services_internal.h"
-#include "spec/ingress.h"
-#include "spec/kind.h"
-#include "store/objects.h"
 
-static bool is_served(const struct store *store, const char *class_name)
+size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps)
 {
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct spec_key key;
-    if (class_name[0] == '\0' || !spec_key_set(&key, SPEC_KIND_INGRESSCLASS, "", class_name))
-        return true;
-    const struct store_object *object = store_object(store, spec_key_format(&key, text));
-    return object == NULL || spec_ingress_class_served(object->body);
-}
-
-struct search {
-    const struct store *store;
-    wall_ms_t oldest_wall_ms;
-    const struct store_object *oldest; /* of all, served or not */
-};
-
-static bool find_oldest(void *context, const struct store_object *object)
-{
-    struct search *search = context;
-    if (search->oldest == NULL || object->created_wall_ms < search->oldest->created_wall_ms)
-        search->oldest = object;
-    return true;
-}
-
-/* Decodes only what may be the oldest. */
-static bool visit(void *context, const struct store_object *object)
-{
-    struct search *search = context;
-    struct spec_ingress ingress;
-    struct error ignored = ERROR_INIT;
-    if ((search->oldest_wall_ms != 0 && object->created_wall_ms >= search->oldest_wall_ms) ||
-        spec_ingress_decode(object->body, &ingress, &ignored) < 0)
-        return true;
-    if (is_served(search->store, ingress.class_name))
-        search->oldest_wall_ms = object->created_wall_ms;
-    spec_ingress_fini(&ingress);
-    return true;
-}
-
-void services_read_ingresses(struct services *services, const struct store *store)
-{
-    struct search search = {.store = store};
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    store_each_object(store, spec_key_prefix(&spec_kind_ingress, NULL, prefix), find_oldest,
-                      &search);
-    if (search.oldest != NULL) /* it is usually served, and then no other is decoded */
-        (void)visit(&search, search.oldest);
-    store_each_object(store, prefix, visit, &search);
-    services->addresses_stale |= search.oldest_wall_ms != services->ingress_wall_ms;
-    services->ingress_wall_ms = search.oldest_wall_ms;
+    const struct ingress_table *table = &services->ingresses;
+    wall_ms_t oldest_wall_ms = 0;
+    if (!ingress_table_refresh(&services->ingresses, store, &steps))
+        return 0;
+    for (size_t i = 0; i < table->records_count; i++) {
+        const struct ingress_record *record = table->records[i];
+        if (record->is_served && (oldest_wall_ms == 0 || record->created_wall_ms < oldest_wall_ms))
+            oldest_wall_ms = record->created_wall_ms;
+    }
+    services->addresses_stale |= oldest_wall_ms != services->ingress_wall_ms;
+    services->ingress_wall_ms = oldest_wall_ms;
     services->ingresses_stale = false;
+    return steps;
+}
+
+bool services_others_have_ingresses(const struct services *services, const char *namespace_name)
+{
+    const struct ingress_table *table = &services->ingresses;
+    for (size_t i = 0; i < table->records_count; i++)
+        if (table->records[i]->is_served &&
+            strcmp(table->records[i]->namespace_name, namespace_name) != 0)
+            return true;
+    return false;
 }
 
 bool services_ingresses_keep(const struct services *services, const struct entry *entry,

@@ -226,9 +226,7 @@ static void read_object(struct services *services, const struct store *store, co
 /* Objects first, then pods, then what both come to. False: nothing is left to do. */
 static bool step(struct services *services, const struct services_source *source)
 {
-    if (services->ingresses_stale) {
-        services_read_ingresses(services, source->store);
-    } else if (services->all) {
+    if (services->all) {
         expand_all(services, source->store);
     } else if (services->keys_count > 0) {
         char *key = services->keys[--services->keys_count];
@@ -283,6 +281,8 @@ bool services_refresh(struct services *services, const struct services_source *s
 {
     memcpy(services->ingress_ports, source->ingress_ports, sizeof(services->ingress_ports));
     services->agent_ports = source->agent_ports;
+    if (services->ingresses_stale)
+        steps_max = services_read_ingresses(services, source->store, steps_max);
     while (steps_max > 0 && step(services, source))
         steps_max = count_step(services, steps_max);
     if (steps_max > 0 && (services->stale_count > 0 || services->addresses_stale))

@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "base/time.h"
+#include "ingress_table.h"
 #include "service/refresh.h"
 #include "spec/endpoints.h"
 #include "spec/kind.h"
@@ -102,6 +103,7 @@ struct services {
     size_t stale_count;   /* entries */
     bool addresses_stale; /* which Service has which address and port */
     bool ingresses_stale;
+    struct ingress_table ingresses;
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;
     wall_ms_t ingress_wall_ms; /* when the oldest Ingress that is served was made; 0: none is */
@@ -127,7 +129,8 @@ bool services_agents_keep(const struct services *services, enum spec_protocol pr
                           uint32_t port);
 
 /* ---- ingresses.c */
-void services_read_ingresses(struct services *services, const struct store *store);
+/* Returns how many of the steps are left. */
+size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps);
 /* The Ingresses have that port, and had it before the Service came. */
 bool services_ingresses_keep(const struct services *services, const struct entry *entry,
                              enum spec_protocol protocol, uint32_t port);

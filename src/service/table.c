@@ -47,6 +47,7 @@ void services_free(struct services *services)
     for (size_t i = 0; i < services->keys_count; i++)
         mem_free(services->keys[i]);
     services_free_policies(services);
+    ingress_table_fini(&services->ingresses);
     mem_free(services->entries);
     mem_free(services->workloads);
     mem_free(services->written);

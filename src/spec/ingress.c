@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "decode.h"
+#include "foreign_annotations.h"
 #include "json.h"
 #include "spec/field.h"
 
@@ -85,36 +86,21 @@ static uint64_t seconds_of(const char *text, uint64_t default_s)
     return text != NULL ? strtoull(text, NULL, 10) : default_s;
 }
 
-/* RFC 6125 6.4.3: "*.example.com" is for one label. */
-static bool host_fits(const char *pattern, const char *host)
+static void decode_protection(const struct spec_pairs *annotations, struct spec_ingress *ingress)
 {
-    const char *dot = strchr(host, '.');
-    return strcmp(pattern, host) == 0 ||
-           (pattern[0] == '*' && dot != NULL && strcmp(pattern + 1, dot) == 0);
-}
-
-/* Returns true if some host of the route has one: a route may be for many hosts, or for all. */
-static bool has_certificate(const struct spec_ingress *ingress, const char *host)
-{
-    for (size_t i = 0; i < ingress->certificates_count; i++) {
-        const struct spec_ingress_certificate *certificate = &ingress->certificates[i];
-        bool fits = certificate->hosts_count == 0 || host[0] == '\0';
-        for (size_t j = 0; j < certificate->hosts_count && !fits; j++)
-            fits = host_fits(certificate->hosts[j], host) || host_fits(host, certificate->hosts[j]);
-        if (fits)
-            return true;
-    }
-    return false;
-}
-
-static void decode_redirects(const struct spec_pairs *annotations, struct spec_ingress *ingress)
-{
-    bool forced = is_true(annotation(annotations, "force-ssl-redirect"));
-    bool wanted = is_true(annotation(annotations, "ssl-redirect"));
-    for (size_t i = 0; i < ingress->routes_count; i++) {
-        struct spec_ingress_route *route = &ingress->routes[i];
-        route->redirects = forced || (wanted && has_certificate(ingress, route->host));
-    }
+    const char *wanted = annotation(annotations, "ssl-redirect");
+    if (is_true(annotation(annotations, "force-ssl-redirect")))
+        ingress->redirect = SPEC_INGRESS_REDIRECT_ALL;
+    else if (wanted != NULL && strcmp(wanted, "false") == 0)
+        ingress->redirect = SPEC_INGRESS_REDIRECT_NONE;
+    for (size_t i = 0; i < ingress->certificates_count; i++)
+        ingress->certificates[i].requires_tls =
+            ingress->certificates[i].secret[0] != '\0' || is_true(wanted);
+    ingress->unenforced = "";
+    for (size_t i = 0; i < annotations->count && ingress->unenforced[0] == '\0'; i++)
+        if (spec_foreign_annotation_protects(annotations->items[i].key,
+                                             annotations->items[i].value))
+            ingress->unenforced = annotations->items[i].key;
 }
 
 static void decode_options(const struct spec_pairs *annotations, struct spec_ingress *ingress)
@@ -192,6 +178,7 @@ static void decode_path(struct spec_decoder *decoder, const json_t *item, const 
     int rest;
     route->exact = spec_decode_choice(decoder, item, "pathType", types, 1) == 0;
     if (!spec_ingress_pattern(path, &path_bytes, &rest) ||
+        path_bytes > SPEC_INGRESS_PATH_BYTES_MAX ||
         (rewrite != NULL &&
          !spec_ingress_rewrite(rewrite, rest, &replacement_bytes, &route->replaces_all)))
         spec_decode_fail(decoder, "path");
@@ -218,7 +205,9 @@ static void decode_rules(struct spec_decoder *decoder, const json_t *spec, const
     const json_t *fallback = spec_decode_object(decoder, spec, "defaultBackend");
     /* The default backend is for each host of the rules, and for all other hosts. */
     size_t count = count_paths(rules) + json_array_size(rules) + 1;
-    if (count > SPEC_INGRESS_RULES_MAX * (SPEC_INGRESS_PATHS_MAX + 1) + 1) {
+    if (json_array_size(rules) > SPEC_INGRESS_RULES_MAX ||
+        count > SPEC_INGRESS_RULES_MAX * (SPEC_INGRESS_PATHS_MAX + 1) + 1 ||
+        (rewrite != NULL && strlen(rewrite) > SPEC_INGRESS_PATH_BYTES_MAX)) {
         spec_decode_fail(decoder, "rules");
         return;
     }
@@ -247,6 +236,30 @@ static void decode_rules(struct spec_decoder *decoder, const json_t *spec, const
     }
     ingress->routes = routes;
     ingress->routes_count = (size_t)(route - routes);
+}
+
+/* The routes of one rule share the pointer to its host, so this is quadratic only in the rules. */
+static void list_hosts(struct spec_decoder *decoder, struct spec_ingress *ingress)
+{
+    struct spec_ingress_host hosts[SPEC_INGRESS_RULES_MAX + 1];
+    size_t count = 0;
+    for (size_t i = 0; i < ingress->routes_count; i++) {
+        const struct spec_ingress_route *route = &ingress->routes[i];
+        size_t known = 0;
+        if (i > 0 && route->host == route[-1].host)
+            continue;
+        while (known < count && strcmp(hosts[known].name, route->host) != 0)
+            known++;
+        if (known < count)
+            continue;
+        bool is_fallback = count > 0 && route->host[0] == '\0' && route->path[0] == '\0';
+        hosts[count++] = (struct spec_ingress_host){route->host, is_fallback};
+    }
+    if (count == 0)
+        return;
+    ingress->hosts = SPEC_ARENA_ARRAY(&decoder->arena, struct spec_ingress_host, count);
+    memcpy(ingress->hosts, hosts, count * sizeof(hosts[0]));
+    ingress->hosts_count = count;
 }
 
 static void decode_certificates(struct spec_decoder *decoder, const json_t *spec,
@@ -294,8 +307,9 @@ int spec_ingress_decode(struct bytes canonical, struct spec_ingress *ret_ingress
     };
     decode_certificates(&decoder, spec, &ingress);
     decode_rules(&decoder, spec, annotation(&annotations, "rewrite-target"), &ingress);
+    list_hosts(&decoder, &ingress);
     decode_options(&annotations, &ingress);
-    decode_redirects(&annotations, &ingress);
+    decode_protection(&annotations, &ingress);
     ingress.canary = decode_canary(&annotations);
     json_decref(root);
     if (spec_decode_end(&decoder, error) != 0)

@@ -317,7 +317,7 @@ START_TEST(edit_may_publish_a_port)
     char edit[65];
     give("edit", "edit", "", edit);
     ck_assert_int_eq(
-        as(edit, "POST", PODS, CONTAINER("\"ports\":[{\"containerPort\":80,\"hostPort\":80}]")),
+        as(edit, "POST", PODS, CONTAINER("\"ports\":[{\"containerPort\":80,\"hostPort\":81}]")),
         201);
 }
 END_TEST

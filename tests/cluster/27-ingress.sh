@@ -65,9 +65,7 @@ case_an_ingress_serves_at_every_machine() {
     machine_exec m2 shoal apply -f - <<YAML
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata:
-  name: secure
-  annotations: {nginx.ingress.kubernetes.io/ssl-redirect: "true"}
+metadata: {name: secure}
 spec:
   tls: [{hosts: [shop.example], secretName: shop-tls}]
   rules:

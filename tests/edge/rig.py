@@ -9,7 +9,8 @@ import struct
 import subprocess
 import tempfile
 
-BEGIN, END, DOMAIN, NAME, BACKEND, ROUTES, CERTIFICATE, COUNTS = range(1, 9)
+BEGIN, END, DOMAIN, NAME, BACKEND, ROUTES, CERTIFICATE, COUNTS, RESOLVER, TRUSTED_PROXIES = range(1, 11)
+TLS_HOSTS = 2  # for `redirects`
 
 
 def text(value):
@@ -49,8 +50,8 @@ def routes(key, *rules, order=0, redirects=False, h2=False, body_max=1 << 60, si
     return frame(ROUTES, key.encode(), body)
 
 
-def certificate(key, chain, private_key, *hosts, order=0):
-    return frame(CERTIFICATE, key.encode(), struct.pack(">Q", order) + b"".join(map(text, (chain, private_key, *hosts))))
+def certificate(key, chain, private_key, *hosts, order=0, owner="me"):
+    return frame(CERTIFICATE, key.encode(), struct.pack(">Q", order) + b"".join(map(text, (owner, chain, private_key, *hosts))))
 
 
 def frame2(kind, flags, stream, payload=b""):

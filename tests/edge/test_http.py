@@ -17,7 +17,7 @@ import threading
 import time
 import unittest
 
-from rig import BEGIN, DOMAIN, END, Edge, backend, certificate, counts, frame, frame2, make_certificate, routes, text
+from rig import BEGIN, DOMAIN, END, TLS_HOSTS, TRUSTED_PROXIES, Edge, backend, certificate, counts, frame, frame2, make_certificate, routes, text
 
 EXE = sys.argv.pop(1)
 
@@ -468,6 +468,47 @@ class Http(unittest.TestCase):
         answer = self.raw(b"GET /x?y HTTP/1.1\r\nHost: a.example:80\r\nConnection: close\r\n\r\n")
         self.assertIn(b" 308 ", answer)
         self.assertIn(b"Location: https://a.example/x?y\r\n", answer)
+
+    def test_tls_hosts_redirect(self):
+        def status(path="/", host="a.example", **headers):
+            return self.ask(path, Host=host, **headers)[0]
+
+        def trust(network, bits):
+            return frame(TRUSTED_PROXIES, b"", socket.inet_pton(socket.AF_INET6, "::ffff:" + network) + bytes([96 + bits]))
+
+        table = (certificate("missing", "", "", "a.example", "*.b.example"), certificate("theirs", "", "", "c.example", owner="other"),
+                 backend("web", self.pods[0].address), routes("a", ("", "/", False, "web"), redirects=TLS_HOSTS))
+        self.feed(*table, trust("127.0.0.2", 31))
+        for host, code in (("a.example", 308), ("A.example.:80", 308), ("x.b.example", 308), ("b.example", 200), ("c.example", 200)):
+            self.assertEqual(status(host=host), code, host)
+        self.assertEqual(status("/.well-known/acme-challenge/a-B_1"), 200)
+        for rest in ("", "a/b", "..;/admin", "a%2f..%2f..%2fadmin", "a\\b"):
+            self.assertIn(status("/.well-known/acme-challenge/" + rest), (308, 400), rest)
+        self.assertEqual(status(X_Forwarded_Proto="https"), 308)
+        self.edge.close()
+        self.edge = Edge(EXE)
+        self.feed(*table, trust("127.0.0.0", 31))
+        for value, code in (("https", 200), ("http, HTTPS", 200), ("http", 308), ("https, http", 308), ("", 308)):
+            self.assertEqual(status(X_Forwarded_Proto=value), code, value)
+
+    def test_a_host_gets_nothing_of_another_owner(self):
+        def served(host):
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            with socket.create_connection(("127.0.0.1", self.edge.https), 10) as plain, \
+                    context.wrap_socket(plain, server_hostname=host) as client:
+                return client.getpeercert(binary_form=True)
+
+        self.feed(backend("one", self.pods[0].address), backend("two", self.pods[1].address),
+                  routes("a", ("a.example", "/app", False, "one"), order=2), routes("c", ("c.example", "/", False, "one"), owner="plain"),
+                  routes("b", ("*.example", "/", False, "two"), ("", "/", False, "two"), ("", "", False, "two"), owner="other"),
+                  certificate("a", *make_certificate("mine"), "*.example", order=2),
+                  certificate("b", *make_certificate("theirs"), "a.example", "c.example", owner="other"))
+        self.assertEqual([self.ask(path, Host="A.example.")[0] for path in ("/app", "/login")], [200, 404])
+        self.assertRegex(self.ask("/login", Host="b.example")[1], "^two")
+        self.assertIn(b"mine", served("A.example."))
+        self.assertIn(b"theirs", served("b.example"))
+        self.assertRaises(ssl.SSLError, served, "c.example")
 
     def test_the_oldest_certificate_keeps_its_host(self):
         def served():

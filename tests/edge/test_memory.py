@@ -103,7 +103,7 @@ class Memory(unittest.TestCase):
             received += client.recv(65536) or self.fail("closed")
 
     def test_unfinished_http2_heads(self):
-        self.expect_shed(self.attack(1500, PREFACE + NO_WINDOW + frame2(1, 0, 1, GET + b"n" + LARGE_FIELD + b"\xbe" * 7) +
+        self.expect_shed(self.attack(1900, PREFACE + NO_WINDOW + frame2(1, 0, 1, GET + b"n" + LARGE_FIELD + b"\xbe" * 7) +
                                      frame2(9, 0, 1, b"\x0f\x11\x01a")), 1)
 
     def test_unread_http2_responses(self):

@@ -230,6 +230,36 @@ START_TEST(mirror_tells_changes_and_repeats_all)
 }
 END_TEST
 
+/* Gives the object `mib` MiB of frames. Returns true if they fit the budget. */
+static bool set_large(struct edge_mirror *mirror, const char *object, uint8_t mib)
+{
+    static const uint8_t value[(1 << 20) - 100];
+    struct buf frames = BUF_INIT, changes = BUF_INIT;
+    for (uint8_t i = 0; i < mib; i++)
+        edge_put(&frames, EDGE_BACKEND, (struct bytes){&i, 1},
+                 (struct bytes){value, sizeof(value)});
+    edge_mirror_mark(mirror, object);
+    bool fits = edge_mirror_admit(mirror, object, &frames);
+    edge_mirror_set(mirror, object, &frames, &changes);
+    ck_assert(fits || changes.size_bytes == 0);
+    buf_fini(&changes);
+    return fits;
+}
+
+START_TEST(each_namespace_has_a_budget_in_the_mirror)
+{
+    struct edge_mirror *mirror = edge_mirror_new();
+    ck_assert(set_large(mirror, "s/a/one", 15));
+    ck_assert(!set_large(mirror, "s/a/two", 2));
+    ck_assert(set_large(mirror, "s/b/one", 2));
+    ck_assert_ptr_null(edge_mirror_marked(mirror));
+    ck_assert(set_large(mirror, "s/a/one", 0));
+    ck_assert_str_eq(edge_mirror_marked(mirror), "s/a/two");
+    ck_assert(set_large(mirror, "s/a/two", 2));
+    edge_mirror_free(mirror);
+}
+END_TEST
+
 /* Expects the last reverse name in `frames` to have these records, as `describe` writes them. */
 static void expect_pointer(struct buf *frames, const char *expected)
 {
@@ -353,6 +383,7 @@ int main(void)
     tcase_add_test(cases, names_each_server_once);
     tcase_add_test(cases, pods_with_one_hostname_share_its_entry);
     tcase_add_test(cases, mirror_tells_changes_and_repeats_all);
+    tcase_add_test(cases, each_namespace_has_a_budget_in_the_mirror);
     tcase_add_test(cases, services_share_the_reverse_name_of_a_pod);
     tcase_add_test(cases, judges_the_last_requests);
     suite_add_tcase(suite, cases);

@@ -32,19 +32,22 @@ static struct spec_ingress decode(const char *annotations)
     return ingress;
 }
 
-START_TEST(each_host_has_the_default_backend_and_its_own_redirect)
+START_TEST(each_host_has_the_default_backend_and_is_listed_once)
 {
-    struct spec_ingress ingress = decode(NGINX "ssl-redirect: 'true'");
+    struct spec_ingress ingress = decode("");
     struct buf text = BUF_INIT;
     for (size_t i = 0; i < ingress.routes_count; i++) {
         const struct spec_ingress_route *route = &ingress.routes[i];
-        buf_printf(&text, "%s%s -> %s%s\n", route->host, route->path, route->service,
-                   route->redirects ? " by https" : "");
+        buf_printf(&text, "%s%s -> %s\n", route->host, route->path, route->service);
     }
-    ck_assert_str_eq(buf_text(&text), "a.safe.example/x -> x by https\n"
-                                      "a.safe.example -> rest by https\n"
+    for (size_t i = 0; i < ingress.hosts_count; i++)
+        buf_printf(&text, "[%s%s]", ingress.hosts[i].name,
+                   ingress.hosts[i].is_fallback ? "fallback" : "");
+    ck_assert_str_eq(buf_text(&text), "a.safe.example/x -> x\n"
+                                      "a.safe.example -> rest\n"
                                       "plain.example/ -> rest\n"
-                                      " -> rest by https\n");
+                                      " -> rest\n"
+                                      "[a.safe.example][plain.example][fallback]");
     buf_fini(&text);
     spec_ingress_fini(&ingress);
 }
@@ -68,13 +71,70 @@ START_TEST(the_longer_timeout_counts)
 }
 END_TEST
 
+static const struct {
+    const char *annotations;
+    enum spec_ingress_redirect redirect;
+} redirects[] = {
+    {"", SPEC_INGRESS_REDIRECT_TLS_HOSTS},
+    {NGINX "force-ssl-redirect: 'false'", SPEC_INGRESS_REDIRECT_TLS_HOSTS},
+    {NGINX "ssl-redirect: 'false'", SPEC_INGRESS_REDIRECT_NONE},
+    {NGINX "ssl-redirect: 'false', " NGINX "force-ssl-redirect: 'true'", SPEC_INGRESS_REDIRECT_ALL},
+};
+
+START_TEST(tls_hosts_redirect_by_default)
+{
+    struct spec_ingress ingress = decode(redirects[_i].annotations);
+    ck_assert_int_eq(ingress.redirect, redirects[_i].redirect);
+    ck_assert(ingress.certificates[0].requires_tls);
+    spec_ingress_fini(&ingress);
+}
+END_TEST
+
+static const struct {
+    const char *annotation;
+    bool protects;
+} foreign[] = {
+    {"traefik.ingress.kubernetes.io/router.middlewares: a", true},
+    {"traefik.ingress.kubernetes.io/router.tls.options: a", true},
+    {"ingress.kubernetes.io/auth-type: basic", true},
+    {"haproxy.org/allow-list: 10.0.0.0/8", true},
+    {"haproxy-ingress.github.io/oauth: oauth2_proxy", true},
+    {"haproxy.router.openshift.io/ip_whitelist: 10.0.0.1", true},
+    {"konghq.com/plugins: a", true},
+    {"alb.ingress.kubernetes.io/inbound-cidrs: 10.0.0.0/8", true},
+    {"alb.ingress.kubernetes.io/scheme: internal", true},
+    {"nginx.org/basic-auth-secret: a", true},
+    {"nginx.com/jwt-key: a", true},
+    {"k8s.apisix.apache.org/allowlist-source-range: 10.0.0.0/8", true},
+    {"ingress.pomerium.io/policy: a", true},
+    {"zalando.org/skipper-filter: a", true},
+    {"alb.ingress.kubernetes.io/auth-type: none", false},
+    {"alb.ingress.kubernetes.io/scheme: internet-facing", false},
+    {"traefik.ingress.kubernetes.io/router.entrypoints: websecure", false},
+    {"nginx.org/author: a", false},
+    {"notnginx.org/basic-auth-secret: a", false}, /* an unknown controller gets a warning */
+};
+
+START_TEST(recognizes_the_protection_of_other_controllers)
+{
+    struct spec_ingress ingress = decode(foreign[_i].annotation);
+    ck_assert_msg((ingress.unenforced[0] != '\0') == foreign[_i].protects, "%s",
+                  foreign[_i].annotation);
+    spec_ingress_fini(&ingress);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("spec: ingress");
     TCase *tcase = tcase_create("ingress");
-    tcase_add_test(tcase, each_host_has_the_default_backend_and_its_own_redirect);
+    tcase_add_test(tcase, each_host_has_the_default_backend_and_is_listed_once);
     tcase_add_loop_test(tcase, the_longer_timeout_counts, 0,
                         sizeof(timeouts) / sizeof(timeouts[0]));
+    tcase_add_loop_test(tcase, tls_hosts_redirect_by_default, 0,
+                        sizeof(redirects) / sizeof(redirects[0]));
+    tcase_add_loop_test(tcase, recognizes_the_protection_of_other_controllers, 0,
+                        sizeof(foreign) / sizeof(foreign[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

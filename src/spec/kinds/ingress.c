@@ -4,16 +4,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../foreign_annotations.h"
 #include "../names.h"
 #include "base/jsontext.h"
 #include "common.h"
 
 /* ---- annotations of ingress-nginx, which manifests in the wild have */
 
-static bool is_any(const char *text)
+/* It becomes a part of the request line. */
+static bool is_path_text(const char *text)
 {
-    (void)text;
-    return true;
+    size_t length = 0;
+    while ((unsigned char)text[length] > ' ' && text[length] != 0x7f)
+        length++;
+    return text[length] == '\0' && length <= SPEC_INGRESS_PATH_BYTES_MAX;
 }
 
 static bool is_flag(const char *text)
@@ -67,7 +71,7 @@ static const struct {
     bool (*fits)(const char *value);
     const char *reason; /* that the value does not fit; without `fits`: why it is not offered */
 } annotations[] = {
-    {"rewrite-target", is_any, NULL},
+    {"rewrite-target", is_path_text, "must be a path of at most 4096 bytes, without spaces"},
     {"use-regex", FLAG},
     {"ssl-redirect", FLAG},
     {"force-ssl-redirect", FLAG},
@@ -173,6 +177,7 @@ static void check_annotations(struct spec_checker *checker, const json_t *object
                              SPEC_PATH_MAP_KEY(at, key));
     }
     check_canary(checker, pairs, at);
+    spec_check_foreign_annotations(checker, object, true, path);
 }
 
 /* ---- checks between fields */
@@ -206,7 +211,7 @@ static void check_path(struct spec_checker *checker, json_t *object, const struc
     if (text == NULL)
         return;
     if (text[0] != '/' || strstr(text, "//") != NULL || strstr(text, "/./") != NULL ||
-        strstr(text, "/../") != NULL || strpbrk(text, " \t?#") != NULL)
+        strstr(text, "/../") != NULL || strpbrk(text, "?#") != NULL || !is_path_text(text))
         spec_check_report(checker, at, SPEC_REASON_INVALID,
                           "'%.*s' must be a plain path that begins with '/'", SPEC_SHOWN_CHARS_MAX,
                           text);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../foreign_annotations.h"
 #include "../names.h"
 #include "base/address.h"
 #include "common.h"
@@ -143,6 +144,11 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
     check_families(checker, object, path);
     check_address(checker, object, path);
     check_ports(checker, object, path);
+}
+
+static void check(struct spec_checker *checker, json_t *object, const struct spec_path *path)
+{
+    spec_check_foreign_annotations(checker, object, false, path);
 }
 
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
@@ -296,7 +302,7 @@ static const struct spec_schema_field fields[] = {
     SPEC_FIELD_STATUS(3),
 };
 
-static const struct spec_schema_object schema = {"Service", fields, SPEC_COUNT(fields), NULL};
+static const struct spec_schema_object schema = {"Service", fields, SPEC_COUNT(fields), check};
 
 /* ---- columns */
 

@@ -31,20 +31,27 @@ enum edge_kind {
      * u8 the pods speak HTTP/2, u64 the largest body, u64 milliseconds of silence, text owner, u32
      * the total of the weight (0: this is no canary), u32 weight, u8 mirrors, the texts header, its
      * value and cookie (proxy/canary.h); then for each route the texts host and path, u8 exact, u8
-     * redirects to https, the texts backend and replacement ("": none), u8 replaces all of the path
+     * enum edge_redirect, the texts backend and replacement ("": none), u8 replaces all of the path
      * (proxy/routes.h). */
     EDGE_ROUTES,
-    /* Key: any text. Value: u64 order, texts chain and key (PEM), then the host names that it is
-     * for. Of two for one host, the lower order counts. */
+    /* Key: any text. Value: u64 order, texts owner, chain and key (PEM), then the host names that
+     * it is for. It serves only hosts of the same owner. Of two for one host, the lower order
+     * counts. An empty chain says only that these are TLS hosts. */
     EDGE_CERTIFICATE,
     /* From the process to the agent: requests since it began. Key: "ROUTES HOST PATH BACKEND".
      * Value: u64 each: by the first digit of the answer's code (0: no answer), by duration, all
-     * their milliseconds. */
+     * their milliseconds. Empty: the route is gone. */
     EDGE_COUNTS,
     /* Key: empty. Value: the node's /etc/resolv.conf, which the process cannot read itself. */
     EDGE_RESOLVER,
+    /* Key: empty. Value: a struct cidr for each range of proxies whose X-Forwarded-Proto counts. */
+    EDGE_TRUSTED_PROXIES,
     EDGE_KINDS_COUNT,
 };
+
+/* Which requests without TLS a route redirects to HTTPS. */
+enum edge_redirect { EDGE_REDIRECT_NONE, EDGE_REDIRECT_ALL, EDGE_REDIRECT_TLS_HOSTS };
+
 #define EDGE_CODES_COUNT   6
 #define EDGE_BUCKETS_COUNT 11 /* one more has those that took longer */
 extern const uint32_t edge_buckets_ms[EDGE_BUCKETS_COUNT];

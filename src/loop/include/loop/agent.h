@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/cidr.h"
 #include "base/error.h"
 #include "shoal/brain.h"
 
@@ -15,6 +16,7 @@
 #define AGENT_HTTP_PORT_DEFAULT       80
 #define AGENT_HTTPS_PORT_DEFAULT      443
 #define AGENT_JOIN_MAX                BRAIN_SEEDS_MAX
+#define AGENT_TRUSTED_PROXIES_MAX     64
 #define AGENT_LABELS_MAX              48
 
 struct agent_label {
@@ -37,6 +39,8 @@ struct agent_options {
     const char *registries_file;    /* mirrors, passwords, CAs [AGENT_REGISTRIES_FILE_DEFAULT] */
     uint16_t api_port;              /* for Kubernetes clients; 0: none */
     uint16_t http_port, https_port; /* of Ingresses; 0: none */
+    struct cidr trusted_proxies[AGENT_TRUSTED_PROXIES_MAX]; /* their X-Forwarded-Proto counts */
+    size_t trusted_proxies_count;
     const char *zone;
     const char *capacity; /* "cpu=4,memory=8Gi,pods=110" [what the machine has] */
     bool encrypts;        /* pods reach those of other machines by WireGuard or not at all */

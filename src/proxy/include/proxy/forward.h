@@ -21,6 +21,9 @@ void http_forward_request(const struct http_head *head, const struct http_client
 void http_forward_response(const struct http_head *head, bool closes, struct buf *out);
 /* A response of our own, with a line of text. */
 void http_answer(unsigned status, const char *text, bool closes, bool with_body, struct buf *out);
+/* Returns true if the nearest proxy, which writes the last value of X-Forwarded-Proto, says that
+ * its client used TLS. Anybody can write the field, so ask only for a trusted peer. */
+bool http_forwarded_as_https(const struct http_head *head);
 /* To the same place by https. */
 void http_redirect(const struct http_head *head, bool closes, struct buf *out);
 

@@ -17,12 +17,27 @@
 #define SPEC_INGRESS_CONTROLLER "shoal.dev/ingress"
 #define SPEC_INGRESS_RULES_MAX  256
 #define SPEC_INGRESS_PATHS_MAX  256
+/* Of a path or a rewrite target. nginx limits a whole request line to 8 KiB. */
+#define SPEC_INGRESS_PATH_BYTES_MAX 4096
+
+/* Which requests without TLS are redirected to HTTPS. */
+enum spec_ingress_redirect {
+    SPEC_INGRESS_REDIRECT_TLS_HOSTS, /* those for a host in spec.tls of the namespace's Ingresses */
+    SPEC_INGRESS_REDIRECT_NONE,
+    SPEC_INGRESS_REDIRECT_ALL,
+};
+
+/* A host that the routes name. */
+struct spec_ingress_host {
+    const char *name; /* as in a route */
+    /* It is "" and comes only from the default backend of an Ingress that names other hosts. */
+    bool is_fallback;
+};
 
 struct spec_ingress_route {
     const char *host; /* "*.example.com" for any one label; "" for every host */
     const char *path; /* begins with "/"; "": the default backend, for what no other route takes */
     bool exact;       /* else also what is below it */
-    bool redirects;   /* http to https */
     const char *service, *port;
     /* Stands in the place of the path, or of all of it; "" : the path stays. */
     const char *replacement;
@@ -32,7 +47,8 @@ struct spec_ingress_route {
 struct spec_ingress_certificate {
     const char *secret; /* "" : none */
     const char *const *hosts;
-    size_t hosts_count;
+    size_t hosts_count; /* 0: those of the routes */
+    bool requires_tls;  /* it has a Secret, or ssl-redirect is "true" */
 };
 
 /* Which requests go to the Services of a canary instead of those that another Ingress names for the
@@ -51,6 +67,11 @@ struct spec_ingress {
     const char *class_name; /* "" : none */
     struct spec_ingress_route *routes;
     size_t routes_count;
+    struct spec_ingress_host *hosts; /* each once */
+    size_t hosts_count;
+    enum spec_ingress_redirect redirect;
+    /* An annotation by which another controller would restrict access; "": none. */
+    const char *unenforced;
     struct spec_ingress_certificate *certificates;
     size_t certificates_count;
     bool pods_speak_h2;      /* as gRPC servers do */

@@ -1,0 +1,130 @@
+#include "exposure.h"
+
+#include <string.h>
+
+#include "api/ingress.h"
+#include "service/ingress.h"
+#include "spec/workload.h"
+
+struct write_check {
+    struct api_connection *connection;
+    struct brain *brain;
+    const char *key, *namespace_name;
+    struct bytes body;
+    struct buf reason; /* empty: the write is allowed */
+};
+
+static bool is_ingress_port(const struct services *services, enum spec_protocol protocol,
+                            uint16_t port)
+{
+    const uint16_t *ports = services_ingress_ports(services);
+    return protocol == SPEC_PROTOCOL_TCP && port != 0 && (port == ports[0] || port == ports[1]);
+}
+
+static void check_ingress(struct write_check *check)
+{
+    struct spec_ingress ingress;
+    struct error error = ERROR_INIT;
+    if (spec_ingress_decode(check->body, &ingress, &error) < 0)
+        return; /* it is not served, and its status says why */
+    if (ingress_is_served(check->brain, ingress.class_name))
+        (void)services_ingress_allows(brain_services(check->brain), check->key, &ingress,
+                                      check->body.size_bytes, &check->reason);
+    spec_ingress_fini(&ingress);
+}
+
+/* ---- LoadBalancer Services */
+
+static bool wants_port(const struct service *service, const struct spec_service_port *port)
+{
+    if (service == NULL || service->spec->type != SPEC_SERVICE_LOAD_BALANCER)
+        return false;
+    for (size_t i = 0; i < service->spec->ports_count; i++)
+        if (service->spec->ports[i].port == port->port &&
+            service->spec->ports[i].protocol == port->protocol)
+            return true;
+    return false;
+}
+
+/* The oldest Service gets a port of the nodes. So an edit of an existing Service could take it from
+ * a younger holder, and a tenant's new Service would get 80 and 443 as soon as the Ingresses are
+ * recreated. */
+static void check_balancer_port(struct write_check *check, const struct service *stored,
+                                const struct spec_service_port *port)
+{
+    const struct services *services = brain_services(check->brain);
+    const struct service *holder = services_at_port(services, port->protocol, port->port);
+    if (wants_port(stored, port))
+        return;
+    if (holder != NULL && stored != NULL &&
+        strcmp(holder->namespace_name, check->namespace_name) != 0)
+        buf_printf(&check->reason,
+                   "port %u of the nodes belongs to Service %s/%s; use another port", port->port,
+                   holder->namespace_name, holder->name);
+    else if (is_ingress_port(services, port->protocol, port->port) &&
+             (stored != NULL || !access_is_owner(&check->connection->user)) &&
+             services_others_have_ingresses(services, check->namespace_name))
+        buf_printf(&check->reason,
+                   "port %u of the nodes serves the Ingresses of other namespaces; use an Ingress "
+                   "or another port",
+                   port->port);
+}
+
+static void check_service(struct write_check *check, const char *name)
+{
+    struct spec_service spec;
+    struct error ignored = ERROR_INIT;
+    if (spec_service_decode(check->body, &spec, &ignored) < 0)
+        return;
+    const struct service *stored =
+        services_find(brain_services(check->brain), check->namespace_name, name);
+    for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++)
+        if (spec.type == SPEC_SERVICE_LOAD_BALANCER)
+            check_balancer_port(check, stored, &spec.ports[i]);
+    spec_service_fini(&spec);
+}
+
+/* ---- host ports */
+
+/* A pod that has the port before the proxy does would get every Ingress's requests to its node. */
+static void check_host_ports(struct write_check *check)
+{
+    struct spec_workload workload;
+    struct error ignored = ERROR_INIT;
+    if (access_is_owner(&check->connection->user) ||
+        spec_workload_decode(check->body, &workload, &ignored) < 0)
+        return;
+    for (size_t i = 0; i < workload.host_ports_count && check->reason.size_bytes == 0; i++) {
+        const struct spec_host_port *port = &workload.host_ports[i];
+        if (is_ingress_port(brain_services(check->brain), port->protocol, port->port))
+            buf_printf(&check->reason,
+                       "hostPort %u is for Ingresses, and only a cluster administrator can take "
+                       "it; use an Ingress or another port",
+                       port->port);
+    }
+    spec_workload_fini(&workload);
+}
+
+bool exposure_allows(struct api_connection *connection, const char *key,
+                     const struct spec_object *object)
+{
+    const struct api_host *host = &connection->api->host;
+    const struct spec_kind_info *info = spec_kind_info(object->key.kind);
+    struct write_check check = {.connection = connection,
+                                .brain = host->brain(host->context),
+                                .key = key,
+                                .namespace_name = object->key.namespace_name,
+                                .body = {(const uint8_t *)object->canonical, object->size_bytes}};
+    if (info == &spec_kind_ingress)
+        check_ingress(&check);
+    else if (info == &spec_kind_service)
+        check_service(&check, object->key.name);
+    else if (info->pod_keys != NULL)
+        check_host_ports(&check);
+    bool allowed = check.reason.size_bytes == 0;
+    if (!allowed)
+        respond_failure(connection, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s",
+                        info->plural, object->key.name, buf_text(&check.reason));
+    buf_fini(&check.reason);
+    return allowed;
+}

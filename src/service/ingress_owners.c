@@ -1,0 +1,289 @@
+/* Decides who owns each host and what fits the budgets, and says why (service/ingress.h). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "services_internal.h"
+
+static int compare_ages(const struct ingress_record *a, const struct ingress_record *b)
+{
+    if (a->created_wall_ms != b->created_wall_ms)
+        return a->created_wall_ms < b->created_wall_ms ? -1 : 1;
+    return strcmp(a->key, b->key);
+}
+
+/* ---- hosts */
+
+static int compare_claims(const void *left, const void *right)
+{
+    const struct host_claim *a = left, *b = right;
+    int order = strcmp(a->host->name, b->host->name);
+    if (order == 0)
+        order = (int)a->host->is_fallback - (int)b->host->is_fallback;
+    return order != 0 ? order : compare_ages(a->record, b->record);
+}
+
+/* An Ingress beyond the budget keeps its hosts. Otherwise another namespace could take one and
+ * lose it again, to the older Ingress, as soon as that fits. */
+static void settle_hosts(struct ingress_table *table)
+{
+    size_t count = 0, capacity = 0;
+    for (size_t i = 0; i < table->records_count; i++) {
+        const struct ingress_record *record = table->records[i];
+        for (size_t j = 0; j < record->hosts_count && record->is_served; j++) {
+            MEM_GROW(table->owners, count, capacity);
+            table->owners[count++] = (struct host_claim){&record->hosts[j], record};
+        }
+    }
+    if (count > 0)
+        qsort(table->owners, count, sizeof(table->owners[0]), compare_claims);
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++)
+        if (kept == 0 ||
+            strcmp(table->owners[kept - 1].host->name, table->owners[i].host->name) != 0)
+            table->owners[kept++] = table->owners[i];
+    table->owners_count = kept;
+}
+
+static int compare_host(const void *host, const void *claim)
+{
+    return strcmp(host, ((const struct host_claim *)claim)->host->name);
+}
+
+static const struct host_claim *find_owner(const struct ingress_table *table, const char *host)
+{
+    if (table->owners_count == 0)
+        return NULL;
+    return bsearch(host, table->owners, table->owners_count, sizeof(table->owners[0]),
+                   compare_host);
+}
+
+static bool is_foreign(const struct host_claim *owner, const char *namespace_name)
+{
+    return owner != NULL && strcmp(owner->record->namespace_name, namespace_name) != 0;
+}
+
+const char *services_host_owner(const struct services *services, const char *host)
+{
+    const struct host_claim *owner = find_owner(&services->ingresses, host);
+    return owner != NULL ? owner->record->namespace_name : NULL;
+}
+
+/* ---- budgets */
+
+static struct ingress_usage add(struct ingress_usage a, struct ingress_usage b)
+{
+    return (struct ingress_usage){a.routes_count + b.routes_count,
+                                  a.certificates_count + b.certificates_count,
+                                  a.size_bytes + b.size_bytes};
+}
+
+static bool fits(struct ingress_usage usage, struct ingress_usage limit)
+{
+    return usage.routes_count <= limit.routes_count &&
+           usage.certificates_count <= limit.certificates_count &&
+           usage.size_bytes <= limit.size_bytes;
+}
+
+static const struct ingress_usage budget = {INGRESS_ROUTES_MAX, INGRESS_CERTIFICATES_MAX,
+                                            INGRESS_BYTES_MAX};
+
+static int compare_by_namespace(const void *left, const void *right)
+{
+    const struct ingress_record *const *a = left, *const *b = right;
+    int order = strcmp((*a)->namespace_name, (*b)->namespace_name);
+    return order != 0 ? order : compare_ages(*a, *b);
+}
+
+static void settle_budgets(struct ingress_table *table)
+{
+    struct ingress_record **served = MEM_NEW_ARRAY(struct ingress_record *, table->records_count);
+    struct ingress_usage used = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < table->records_count; i++) {
+        table->records[i]->is_admitted = false;
+        if (table->records[i]->is_served)
+            served[count++] = table->records[i];
+    }
+    qsort(served, count, sizeof(served[0]), compare_by_namespace);
+    for (size_t i = 0; i < count; i++) {
+        if (i > 0 && strcmp(served[i - 1]->namespace_name, served[i]->namespace_name) != 0)
+            used = (struct ingress_usage){0};
+        served[i]->is_admitted = fits(add(used, served[i]->usage), budget);
+        if (served[i]->is_admitted)
+            used = add(used, served[i]->usage);
+    }
+    mem_free(served);
+}
+
+bool services_ingress_is_admitted(const struct services *services, const char *key)
+{
+    const struct ingress_record *record = ingress_table_find(&services->ingresses, key);
+    return record != NULL && record->is_admitted;
+}
+
+/* ---- problems */
+
+static void put_foreign(const char *host, const struct host_claim *owner, struct buf *text)
+{
+    if (host[0] == '\0')
+        buf_append_text(text, "requests for hosts that no rule names belong");
+    else if (strcmp(host, owner->host->name) == 0)
+        buf_printf(text, "the host %s belongs", host);
+    else
+        buf_printf(text, "the host %s is covered by %s, which belongs", host, owner->host->name);
+    buf_printf(text, " to the namespace %s", owner->record->namespace_name);
+}
+
+static void put_budget(struct buf *text)
+{
+    buf_printf(
+        text,
+        "the Ingresses of a namespace can have %d routes, %d certificates and %zu MiB in total",
+        INGRESS_ROUTES_MAX, INGRESS_CERTIFICATES_MAX, INGRESS_BYTES_MAX >> 20);
+}
+
+static void each_problem(const struct ingress_table *table, const struct ingress_record *record,
+                         ingress_problem_visit *visit, void *context)
+{
+    struct buf text = BUF_INIT;
+    if (record == NULL || !record->is_served)
+        return;
+    if (!record->is_admitted) {
+        buf_append_text(&text, "it is not served: ");
+        put_budget(&text);
+        visit(context, "OverBudget", buf_text(&text));
+    }
+    for (size_t i = 0; i < record->hosts_count; i++) {
+        const struct spec_ingress_host *host = &record->hosts[i];
+        const struct host_claim *owner = find_owner(table, host->name);
+        if (!is_foreign(owner, record->namespace_name))
+            continue;
+        buf_clear(&text);
+        put_foreign(host->name, owner, &text);
+        buf_append_text(&text, host->is_fallback ? "; defaultBackend serves only the named hosts"
+                                                 : "; these routes are not served");
+        visit(context, "HostTaken", buf_text(&text));
+    }
+    if (record->unenforced[0] != '\0') {
+        buf_clear(&text);
+        buf_printf(&text, "the annotation %s is not enforced: every client is let in",
+                   record->unenforced);
+        visit(context, "NotEnforced", buf_text(&text));
+    }
+    buf_fini(&text);
+}
+
+void services_each_ingress_problem(const struct services *services, const char *key,
+                                   ingress_problem_visit *visit, void *context)
+{
+    each_problem(&services->ingresses, ingress_table_find(&services->ingresses, key), visit,
+                 context);
+}
+
+static void hash_problem(void *context, const char *reason, const char *message)
+{
+    uint64_t *hash = context;
+    (void)reason;
+    *hash = hash64(message, strlen(message), *hash);
+}
+
+void ingress_table_settle(struct ingress_table *table)
+{
+    uint64_t revision = table->revision + 1;
+    settle_hosts(table);
+    settle_budgets(table);
+    for (size_t i = 0; i < table->records_count; i++) {
+        struct ingress_record *record = table->records[i];
+        uint64_t hash = 0;
+        each_problem(table, record, hash_problem, &hash);
+        if (hash != record->problems_hash)
+            table->revision = record->revision = revision;
+        record->problems_hash = hash;
+    }
+}
+
+uint64_t services_each_changed_ingress(const struct services *services, uint64_t revision,
+                                       void (*visit)(void *context, const char *key), void *context)
+{
+    const struct ingress_table *table = &services->ingresses;
+    for (size_t i = 0; i < table->records_count && table->revision > revision; i++)
+        if (table->records[i]->revision > revision)
+            visit(context, table->records[i]->key);
+    return table->revision;
+}
+
+/* ---- writes */
+
+static bool has_host(const struct ingress_record *stored, const char *host)
+{
+    for (size_t i = 0; stored != NULL && i < stored->hosts_count; i++)
+        if (!stored->hosts[i].is_fallback && strcmp(stored->hosts[i].name, host) == 0)
+            return true;
+    return false;
+}
+
+/* Returns who gets the requests for the host now, apart from rules without a host. */
+static const struct host_claim *find_receiver(const struct ingress_table *table, const char *host)
+{
+    const struct host_claim *owner = find_owner(table, host);
+    const char *dot = strchr(host, '.');
+    if (owner != NULL || dot == NULL)
+        return owner != NULL && owner->host->is_fallback ? NULL : owner;
+    struct buf wildcard = BUF_INIT;
+    buf_printf(&wildcard, "*%s", dot);
+    owner = find_owner(table, buf_text(&wildcard));
+    buf_fini(&wildcard);
+    return owner;
+}
+
+static bool hosts_are_free(const struct ingress_table *table, const struct ingress_record *stored,
+                           const struct spec_ingress *ingress, struct buf *reason)
+{
+    for (size_t i = 0; i < ingress->hosts_count; i++) {
+        const struct spec_ingress_host *host = &ingress->hosts[i];
+        const struct host_claim *owner = find_receiver(table, host->name);
+        if (host->is_fallback || !is_foreign(owner, ingress->namespace_name) ||
+            has_host(stored, host->name))
+            continue;
+        put_foreign(host->name, owner, reason);
+        buf_printf(reason, "; %s, or create the Ingress in that namespace",
+                   host->name[0] != '\0' ? "use another host" : "give each rule a host");
+        return false;
+    }
+    return true;
+}
+
+bool services_ingress_allows(const struct services *services, const char *key,
+                             const struct spec_ingress *ingress, size_t size_bytes,
+                             struct buf *reason)
+{
+    const struct ingress_table *table = &services->ingresses;
+    const struct ingress_record *stored = ingress_table_find(table, key);
+    struct ingress_usage usage = ingress_usage_of(ingress, size_bytes), total = usage;
+    if (stored != NULL && !stored->is_served)
+        stored = NULL;
+    if (ingress->unenforced[0] != '\0' &&
+        (stored == NULL || strcmp(stored->unenforced, ingress->unenforced) != 0)) {
+        buf_printf(reason,
+                   "the annotation %s is for another ingress controller, and Shoal would let every "
+                   "client in; remove it, or install that controller with its IngressClass first",
+                   ingress->unenforced);
+        return false;
+    }
+    if (!hosts_are_free(table, stored, ingress, reason))
+        return false;
+    for (size_t i = 0; i < table->records_count; i++) {
+        const struct ingress_record *other = table->records[i];
+        if (other != stored && other->is_admitted &&
+            strcmp(other->namespace_name, ingress->namespace_name) == 0)
+            total = add(total, other->usage);
+    }
+    if (fits(total, budget) || (stored != NULL && fits(usage, stored->usage)))
+        return true;
+    put_budget(reason);
+    buf_printf(reason, "; this would make %zu routes, %zu certificates and %zu KiB",
+               total.routes_count, total.certificates_count, total.size_bytes >> 10);
+    return false;
+}
