@@ -30,24 +30,66 @@ static struct bytes namespace_body(struct api *api, const char *name)
                : (struct bytes){.data = NULL};
 }
 
-/* Returns what decides how the pods run: the template, or the spec of a Pod. */
 static const json_t *template_of(const struct spec_kind_info *info, const json_t *object)
 {
     for (const char *const *key = info->pod_keys; *key != NULL; key++)
         object = json_object_get(object, *key);
-    return info->pod_keys[0] != NULL ? object : json_object_get(object, "spec");
+    return object;
 }
 
-/* Compares contents. The template hash is not collision resistant, so it must not decide this. */
+/* Compares contents, since the template hash is not collision resistant. The metadata of a Pod may
+ * change while it runs, so it never counts. */
 static bool same_template(const struct spec_kind_info *info, struct bytes before,
-                          struct bytes after)
+                          struct bytes after, bool with_metadata)
 {
-    json_t *old = json_loadb((const char *)before.data, before.size_bytes, 0, NULL);
-    json_t *next = json_loadb((const char *)after.data, after.size_bytes, 0, NULL);
-    bool same = json_equal(template_of(info, old), template_of(info, next)) != 0;
-    json_decref(old);
-    json_decref(next);
+    json_t *old_object = json_loadb((const char *)before.data, before.size_bytes, 0, NULL);
+    json_t *next_object = json_loadb((const char *)after.data, after.size_bytes, 0, NULL);
+    const json_t *old = template_of(info, old_object), *next = template_of(info, next_object);
+    bool same = with_metadata && info->pod_keys[0] != NULL
+                    ? json_equal(old, next)
+                    : json_equal(json_object_get(old, "spec"), json_object_get(next, "spec"));
+    json_decref(old_object);
+    json_decref(next_object);
     return same;
+}
+
+struct hash_search {
+    struct brain *brain;
+    uint64_t template_hash;
+    struct bytes body; /* that a pod with this hash runs */
+};
+
+static bool find_hash(void *context, const struct wire_claim *claim)
+{
+    struct hash_search *search = context;
+    if (claim->template_hash == search->template_hash)
+        search->body = brain_claim_body(search->brain, claim);
+    return search->body.size_bytes == 0;
+}
+
+/* Nodes find a running pod's spec by its template hash. A harmless template with the hash of a
+ * privileged one would make the privileged pod look harmless to the checks of exec. False:
+ * answered. */
+static bool hash_is_unique(struct api_connection *connection, const struct spec_kind_info *info,
+                           const char *key, struct bytes after)
+{
+    struct hash_search search = {.brain =
+                                     connection->api->host.brain(connection->api->host.context)};
+    struct brain_object stored;
+    struct spec_workload next;
+    struct error ignored = ERROR_INIT;
+    if (!brain_object(search.brain, key, &stored) ||
+        spec_workload_decode(after, &next, &ignored) < 0)
+        return true;
+    search.template_hash = next.template_hash;
+    spec_workload_fini(&next);
+    brain_each_claim_of(search.brain, stored.uid, find_hash, &search);
+    if (search.body.size_bytes == 0 || same_template(info, search.body, after, false))
+        return true;
+    respond_failure(connection, 409, "Conflict", NULL,
+                    "the pod template has the same hash as a different one that is running: add or "
+                    "change an annotation of the template");
+    return false;
 }
 
 /* A change that leaves the pods as they are, and makes no more of them, is nobody's business:
@@ -61,7 +103,7 @@ static bool makes_no_pods(const struct spec_kind_info *info, struct bytes before
         return false;
     bool none = spec_workload_decode(after, &next, &ignored) == 0;
     if (none) {
-        none = same_template(info, before, after) && next.replicas <= old.replicas &&
+        none = same_template(info, before, after, true) && next.replicas <= old.replicas &&
                next.first_ordinal == old.first_ordinal &&
                next.run.parallelism <= old.run.parallelism;
         spec_workload_fini(&next);
@@ -175,7 +217,8 @@ bool admission_allows(struct api_connection *connection, const char *key,
         return jobs_are_allowed(connection, object);
     if (info->pod_keys == NULL)
         return true;
-    if (!escalation_allows_pods(connection, &object->key, after))
+    if (!escalation_allows_pods(connection, &object->key, after) ||
+        !hash_is_unique(connection, info, key, after))
         return false;
     const struct bytes namespace = namespace_body(api, object->key.namespace_name);
     const struct spec_pod_security enforced = spec_pod_security_of(namespace, "enforce");

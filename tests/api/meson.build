@@ -12,5 +12,6 @@ test('api/journal',
 foreach name : ['escalation', 'matrix', 'relay']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
+      link_args: name == 'escalation' ? ['-Wl,--wrap=hash64'] : [],
       include_directories: include_directories('../../src/api'), c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach

@@ -163,6 +163,33 @@ START_TEST(a_tenant_does_not_pin_an_image_by_hand)
 }
 END_TEST
 
+/* ---- templates with the same hash */
+
+/* The linker routes hash64() here, so that all pod specs with this image collide. */
+uint64_t __real_hash64(const void *data, size_t size_bytes, uint64_t seed);
+uint64_t __wrap_hash64(const void *data, size_t size_bytes, uint64_t seed);
+uint64_t __wrap_hash64(const void *data, size_t size_bytes, uint64_t seed)
+{
+    bool collides = size_bytes > 0 && *(const char *)data == '{' &&
+                    memmem(data, size_bytes, "collision", strlen("collision")) != NULL;
+    return collides ? 42 : __real_hash64(data, size_bytes, seed);
+}
+
+#define COLLIDING(spec)                                                                            \
+    "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"       \
+    "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{" spec                        \
+    "\"containers\":[{\"name\":\"main\",\"image\":\"collision\"}]}}}}"
+
+START_TEST(an_equal_hash_does_not_make_templates_equal)
+{
+    again("POST", DEPLOYMENTS, COLLIDING("\"hostPID\":true,"), 201);
+    rig_turn(&rig, 2000);
+    ck_assert_int_eq(as(tenant, "PUT", DEPLOYMENTS "/d", COLLIDING("\"hostPID\":true,")), 200);
+    ck_assert_int_eq(as(tenant, "PUT", DEPLOYMENTS "/d", COLLIDING("\"hostIPC\":true,")), 403);
+    ck_assert_int_eq(as(tenant, "PUT", DEPLOYMENTS "/d", COLLIDING("")), 409);
+}
+END_TEST
+
 /* ---- rules that seem narrower than they were */
 
 static void become(const char *rules)
@@ -286,6 +313,7 @@ int main(void)
     tcase_add_test(tcase, a_tenant_does_not_enter_a_pod_that_is_root_on_its_node);
     tcase_add_test(tcase, a_tenant_does_not_take_the_name_of_the_default_access);
     tcase_add_test(tcase, a_tenant_does_not_pin_an_image_by_hand);
+    tcase_add_test(tcase, an_equal_hash_does_not_make_templates_equal);
     tcase_add_test(tcase, binding_a_role_takes_the_verb_bind_on_that_role);
     tcase_add_test(tcase, writing_a_role_takes_the_verb_escalate);
     tcase_add_test(tcase, patch_does_not_create_and_status_shows_no_secret);
