@@ -5,12 +5,14 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <netlink/netlink.h>
+
+#include "../../src/podnet/nft_internal.h"
 
 static int here(void)
 {
@@ -52,10 +54,24 @@ struct podnet *place_network(const char *cidr)
     return podnet;
 }
 
+/* Without the nft program, which the virtual machine does not have. */
 void place_unguard(void)
 {
-    ck_assert_int_eq(
-        system("nft 'flush chain ip shoal0 guard-input; flush chain ip shoal0 guard-forward'"), 0);
+    static const char *const chains[] = {"guard-input", "guard-forward"};
+    struct nl_sock *socket = nl_socket_alloc();
+    struct error error = ERROR_INIT;
+    struct nft nft;
+    ck_assert_int_eq(nl_connect(socket, NETLINK_NETFILTER), 0);
+    nft_init(&nft, PODNET_NAME_DEFAULT);
+    for (size_t i = 0; i < 2; i++) {
+        nft_begin(&nft, NFT_MSG_DELRULE, 0);
+        nft_put_text(nft.message, NFTA_RULE_TABLE, nft.table);
+        nft_put_text(nft.message, NFTA_RULE_CHAIN, chains[i]);
+        nft_end(&nft);
+    }
+    ck_assert_msg(nft_commit(&nft, socket, &error) == 0, "%s", error.message);
+    nft_fini(&nft);
+    nl_socket_free(socket);
 }
 
 void place_attach(struct podnet *podnet, int place, unsigned number,
