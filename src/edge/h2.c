@@ -421,6 +421,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     stream_note_traffic(sizeof(*request) + STREAM_BYTES);
     request->h2 = h2;
     request->id = frame->hd.stream_id;
+    request->moved_ms = now_ms(h2); /* the rest of the head may come in later packets */
     LIST_INSERT_HEAD(&h2->requests, request, entry);
     (void)nghttp2_session_set_stream_user_data(session, request->id, request);
     return 0;

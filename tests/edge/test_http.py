@@ -562,6 +562,14 @@ class Http(unittest.TestCase):
         pod.shutdown()
         pod.server_close()
 
+    def test_a_head_of_http2_may_come_in_parts(self):
+        self.feed_web()
+        with socket.create_connection(("127.0.0.1", self.edge.http), 10) as client:
+            client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0) + frame2(1, 1, 1, b"\x82\x86\x84"))
+            time.sleep(1.2)  # longer than between two sweeps
+            client.sendall(frame2(9, 4, 1, b"\x41\x01a") + frame2(7, 0, 0, bytes(8)))
+            self.assertIn(b" / 0 127.0.0.1", client.makefile("rb").read())
+
     def test_http2_is_limited(self):
         """A head that is small on the wire and large when it is decoded, and requests that are taken back at once."""
         self.feed_web()
