@@ -149,7 +149,7 @@ static const char *find_libraries(const char *root, const char *version, bool *r
         "/home/kubernetes/bin/nvidia/lib64", /* Container-Optimized OS */
         "/var/lib/nvidia/lib64",             /* the same, elsewhere */
         "/usr/local/nvidia/lib64",           /* Flatcar and others with a driver container */
-        "/run/nvidia/driver" ARCHITECTURE_LIBRARIES,
+        ("/run/nvidia/driver" ARCHITECTURE_LIBRARIES),
     };
     const char *found = NULL;
     char path[DEVICE_PATH_BYTES_MAX];

@@ -30,13 +30,13 @@ struct request_queue {
 struct dispatch {
     struct http *http;
     int control_fd;
-    struct target target; /* only its limits are used; the agent enforces its own */
     struct anon_pool pool;
     size_t connections_count;
     struct request_queue authenticated, pooled; /* waiting for a channel */
     size_t asks_count;                          /* unanswered */
     size_t unverified_count;                    /* from `pooled`, now at the agent */
     bool pooled_is_next;
+    struct target target; /* only its limits are used; the agent enforces its own */
 };
 
 struct dispatch *dispatch_new(struct http *http, int control_fd)
