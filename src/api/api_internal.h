@@ -284,8 +284,8 @@ struct preconditions {
 };
 /* The one document of the body, JSON or YAML; new reference. */
 json_t *body_document(struct api_connection *connection);
-/* Parses the body as JSON within the limits of spec/bounds.h. Returns a new reference, or NULL with
- * `error`; it does not respond. */
+/* Parses the body, JSON or protobuf, within the limits of spec/bounds.h. Returns a new reference,
+ * or NULL with `error`; it does not respond. */
 json_t *body_json(const struct api_connection *connection, struct error *error);
 /* Adds what clients leave out since the URL says it (client-go sends neither kind nor apiVersion),
  * and a name for a generateName. */

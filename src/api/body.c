@@ -86,9 +86,11 @@ void respond_warnings(struct api_connection *connection, const struct spec_issue
 
 json_t *body_json(const struct api_connection *connection, struct error *error)
 {
-    const struct buf *body = &connection->request.body;
-    return spec_parse_bounded((struct bytes){body->data, body->size_bytes}, SPEC_REQUEST_VALUES_MAX,
-                              error);
+    const struct bytes body = {connection->request.body.data, connection->request.body.size_bytes};
+    json_t *json = NULL;
+    if (!spec_is_protobuf(body))
+        return spec_parse_bounded(body, SPEC_REQUEST_VALUES_MAX, error);
+    return spec_protobuf_read(body, &json, error) == 0 ? json : NULL;
 }
 
 json_t *body_document(struct api_connection *connection)

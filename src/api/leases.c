@@ -236,8 +236,8 @@ static void write_lease(struct asked *asked, const char *namespace_name, bool cr
 {
     struct api_connection *connection = asked->connection;
     json_t *lease = body_json(connection, &ERROR_INIT);
-    const char *wrong =
-        !json_is_object(lease) ? "the body is not a JSON object" : parse_lease(lease, asked);
+    const char *wrong = !json_is_object(lease) ? "the body is not an object in JSON or protobuf"
+                                               : parse_lease(lease, asked);
     if (wrong == NULL && creates && asked->holder[0] == '\0')
         wrong = "spec.holderIdentity: a lease is made by who takes it";
     if (wrong == NULL && !asked->has_version && asked->holder[0] == '\0')

@@ -65,6 +65,25 @@ START_TEST(a_lease_is_made_read_renewed_and_released)
 }
 END_TEST
 
+/* client-go's leader election sends protobuf. */
+START_TEST(a_lease_can_be_created_in_protobuf)
+{
+    static const char request[] =
+        "POST " LEASES " HTTP/1.1\r\nContent-Type: application/vnd.kubernetes.protobuf\r\n"
+        "Content-Length: 52\r\n\r\n"
+        "k8s\0\x0a\x1f\x0a\x16"
+        "coordination.k8s.io/v1\x12\x05Lease\x12\x0d\x0a\x03\x0a\x01x\x12\x06\x0a\x02me\x10\x0f";
+    struct rig_connection connection;
+    rig_connect(&rig, &connection);
+    rig_put(&connection, request, sizeof(request) - 1);
+    rig_turn(&rig, 10);
+    take_answer(&connection, &answer);
+    rig_hang_up(&connection);
+    ck_assert_int_eq(answer.status, 201);
+    ck_assert_str_eq(at(&answer, "spec.holderIdentity"), "me");
+}
+END_TEST
+
 START_TEST(nobody_takes_what_is_held)
 {
     char first[32];
@@ -156,6 +175,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, a_lease_is_made_read_renewed_and_released);
+    tcase_add_test(tcase, a_lease_can_be_created_in_protobuf);
     tcase_add_test(tcase, nobody_takes_what_is_held);
     tcase_add_test(tcase, lists_say_who_votes);
     tcase_add_loop_test(tcase, what_makes_no_sense_is_refused, 0,
