@@ -8,18 +8,21 @@
 #include "json.h"
 #include "protobuf_schema.h"
 #include "protobuf_wire.h"
+#include "spec/bounds.h"
 #include "spec/document.h"
 #include "spec/when.h"
 
 #define CANNOT_READ "the protobuf body cannot be read: "
 #define SECONDS_MAX INT64_C(253402300799) /* 9999-12-31T23:59:59Z, the end of RFC 3339 */
+/* Values on the wire. Go sends about one zero that JSON omits for each value that is set. */
+#define READ_VALUES_MAX ((size_t)2 * SPEC_REQUEST_VALUES_MAX)
 
 static const uint8_t magic[] = {'k', '8', 's', 0};
 
 struct reading {
     struct error *error;
     uint32_t depth;
-    size_t values_count; /* includes zero values that JSON omits: they take time to read */
+    size_t values_count;
 };
 
 static int fail(const struct reading *reading, const char *problem)
@@ -30,9 +33,7 @@ static int fail(const struct reading *reading, const char *problem)
 static int count_values(struct reading *reading, size_t count)
 {
     reading->values_count += count;
-    return reading->values_count > SPEC_LIMITS_DEFAULT.nodes_max
-               ? fail(reading, "it has too many values")
-               : 0;
+    return reading->values_count > READ_VALUES_MAX ? fail(reading, "it has too many values") : 0;
 }
 
 /* ---- Values. Each function returns a new reference, or NULL if the input is invalid. */
@@ -90,43 +91,27 @@ static json_t *time_value(struct bytes message, bool microseconds)
     return json_sprintf("%.*s.%06" PRIu64 "Z", (int)strlen(text) - 1, text, parts[1].value / 1000);
 }
 
-/* The parser has limited the depth of `json`. */
-static size_t json_values_count(json_t *json)
-{
-    size_t count = 1;
-    for (size_t i = 0; i < json_array_size(json); i++)
-        count += json_values_count(json_array_get(json, i));
-    for (void *at = json_object_iter(json); at != NULL; at = json_object_iter_next(json, at))
-        count += json_values_count(json_object_iter_value(at));
-    return count;
-}
-
-/* 1: a JSON document. */
+/* 1: a JSON value. */
 static json_t *raw_json_value(struct reading *reading, struct bytes message)
 {
     struct protobuf_record raw;
-    struct spec_documents documents;
-    struct spec_limits limits = SPEC_LIMITS_DEFAULT;
-    struct error error = ERROR_INIT;
     if (!spec_protobuf_split(message, "b", &raw))
         return NULL;
     if (raw.bytes.size_bytes == 0)
         return json_null();
-    limits.depth_max -= reading->depth;
-    if (spec_documents_parse(raw.bytes.data, raw.bytes.size_bytes, &limits, &documents, &error) < 0)
-        return NULL;
-    bool single = documents.count == 1 && documents.items[0].list_item == 0;
-    json_t *json = single ? json_incref(documents.items[0].json) : NULL;
-    spec_documents_fini(&documents);
-    reading->values_count += json_values_count(json);
-    return json;
+    json_t *json = spec_parse_bounded(raw.bytes, SPEC_REQUEST_VALUES_MAX, &ERROR_INIT);
+    if (json == NULL || spec_measure(json, reading->depth, READ_VALUES_MAX, &reading->values_count,
+                                     &ERROR_INIT) == 0)
+        return json;
+    json_decref(json);
+    return NULL;
 }
 
 /* 1: a string, repeated. */
 static json_t *strings_value(struct reading *reading, struct bytes message)
 {
     json_t *list = spec_json_made(json_array());
-    while (message.size_bytes > 0 && reading->values_count++ < SPEC_LIMITS_DEFAULT.nodes_max) {
+    while (message.size_bytes > 0 && reading->values_count++ < READ_VALUES_MAX) {
         struct protobuf_record item;
         if (!spec_protobuf_take_record(&message, &item) || item.number != 1 ||
             item.type != PROTOBUF_WIRE_BYTES ||
@@ -322,7 +307,7 @@ static int read_message(struct reading *reading, uint16_t message_index, struct 
                         json_t *object)
 {
     int result = 0;
-    if (reading->depth == SPEC_LIMITS_DEFAULT.depth_max)
+    if (reading->depth == SPEC_DEPTH_MAX)
         return fail(reading, "it is nested too deeply");
     reading->depth++;
     while (input.size_bytes > 0 && result == 0) {
@@ -382,6 +367,8 @@ int spec_protobuf_read(struct bytes body, json_t **ret_document, struct error *e
         result = fail(&reading, "its apiVersion or kind is not UTF-8");
     else
         result = read_kind(&reading, envelope[ENVELOPE_RAW].bytes, document);
+    if (result == 0)
+        result = spec_measure(document, 0, SPEC_REQUEST_VALUES_MAX, &(size_t){0}, error);
     if (result == 0)
         *ret_document = json_incref(document);
     json_decref(document);

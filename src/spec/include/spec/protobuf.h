@@ -1,7 +1,7 @@
 /*
  * Decodes the protobuf form of Kubernetes objects, which clients written in Go send: "k8s\0", then
  * an envelope with the type and the object. The type of every field comes from
- * proto/kubernetes.schema. Pure, linear in the input, and bounded by SPEC_LIMITS_DEFAULT.
+ * proto/kubernetes.schema. Pure, linear in the input, and within the limits of spec/bounds.h.
  */
 #ifndef SHOAL_SPEC_PROTOBUF_H
 #define SHOAL_SPEC_PROTOBUF_H
@@ -15,8 +15,9 @@
 bool spec_is_protobuf(struct bytes body);
 
 /* Returns, as a new reference, the document that the client would have sent as JSON. It is not yet
- * validated, and includes fields that Shoal does not support. Fails with ERROR_INVALID if the body
- * is malformed, exceeds a limit, or has a kind or a nonzero field that the schema lacks. */
+ * validated, and includes fields that Shoal does not support. Fails with ERROR_INVALID or
+ * ERROR_LIMIT if the body is malformed, exceeds a limit, or has a kind or a nonzero field that the
+ * schema lacks. */
 int spec_protobuf_read(struct bytes body, json_t **ret_document, struct error *error);
 
 #endif
