@@ -197,11 +197,12 @@ static uint64_t value_of(const struct edge_frame *frame)
 static bool next_frame(const struct buf *frames, size_t *at, struct edge_frame *ret_frame)
 {
     size_t size_bytes = 0;
+    if (*at == frames->size_bytes)
+        return false;
     struct bytes rest = {frames->data + *at, frames->size_bytes - *at};
-    if (rest.size_bytes > 0)
-        ASSERT(edge_take(rest, ret_frame, &size_bytes) && size_bytes > 0);
+    ASSERT(edge_take(rest, ret_frame, &size_bytes) && size_bytes > 0);
     *at += size_bytes;
-    return size_bytes > 0;
+    return true;
 }
 
 static int compare_told(const void *a, const void *b)

@@ -33,7 +33,7 @@ static bool look_at(void *context, const struct wire_claim *claim)
     char id[IMAGE_DIGEST_BYTES_MAX];
     if (claim->template_hash != search->own->template_hash || status == NULL || !older ||
         memcmp(claim->pod_uid, search->own->pod_uid, sizeof(claim->pod_uid)) == 0 ||
-        status->image_id.size_bytes >= sizeof(id))
+        status->image_id.size_bytes == 0 || status->image_id.size_bytes >= sizeof(id))
         return true;
     memcpy(id, status->image_id.data, status->image_id.size_bytes);
     id[status->image_id.size_bytes] = '\0';
