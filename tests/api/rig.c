@@ -109,9 +109,13 @@ static void step(struct rig *rig, const struct event *event)
                 api_changed(rig->api, effect);
             break;
         case EFFECT_POD_START:
+            if (rig->on_pod_effect != NULL)
+                rig->on_pod_effect(effect);
             start_pod(rig, effect);
             break;
         case EFFECT_POD_STOP:
+            if (rig->on_pod_effect != NULL)
+                rig->on_pod_effect(effect);
             stop_pod(rig, effect);
             break;
         case EFFECT_TRACE:
@@ -353,8 +357,8 @@ static void key_make(void *context, struct wire_ring_key *ret_key)
 
 /* One authority, as old as the rig. The keys for data are numbered from data_key_first to data_key;
  * the last one seals. */
-static bool key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
-                       struct wire_ring_key *ret_key)
+bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
+                    struct wire_ring_key *ret_key)
 {
     const struct rig *rig = context;
     bool authority = purpose == WIRE_KEY_PURPOSE_AUTHORITY;
@@ -539,7 +543,7 @@ void rig_init(struct rig *rig)
         .refused_each = refused_each,
         .requests_each = requests_each,
         .key_make = key_make,
-        .key_secret = key_secret,
+        .key_secret = rig_key_secret,
         .log = host_log,
         .random = host_random,
         .check_certificate = check_certificate,

@@ -58,6 +58,8 @@ struct rig {
     json_t *marked;                    /* the node, as it was last changed */
     char logged[512];                  /* last */
     uint64_t data_key_first, data_key; /* 0: there is none yet */
+    /* Called before a pod is started or stopped; may be NULL. */
+    void (*on_pod_effect)(const struct effect *effect);
 };
 
 /* Where a client comes in: with a join token, as root on this machine, by TLS, or as a member. */
@@ -79,6 +81,10 @@ void rig_turn(struct rig *rig, uint64_t ms);
 
 /* The runtime says this of the pod that was started last. */
 void rig_report(struct rig *rig, const struct brain_pod *pod);
+
+/* Returns a key as api_host.key_secret does. `context` is the rig. */
+bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
+                    struct wire_ring_key *ret_key);
 
 /* From another node. */
 void rig_datagram(struct rig *rig, uint64_t from_node, struct bytes payload);

@@ -1,6 +1,16 @@
 # Each harness: a test that replays its corpus, and with -Dfuzz=true (clang) a libFuzzer binary fuzz_<name>, such as
 #   CC=clang meson setup build-fuzz -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false
 #   fuzz_wire -max_total_time=60 -max_len=65536 NEW_INPUTS_DIR tests/fuzz/corpus/wire
+objects_link_args = []
+foreach function : ['claims_read', 'configs_write', 'gate_authority', 'image_store_find', 'image_store_has', 'image_store_pin',
+                    'machine_capacity', 'nfsservers_find', 'nft_commit', 'podnet_is_port_held', 'runtime_choose_users',
+                    'uv_queue_work', 'uv_timer_start']
+  objects_link_args += '-Wl,--wrap=' + function # objects_node.c has the replacements
+endforeach
+objects_dep = declare_dependency(sources: files('objects_mutate.c', 'objects_node.c', 'objects_values.c'),
+  link_args: objects_link_args,
+  dependencies: [api_test_dep, loop_dep, net_dep, disk_dep, runtime_dep, image_dep, registry_dep, podnet_dep, device_dep, edge_dep,
+                 dns_dep, proxy_dep, service_values_dep, nl_dep])
 # name, dependencies, C arguments
 fuzz_harnesses = [
   ['wire', [wire_dep], []],
@@ -13,6 +23,7 @@ fuzz_harnesses = [
   ['brain', [brain_dep], []],
   ['store', [store_dep], []],
   ['api', [api_test_dep], []],
+  ['objects', [objects_dep], []],
   ['dns', [dns_dep], []],
   ['protobuf', [spec_dep], []],
   ['token', [api_dep, jansson_dep], []],
@@ -27,7 +38,8 @@ foreach harness : fuzz_harnesses
   name = harness[0]
   replay = executable('replay_' + name, name + '.c', 'replay_main.c',
     dependencies: harness[1], c_args: harness[2] + gnu_source)
-  test('fuzz/' + name, replay, args: [meson.current_source_dir() / 'corpus' / name], suite: 'fuzz', timeout: 120)
+  test('fuzz/' + name, replay, args: [meson.current_source_dir() / 'corpus' / name], suite: 'fuzz', timeout: 120,
+    env: ['FUZZ_WHOLE_CORPUS=1'])
   if get_option('fuzz')
     executable('fuzz_' + name, name + '.c', dependencies: harness[1],
       c_args: harness[2] + gnu_source, link_args: ['-fsanitize=fuzzer'])

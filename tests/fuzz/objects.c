@@ -1,0 +1,285 @@
+/*
+ * The object fuzzer. It sends objects of all kinds to the API of a one-node cluster, lets the
+ * controllers run, and builds what an agent would build from the result (objects_node.c). Laws: no
+ * request is answered with 500, stored objects can be read, and the core's invariants hold.
+ *
+ * The input is a YAML or JSON stream of steps, so any manifest is a valid input. A step is an
+ * object to create or replace, unless its key "fuzz" names something else from the table `actions`.
+ * objects_mutate.c mutates the steps with the help of the schema.
+ */
+#include "objects.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "spec/field.h"
+
+int LLVMFuzzerInitialize(int *argument_count, char ***arguments);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
+
+#define URL_BYTES_MAX   1024
+#define TURNS_MAX       50 /* milliseconds to wait for a response */
+#define WAIT_SLICES     6  /* the clock jumps, because stepping through minutes would be slow */
+#define WAIT_S_MAX      (400 * 86400)
+#define JSON_TYPE       "Content-Type: application/json\r\n"
+#define PATCH_TYPE(how) "Content-Type: application/" how "\r\n"
+#define AS_TABLE        "Accept: application/json;as=Table;v=v1;g=meta.k8s.io\r\n"
+
+uint64_t stage_counts[STAGES_COUNT];
+static uint64_t accepted_counts[SPEC_KINDS_COUNT];
+static bool verbose;
+static struct rig rig;
+
+json_t *steps_parse(const uint8_t *data, size_t size_bytes)
+{
+    struct spec_documents documents;
+    struct error error = ERROR_INIT;
+    int result = spec_documents_parse(data, size_bytes, &SPEC_LIMITS_DEFAULT, &documents, &error);
+    json_t *steps = json_array();
+    if (result < 0)
+        return steps;
+    for (size_t i = 0; i < documents.count && i < STEPS_MAX; i++)
+        if (json_is_object(documents.items[i].json)) /* a copy has no YAML aliases */
+            (void)json_array_append_new(steps, json_deep_copy(documents.items[i].json));
+    spec_documents_fini(&documents);
+    return steps;
+}
+
+const struct spec_kind_info *step_kind(const json_t *step)
+{
+    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++)
+        if (strcmp(spec_kind_info((enum spec_kind)kind)->name, field_text(step, "kind")) == 0)
+            return spec_kind_info((enum spec_kind)kind);
+    return NULL;
+}
+
+/* ---- Requests */
+
+/* Returns the status, or 0 if there was no response in time. `body` may be NULL. */
+static int request(const char *method, const char *url, const char *headers, const json_t *body)
+{
+    struct rig_connection connection;
+    struct buf text = BUF_INIT;
+    char *json = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
+    buf_printf(&text, "%s %s HTTP/1.1\r\nHost: x\r\n%sContent-Length: %zu\r\n\r\n", method, url,
+               headers, json != NULL ? strlen(json) : 0);
+    buf_append_text(&text, json != NULL ? json : "");
+    rig_connect(&rig, &connection);
+    rig_put(&connection, text.data, text.size_bytes);
+    for (int i = 0; i < TURNS_MAX && connection.output.size_bytes == 0; i++)
+        rig_turn(&rig, 1);
+    const char *response = buf_text(&connection.output);
+    int status = response[0] != '\0' ? (int)strtol(response + strlen("HTTP/1.1 "), NULL, 10) : 0;
+    if (verbose || status == 500)
+        (void)fprintf(stderr, "%s %s: %d %.1000s\n", method, url, status,
+                      status >= 400 ? strstr(response, "\r\n\r\n") + 4 : "");
+    ASSERT(status != 500);
+    rig_hang_up(&connection);
+    buf_fini(&text);
+    free(json);
+    return status;
+}
+
+/* Other names still reach the API in the body. */
+static const char *segment_or(const char *text, const char *fallback)
+{
+    size_t count =
+        strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._:");
+    return count > 0 && count <= SPEC_NAME_CHARS_MAX && text[count] == '\0' ? text : fallback;
+}
+
+struct target {
+    const struct spec_kind_info *kind;
+    char collection[URL_BYTES_MAX], object[URL_BYTES_MAX];
+};
+
+static bool target_of(const json_t *step, struct target *ret_target)
+{
+    const struct spec_kind_info *kind = step_kind(step);
+    if (kind == NULL)
+        return false;
+    bool former = kind->former != NULL &&
+                  strcmp(kind->former->api_version, field_text(step, "apiVersion")) == 0;
+    const char *namespace_name = segment_or(field_text(step, "metadata.namespace"), "default");
+    ret_target->kind = kind;
+    (void)snprintf(ret_target->collection, URL_BYTES_MAX, "/%s/%s%s%s/%s",
+                   kind->group[0] != '\0' ? "apis" : "api",
+                   former ? kind->former->api_version : kind->api_version,
+                   kind->namespaced ? "/namespaces/" : "", kind->namespaced ? namespace_name : "",
+                   kind->plural);
+    (void)snprintf(ret_target->object, URL_BYTES_MAX, "%s/%s", ret_target->collection,
+                   segment_or(field_text(step, "metadata.name"), "a"));
+    return true;
+}
+
+static void count_write(const struct target *target, int status)
+{
+    bool accepted = status / 100 == 2;
+    stage_counts[accepted ? STAGE_ACCEPTED : STAGE_REJECTED]++;
+    accepted_counts[target->kind->kind] += accepted;
+}
+
+/* ---- Steps */
+
+static void write_object(const json_t *step, const char *headers)
+{
+    struct target target;
+    if (!target_of(step, &target))
+        return;
+    int status = request("POST", target.collection, headers, step);
+    if (status == 409 || status == 405)
+        status = request("PUT", target.object, headers, step);
+    count_write(&target, status);
+}
+
+static void patch_object(const json_t *step, const char *headers)
+{
+    struct target target;
+    char url[2 * URL_BYTES_MAX];
+    if (!target_of(step, &target))
+        return;
+    (void)snprintf(url, sizeof(url), "%s?fieldManager=fuzz%s", target.object,
+                   strstr(headers, "apply") != NULL ? "&force=true" : "");
+    count_write(&target, request("PATCH", url, headers, step));
+}
+
+static void delete_object(const json_t *step, const char *policy)
+{
+    struct target target;
+    char url[2 * URL_BYTES_MAX];
+    if (!target_of(step, &target))
+        return;
+    (void)snprintf(url, sizeof(url), "%s?propagationPolicy=%s", target.object, policy);
+    (void)request("DELETE", url, "", NULL);
+}
+
+static void evict_pod(const json_t *step, const char *headers)
+{
+    char url[URL_BYTES_MAX];
+    const char *key = node_any_pod();
+    (void)step;
+    if (key == NULL)
+        return;
+    const char *name = strchr(key, '/') + 1;
+    json_t *eviction = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "policy/v1", "kind",
+                                 "Eviction", "metadata", "name", name);
+    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%.*spods/%s/eviction", (int)(name - key),
+                   key, name);
+    (void)request("POST", url, headers, eviction);
+    json_decref(eviction);
+}
+
+static void pass_time(uint64_t duration_ms)
+{
+    for (int i = 0; i < WAIT_SLICES; i++) {
+        rig.now.boot_ms += duration_ms / WAIT_SLICES;
+        rig.now.wall_ms += duration_ms / WAIT_SLICES;
+        rig_turn(&rig, 1);
+    }
+}
+
+static void wait_seconds(const json_t *step, const char *unused)
+{
+    (void)unused;
+    pass_time((uint64_t)field_number(step, "seconds", 1) % WAIT_S_MAX * 1000);
+}
+
+static void end_pods(const json_t *step, const char *reason)
+{
+    node_end_pods(strcmp(reason, "Completed") == 0, field_text(step, "message"));
+    pass_time(3000);
+}
+
+static const struct {
+    const char *name;
+    void (*run)(const json_t *step, const char *argument);
+    const char *argument;
+} actions[] = {
+    {"", write_object, JSON_TYPE},
+    {"apply", patch_object, PATCH_TYPE("apply-patch+yaml")},
+    {"merge", patch_object, PATCH_TYPE("merge-patch+json")},
+    {"strategic", patch_object, PATCH_TYPE("strategic-merge-patch+json")},
+    {"delete", delete_object, "Background"},
+    {"foreground", delete_object, "Foreground"},
+    {"orphan", delete_object, "Orphan"},
+    {"evict", evict_pod, JSON_TYPE},
+    {"wait", wait_seconds, ""},
+    {"succeed", end_pods, "Completed"},
+    {"fail", end_pods, "Error"},
+};
+
+static void run_step(json_t *step)
+{
+    size_t index = LENGTH(actions) - 1;
+    while (index > 0 && strcmp(actions[index].name, field_text(step, "fuzz")) != 0)
+        index--;
+    (void)json_object_del(step, "fuzz");
+    actions[index].run(step, actions[index].argument);
+    rig_turn(&rig, 1);
+    node_sync();
+}
+
+/* Rendering computes the status and the columns, so it is one more consumer of the objects. */
+static void read_back(const json_t *steps)
+{
+    static const char *const urls[] = {"/api/v1/pods", "/api/v1/events", "/api/v1/endpoints",
+                                       "/apis/batch/v1/jobs", "/metrics"};
+    for (size_t i = 0; i < json_array_size(steps); i++) {
+        struct target target;
+        if (target_of(json_array_get(steps, i), &target))
+            (void)request("GET", target.object, AS_TABLE, NULL);
+    }
+    for (size_t i = 0; i < LENGTH(urls); i++)
+        ASSERT(request("GET", urls[i], "", NULL) == 200);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
+{
+    json_t *steps = steps_parse(data, size_bytes);
+    rig_init(&rig);
+    node_open(&rig);
+    for (size_t i = 0; i < json_array_size(steps); i++)
+        run_step(json_array_get(steps, i));
+    pass_time(6000);
+    node_sync();
+    read_back(steps);
+    brain_validate(rig.brain);
+    node_close();
+    rig_fini(&rig);
+    json_decref(steps);
+    return 0;
+}
+
+/* ---- A fuzzer whose inputs stop early finds nothing, so the harness reports how far they came. */
+
+static void report(void)
+{
+    static const char *const names[STAGES_COUNT] = {
+        "accepted writes",  "rejected writes", "pods placed", "pod specs", "Service rule sets",
+        "policy rule sets", "DNS names",       "backends",    "routes"};
+    bool complete = true;
+    for (size_t i = 0; i < STAGES_COUNT; i++) {
+        (void)fprintf(stderr, "%s: %" PRIu64 "\n", names[i], stage_counts[i]);
+        complete = complete && stage_counts[i] > 0;
+    }
+    for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
+        const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
+        if (kind->writable && accepted_counts[i] == 0) {
+            (void)fprintf(stderr, "no %s was accepted\n", kind->name);
+            complete = false;
+        }
+    }
+    if (!complete && getenv("FUZZ_WHOLE_CORPUS") != NULL)
+        _Exit(1);
+}
+
+int LLVMFuzzerInitialize(int *argument_count, char ***arguments)
+{
+    (void)argument_count, (void)arguments;
+    verbose = getenv("FUZZ_VERBOSE") != NULL;
+    return atexit(report);
+}

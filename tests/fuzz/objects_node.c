@@ -1,0 +1,438 @@
+/*
+ * The agent's side of the object fuzzer. It runs the agent's own builders on the rig's core: pod
+ * specs, the nftables rules of Services and NetworkPolicies, DNS names, and the proxy's routes. The
+ * linker (--wrap, see meson.build) replaces only the calls that reach the kernel or the disk.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "dns/zone.h"
+#include "edge/feed.h"
+#include "objects.h"
+#include "runtime/pod.h"
+#include "spec/config.h"
+
+#include "../../src/edge/http.h"
+#include "../../src/edge/http_internal.h"
+#include "../../src/loop/agent_internal.h"
+#include "../../src/loop/claims.h"
+#include "../../src/loop/configs.h"
+#include "../../src/loop/devices.h"
+#include "../../src/loop/edge_entries.h"
+#include "../../src/loop/edge_ingress.h"
+#include "../../src/loop/edge_mirror.h"
+#include "../../src/loop/nfsservers.h"
+#include "../../src/loop/policies.h"
+#include "../../src/loop/pulls.h"
+#include "../../src/loop/services.h"
+#include "../../src/podnet/nft.h"
+#include "../../src/podnet/podnet_internal.h"
+
+#define POD_NETWORK 0x0ac80000 /* 10.200.0.0/16 */
+/* The pods of one workload are nearly alike, so only the first few of a step get a pod spec. */
+#define POD_SPECS_PER_STEP_MAX 4
+
+static struct {
+    struct rig *rig;
+    struct agent agent;
+    struct edge_mirror *mirror;
+    struct dns_zone *zone;
+    json_t *running; /* "namespace/name" of each running pod, by pod ID */
+    json_t *served;  /* the objects that `mirror` has, as keys */
+    struct wire_container_status container;
+    struct brain_pod report;
+    uint16_t pods_count;
+    size_t specs_count;
+} node;
+
+/* These last for the whole process, as they do in the ingress proxy. */
+static uv_loop_t loop;
+static struct http *proxy;
+
+/* ---- Replacements. Each is declared with the type of the original, so they cannot drift apart. */
+
+#define WRAP(name) __typeof__(name) __wrap_##name, __real_##name
+
+/* Short timers fire at once. The long ones retry or sweep, and never fire. */
+WRAP(uv_timer_start);
+int __wrap_uv_timer_start(uv_timer_t *timer, uv_timer_cb callback, uint64_t delay_ms,
+                          uint64_t repeat_ms)
+{
+    return delay_ms < 100 && repeat_ms == 0 ? __real_uv_timer_start(timer, callback, 0, 0) : 0;
+}
+
+WRAP(uv_queue_work);
+int __wrap_uv_queue_work(uv_loop_t *work_loop, uv_work_t *request, uv_work_cb work,
+                         uv_after_work_cb after)
+{
+    (void)work_loop;
+    work(request);
+    after(request, 0);
+    return 0;
+}
+
+/* The socket is not connected, so the batch is completed but goes nowhere. */
+WRAP(nft_commit);
+int __wrap_nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
+{
+    struct error ignored = ERROR_INIT;
+    (void)error;
+    if (podnet_is_fences_table(node.agent.podnet, nft->table))
+        stage_counts[STAGE_POLICY_RULES]++;
+    else if (node.agent.podnet->frontends_count > 1) /* the first leads to the API */
+        stage_counts[STAGE_SERVICE_RULES]++;
+    (void)__real_nft_commit(nft, socket, &ignored);
+    return 0;
+}
+
+WRAP(podnet_is_port_held);
+bool __wrap_podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port)
+{
+    (void)podnet, (void)protocol;
+    return port == 22;
+}
+
+WRAP(machine_capacity);
+int __wrap_machine_capacity(const struct agent *agent, struct wire_resources *ret_capacity,
+                            struct error *error)
+{
+    (void)agent, (void)error;
+    *ret_capacity = (struct wire_resources){
+        .cpu_milli = 8000, .memory_bytes = 1U << 30, .ephemeral_bytes = 1U << 30, .pods = 100};
+    return 0;
+}
+
+WRAP(image_store_has);
+bool __wrap_image_store_has(struct image_store *store, const struct image_reference *reference,
+                            struct image_known *ret_known)
+{
+    (void)store, (void)reference;
+    *ret_known = (struct image_known){.is_pulled = false};
+    return true;
+}
+
+WRAP(image_store_find);
+int __wrap_image_store_find(struct image_store *store, const char *reference,
+                            struct image **ret_image, struct error *error)
+{
+    struct image *image = MEM_NEW(struct image);
+    (void)store, (void)reference, (void)error;
+    image_texts_add(&image->config.env, "PATH=/bin");
+    image_texts_add(&image->config.command, "serve");
+    image_texts_add(&image->lowerdirs, "/var/lib/shoal/layers/1/fs");
+    image->config.working_dir = mem_strdup("");
+    image->config.user = mem_strdup("");
+    image->config.stop_signal = mem_strdup("");
+    *ret_image = image;
+    return 0;
+}
+
+WRAP(image_store_pin);
+int __wrap_image_store_pin(struct image_store *store, const char *name, const char *image_id,
+                           struct error *error)
+{
+    (void)store, (void)name, (void)image_id, (void)error;
+    return 0;
+}
+
+WRAP(claims_read);
+int __wrap_claims_read(struct agent *agent, struct podspec *podspec, struct error *error)
+{
+    (void)agent, (void)error;
+    podspec->claims = json_object();
+    for (size_t i = 0; i < podspec->spec.volumes_count; i++)
+        if (podspec->spec.volumes[i].kind == SPEC_VOLUME_CLAIM)
+            (void)json_object_set_new(podspec->claims, podspec->spec.volumes[i].claim,
+                                      json_string("/var/lib/shoal/volumes/v/data"));
+    return 0;
+}
+
+WRAP(nfsservers_find);
+int __wrap_nfsservers_find(struct agent *agent, struct podspec *podspec, struct error *error)
+{
+    (void)agent, (void)error;
+    podspec->servers = json_object();
+    for (size_t i = 0; i < podspec->spec.volumes_count; i++)
+        if (podspec->spec.volumes[i].kind == SPEC_VOLUME_NFS)
+            (void)json_object_set_new(podspec->servers, podspec->spec.volumes[i].server,
+                                      json_string("192.0.2.1"));
+    return 0;
+}
+
+WRAP(runtime_choose_users);
+int __wrap_runtime_choose_users(struct runtime *runtime, const char *pod_id, uint32_t *ret_base,
+                                struct error *error)
+{
+    (void)runtime, (void)pod_id, (void)error;
+    *ret_base = 1U << 30;
+    return 0;
+}
+
+WRAP(gate_authority);
+bool __wrap_gate_authority(void *context, struct buf *text)
+{
+    (void)context;
+    buf_append_text(text, "UEVN");
+    return true;
+}
+
+static int discard_file(void *context, const struct spec_file *file, struct error *error)
+{
+    (void)context, (void)error;
+    ASSERT(file->path[0] != '/' && strncmp(file->path, "../", 3) != 0 &&
+           strstr(file->path, "/../") == NULL);
+    return 0;
+}
+
+WRAP(configs_write);
+int __wrap_configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **built,
+                         struct error *error)
+{
+    const struct podspec *podspec = *built;
+    const struct spec_pod *spec = &podspec->spec;
+    (void)agent, (void)pod;
+    for (size_t i = 0; i < spec->volumes_count; i++)
+        if (spec->volumes[i].kind == SPEC_VOLUME_FILES &&
+            spec_config_each_file(&spec->volumes[i], spec, &podspec->facts, discard_file, NULL,
+                                  error) < 0)
+            return -1;
+    return 0;
+}
+
+/* ---- Pods */
+
+static void build_pod_spec(const struct effect *effect, char *key)
+{
+    struct agent_pod pod = {.key = key};
+    struct pulls_wait wait = {.reason = ""};
+    struct podspec *podspec = NULL;
+    struct error error = ERROR_INIT;
+    memcpy(pod.uid, effect->pod_uid, sizeof(pod.uid));
+    buf_append(&pod.tag, effect->payload.data, effect->payload.size_bytes);
+    buf_append(&pod.body, effect->body.data, effect->body.size_bytes);
+    if (podspec_build(&node.agent, &pod, &podspec, &wait, &error) == 0 &&
+        runtime_pod_validate(&podspec->pod, &error) == 0)
+        stage_counts[STAGE_POD_SPEC]++;
+    else if (getenv("FUZZ_VERBOSE") != NULL)
+        (void)fprintf(stderr, "pod %s: %s\n", key, error.message);
+    podspec_free(podspec);
+    buf_fini(&pod.tag);
+    buf_fini(&pod.body);
+}
+
+/* Sets what the rig reports about the next pod. */
+static void describe_pod(enum wire_claim_state state, const char *message)
+{
+    bool runs = state == WIRE_CLAIM_STATE_RUNNING;
+    node.container = (struct wire_container_status){
+        .name = {(const uint8_t *)"main", 4},
+        .state = runs ? WIRE_CONTAINER_STATE_RUNNING : WIRE_CONTAINER_STATE_TERMINATED,
+        .ready = runs,
+        .message = {(const uint8_t *)message, strlen(message)},
+        .exit_code = state == WIRE_CLAIM_STATE_FAILED,
+        .started_wall_ms = node.rig->now.wall_ms,
+        .finished_wall_ms = runs ? 0 : node.rig->now.wall_ms};
+    node.report = (struct brain_pod){
+        .state = state, .ready = runs, .containers = &node.container, .containers_count = 1};
+    struct address address;
+    podnet_address_of(POD_NETWORK + 2U + node.pods_count++, &address);
+    memcpy(node.report.ip, address.ip, sizeof(node.report.ip));
+}
+
+static void on_pod_effect(const struct effect *effect)
+{
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(effect->pod_uid, id);
+    if (effect->kind == EFFECT_POD_STOP) {
+        (void)json_object_del(node.running, id);
+        return;
+    }
+    char *key = mem_strndup((const char *)effect->key.data, effect->key.size_bytes);
+    stage_counts[STAGE_POD_PLACED]++;
+    (void)json_object_set_new(node.running, id, json_string(key));
+    if (node.specs_count++ < POD_SPECS_PER_STEP_MAX)
+        build_pod_spec(effect, key);
+    describe_pod(WIRE_CLAIM_STATE_RUNNING, "");
+    mem_free(key);
+}
+
+void node_end_pods(bool succeeded, const char *message)
+{
+    json_t *ending = node.running;
+    node.running = json_object();
+    for (void *at = json_object_iter(ending); at != NULL; at = json_object_iter_next(ending, at)) {
+        describe_pod(succeeded ? WIRE_CLAIM_STATE_SUCCEEDED : WIRE_CLAIM_STATE_FAILED,
+                     strlen(message) < RUNTIME_MESSAGE_BYTES_MAX ? message : "");
+        pod_id_parse(json_object_iter_key(at), node.rig->pod_uid);
+        rig_report(node.rig, &node.report);
+    }
+    json_decref(ending);
+}
+
+const char *node_any_pod(void)
+{
+    return json_string_value(json_object_iter_value(json_object_iter(node.running)));
+}
+
+/* ---- DNS and the ingress proxy. They drop the agent's connection if an entry is malformed. */
+
+static void take_entry(const struct edge_frame *frame)
+{
+    struct dns_name name = {.size_bytes = (uint8_t)frame->key.size_bytes};
+    if (frame->kind == EDGE_NAME) {
+        ASSERT(frame->key.size_bytes <= DNS_NAME_BYTES_MAX);
+        memcpy(name.data, frame->key.data, frame->key.size_bytes);
+        ASSERT(dns_zone_set(node.zone, &name, frame->value));
+        stage_counts[STAGE_DNS_NAME]++;
+    } else if (frame->kind == EDGE_BACKEND) {
+        ASSERT(http_set_backend(proxy, frame->key, frame->value));
+        stage_counts[STAGE_BACKEND]++;
+    } else if (frame->kind == EDGE_ROUTES) {
+        ASSERT(http_set_routes(proxy, frame->key, frame->value));
+    } else if (frame->kind == EDGE_CERTIFICATE) {
+        ASSERT(http_set_certificate(proxy, frame->key, frame->value));
+    }
+}
+
+/* Takes `frames`, and sends the proxy what has changed for the object. */
+static void serve(const char *object, struct buf *frames)
+{
+    struct buf changes = BUF_INIT;
+    struct edge_frame frame;
+    size_t size_bytes = 0;
+    edge_mirror_mark(node.mirror, object);
+    if (spec_key_kind(object) != &spec_kind_ingress)
+        (void)edge_mirror_admit(node.mirror, object, frames);
+    edge_mirror_set(node.mirror, object, frames, &changes);
+    for (size_t at = 0; at < changes.size_bytes; at += size_bytes) {
+        ASSERT(edge_take((struct bytes){changes.data + at, changes.size_bytes - at}, &frame,
+                         &size_bytes));
+        ASSERT(size_bytes > 0);
+        take_entry(&frame);
+    }
+    buf_fini(&changes);
+}
+
+static bool serve_service(void *context, const struct service *service)
+{
+    char object[SPEC_KEY_TEXT_BYTES_MAX];
+    struct buf frames = BUF_INIT;
+    (void)snprintf(object, sizeof(object), "services/%s/%s", service->namespace_name,
+                   service->name);
+    edge_entries_of_service(service, true, &frames);
+    serve(object, &frames);
+    return json_object_set_new(context, object, json_null()) == 0;
+}
+
+static bool serve_ingress(void *context, const struct brain_object *object)
+{
+    struct spec_key key;
+    struct buf frames = BUF_INIT;
+    ASSERT(spec_key_parse(object->key, &key));
+    edge_entries_of_ingress(&node.agent, key.namespace_name, key.name, &frames);
+    serve(object->key, &frames);
+    return json_object_set_new(context, object->key, json_null()) == 0;
+}
+
+/* Takes `current`, and withdraws the objects that it lacks. */
+static void settle_proxy(json_t *current)
+{
+    for (void *at = json_object_iter(node.served); at != NULL;
+         at = json_object_iter_next(node.served, at)) {
+        struct buf none = BUF_INIT;
+        if (json_object_get(current, json_object_iter_key(at)) == NULL)
+            serve(json_object_iter_key(at), &none);
+    }
+    json_decref(node.served);
+    node.served = current;
+    bool changed = proxy->routes_stale;
+    http_settle(proxy);
+    stage_counts[STAGE_ROUTE] += changed ? proxy->routes_count : 0;
+}
+
+void node_sync(void)
+{
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    json_t *current = json_object();
+    node.specs_count = 0;
+    services_changed(&node.agent);
+    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    services_each(brain_services(node.agent.brain), NULL, serve_service, current);
+    brain_each_object(node.agent.brain, spec_key_prefix(&spec_kind_ingress, NULL, prefix),
+                      serve_ingress, current);
+    settle_proxy(current);
+}
+
+/* ---- Life cycle */
+
+static struct podnet *new_podnet(void)
+{
+    struct podnet *podnet = MEM_NEW(struct podnet);
+    *podnet = (struct podnet){.name = "shoal0",
+                              .rules_socket = nl_socket_alloc(),
+                              .watch_fd = -1,
+                              .network = POD_NETWORK,
+                              .prefix_bits = 16,
+                              .virtual_network = SPEC_API_SERVICE_IP & 0xffff0000,
+                              .virtual_bits = 16};
+    ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
+    return podnet;
+}
+
+/* The agent must have the keys that the rig's API seals Secrets with. */
+static void copy_key(enum wire_key_purpose purpose)
+{
+    struct agent_secrets *secrets = &node.agent.secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
+    secrets->count = rig_key_secret(node.rig, purpose, 0, &secrets->keys[0]);
+}
+
+void node_open(struct rig *rig)
+{
+    static const struct agent_options options = {
+        .data_dir = "/dev/null", .run_dir = "/dev/null", .api_port = 6443};
+    static struct devices no_devices;
+    if (proxy == NULL) {
+        ASSERT(uv_loop_init(&loop) == 0);
+        proxy = http_new(&loop, -1, -1, 1024, 1);
+    }
+    memset(&node, 0, sizeof(node));
+    node.rig = rig;
+    node.agent = (struct agent){.options = &options,
+                                .loop = &loop,
+                                .name = "n1",
+                                .identity.id = RIG_NODE,
+                                .podnet = new_podnet(),
+                                .devices = &no_devices,
+                                .brain = rig->brain,
+                                .api = rig->api,
+                                .listening = true};
+    podnet_address_of(0x0a000001, &node.agent.advertise);
+    copy_key(WIRE_KEY_PURPOSE_AUTHORITY);
+    copy_key(WIRE_KEY_PURPOSE_DATA);
+    node.mirror = edge_mirror_new();
+    node.zone = dns_zone_new(1);
+    node.running = json_object();
+    rig->on_pod_effect = on_pod_effect;
+    rig->pods_become = &node.report;
+    services_open(&node.agent);
+    policies_open(&node.agent);
+}
+
+void node_close(void)
+{
+    node.rig->on_pod_effect = NULL;
+    node.rig->pods_become = NULL;
+    settle_proxy(NULL);
+    services_close(&node.agent);
+    policies_close(&node.agent);
+    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    services_release(&node.agent);
+    policies_release(&node.agent);
+    podnet_close(node.agent.podnet);
+    edge_mirror_free(node.mirror);
+    dns_zone_free(node.zone);
+    json_decref(node.running);
+}
