@@ -320,7 +320,12 @@ bool volumes_ready(const struct scene *scene, struct control_workload *workload,
     /* In the order of their names, so that two pods with the same claims do not get one each. */
     for (size_t i = 0; i <= spec->claims_count && spec->claims_count > 0; i++) {
         struct volumes_place place;
+        struct spec_binding binding;
         char reason[PLACE_REASON_BYTES];
+        const struct store_object *claim =
+            i < spec->claims_count ? volumes_claim(scene->view, spec, i, pod->ordinal) : NULL;
+        if (claim != NULL && volumes_binding(scene->view, claim, &binding))
+            continue;
         volumes_place(scene->view, spec, pod->ordinal, &place);
         if (self != NULL && !volumes_allow(&place, self->record, reason)) {
             pod_stop(scene, pod, reason, false);
@@ -328,7 +333,7 @@ bool volumes_ready(const struct scene *scene, struct control_workload *workload,
         }
         if (i == spec->claims_count)
             break;
-        if (!bind_claim(&binder, volumes_claim(scene->view, spec, i, pod->ordinal))) {
+        if (claim == NULL || !bind_claim(&binder, claim)) {
             workload_due(scene->control, workload, binder.again_boot_ms);
             return false;
         }

@@ -96,6 +96,7 @@ static struct chain make_chain(const struct scene *scene, const struct control_w
     struct volumes_place place;
     size_t preferred_count = 0;
     volumes_place(scene->view, spec, ordinal, &place);
+    scene->control->run_bytes += place.read_bytes;
     chain.nodes = MEM_NEW_ARRAY(struct place_candidate, candidates->count);
     chain.longer_boot_ms = decliners.first_until_boot_ms;
     chain.refusals_count = decliners.refusals_count;

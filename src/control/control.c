@@ -196,6 +196,7 @@ static void answer_offer(const struct scene *scene, struct control_workload *wor
         return;
     struct volumes_place place;
     volumes_place(view, workload->spec, offer->slot.ordinal, &place);
+    scene->control->run_bytes += place.read_bytes + workload->attempt_bytes;
     if (verdict == PLACE_ELIGIBLE && neighbours_forbid(scene->control, view, workload, reason))
         decline_make(scene, workload, offer->slot.ordinal, reason, APART_HOLD_MS);
     else if (verdict == PLACE_ELIGIBLE && volumes_allow(&place, self->record, reason))
@@ -210,9 +211,11 @@ void control_offered(struct control *control, const struct control_view *view,
 {
     const struct scene scene = {.control = control, .view = view, .output = output};
     struct control_workload *workload = workload_find(control, offer->slot.workload_uid);
-    if (workload == NULL || view->leaving)
+    if (workload == NULL || view->leaving || control->run_bytes > RUN_BYTES_MAX)
         return;
+    size_t run_bytes = control->run_bytes;
     workload_refresh(&scene, workload);
+    control->run_bytes = run_bytes; /* decoding it once must not cost the offers behind this one */
     answer_offer(&scene, workload, offer);
     workload_rest(control, workload);
 }
@@ -283,12 +286,14 @@ void control_run(struct control *control, const struct control_view *view,
     if (control->leases_left)
         leases_give_back(&scene);
     pods_status_flush(&scene);
+    control->run_bytes = 0;
 }
 
 bool control_has_work(const struct control *control, boot_ms_t now_boot_ms)
 {
-    return control->room_made || control->ledger_changed || control->leases_left ||
-           control->balance.members_changed || control_deadline(control) <= now_boot_ms;
+    return control->run_bytes > 0 || control->room_made || control->ledger_changed ||
+           control->leases_left || control->balance.members_changed ||
+           control_deadline(control) <= now_boot_ms;
 }
 
 boot_ms_t control_deadline(const struct control *control)

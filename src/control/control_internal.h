@@ -84,6 +84,8 @@ struct control_deaths {
 };
 
 struct control_workload {
+    uint32_t attempt_bytes; /* the cost of trying one of its pods on this node; see RUN_BYTES_MAX */
+    uint16_t next_offered, next_healed; /* slots at which interrupted passes continue */
     RB_ENTRY(control_workload) by_uid;
     RB_ENTRY(control_workload) by_key;
     RB_ENTRY(control_workload) by_due;
@@ -208,11 +210,14 @@ TAILQ_HEAD(control_leases, control_lease);
 RB_HEAD(control_pods, control_pod);
 
 /* Bytes of objects that one control_run may decode and write before it leaves the rest to the next
- * run. It takes about 30 ms. At least one task and one workload are handled, however large. */
+ * run (docs/adr/0059). Other work is counted as the bytes that take as long. At least one task and
+ * one workload are handled, however large. */
 #define RUN_BYTES_MAX ((size_t)256 << 10)
+/* A workload whose vacant slots need more work than that continues after this pause. */
+#define SLOTS_PAUSE_MS 100
 
 struct control {
-    size_t run_bytes; /* of the current run; see RUN_BYTES_MAX */
+    size_t run_bytes; /* since the current run began, or the last one ended; see RUN_BYTES_MAX */
     struct control_config config;
     struct prng prng;
     struct place_ledger ledger;
@@ -288,6 +293,10 @@ struct claim_terms {
 struct control_workload *workload_find(const struct control *control, const uint8_t uid[static 16]);
 struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
                                          const char *key);
+/* Returns true, and makes the workload due again soon, if a pass over its slots has done enough
+ * work since control.run_bytes had this value. */
+bool workload_must_pause(const struct scene *scene, struct control_workload *workload,
+                         size_t run_bytes_before);
 void workload_free(struct control *control, struct control_workload *workload);
 /* Takes the newest version of its object; afterwards a valid spec is there, until it rests. */
 void workload_refresh(const struct scene *scene, struct control_workload *workload);

@@ -18,12 +18,14 @@ struct search {
     bool class_has_disks; /* users describe the volumes of this class */
     const char *volume;   /* note_holder looks for who has it */
     bool is_held;
+    size_t read_bytes;
 };
 
 static bool note_holder(void *context, const struct store_object *object)
 {
     struct search *search = context;
     struct spec_binding binding;
+    search->read_bytes += object->body.size_bytes;
     search->is_held =
         spec_binding_read(object->body, &binding) && strcmp(binding.volume, search->volume) == 0;
     return !search->is_held;
@@ -59,6 +61,7 @@ static bool note_disk(void *context, const struct store_object *object)
 {
     struct search *search = context;
     struct spec_disk disk;
+    search->read_bytes += object->body.size_bytes;
     if (!spec_disk_decode(object->body, &disk))
         return true;
     bool same_class = !disk.is_made && strcmp(disk.class, search->claim.class) == 0;
@@ -79,7 +82,7 @@ void disk_choose(const struct control_view *view, const struct store_object *cla
 {
     struct search search = {.view = view};
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    *ret_choice = (struct disk_choice){.kind = DISK_NONE};
+    *ret_choice = (struct disk_choice){.kind = DISK_NONE, .read_bytes = claim->body.size_bytes};
     if (!spec_claim_decode(claim->body, &search.claim) || !spec_key_parse(claim->key, &search.key))
         return;
     if (search.claim.source[0] != '\0') {
@@ -92,6 +95,7 @@ void disk_choose(const struct control_view *view, const struct store_object *cla
     spec_binding_volume_name(claim->uid, search.own_volume);
     store_each_object(view->store, spec_key_prefix(&spec_kind_persistentvolume, NULL, prefix),
                       note_disk, &search);
+    ret_choice->read_bytes += search.read_bytes;
     if (search.best_key != NULL) {
         ret_choice->kind = DISK_FOUND;
         ret_choice->object = store_object(view->store, search.best_key);

@@ -13,6 +13,7 @@ enum disk_choice_kind {
     DISK_NONE,  /* it waits for one */
 };
 struct disk_choice {
+    size_t read_bytes; /* of the objects that were decoded to choose */
     enum disk_choice_kind kind;
     uint64_t size_bytes;
     const struct store_object *object;

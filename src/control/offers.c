@@ -180,10 +180,18 @@ void offers_make(const struct scene *scene, struct control_workload *workload,
     };
     uint64_t self = scene->control->config.node;
     bool counted = false; /* what is out; mostly no slot asks, and the nodes need not be known */
-    for (uint32_t i = 0; i < workload->slots_count; i++) {
+    size_t run_bytes = scene->control->run_bytes;
+    uint32_t first = workload->next_offered;
+    workload->next_offered = 0;
+    for (uint32_t n = 0; n < workload->slots_count; n++) {
+        uint32_t i = (first + n) % workload->slots_count;
         if (claims[i].count > 0 || wishes[i].fill == SLOT_FILL_WAIT ||
             workload->slots[i].was_claimed || offer_is_out(scene, workload, i))
             continue;
+        if (workload_must_pause(scene, workload, run_bytes)) {
+            workload->next_offered = (uint16_t)i;
+            break;
+        }
         if (!counted)
             count_outstanding(scene, workload, claims, &plan);
         counted = true;
@@ -200,8 +208,9 @@ void offers_make(const struct scene *scene, struct control_workload *workload,
     for (size_t i = 0; i < scene->view->members_count; i++)
         if (scene->view->members[i].node != self)
             send_to(scene, workload, &plan, scene->view->members[i].node);
+    run_bytes = scene->control->run_bytes;
     for (uint32_t i = 0; i < workload->slots_count; i++)
-        if (plan.chosen[i] == self)
+        if (plan.chosen[i] == self && !workload_must_pause(scene, workload, run_bytes))
             (void)pod_claim_current(scene, workload, i,
                                     &(struct claim_terms){.decline_if_full = true});
     workload_due(scene->control, workload, workload->submitted_until_boot_ms);

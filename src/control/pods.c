@@ -170,6 +170,7 @@ static bool has_volumes(const struct scene *scene, const struct spec_workload *s
     if (spec->claims_count == 0 || self == NULL)
         return true;
     volumes_place(scene->view, spec, ordinal, &place);
+    scene->control->run_bytes += place.read_bytes;
     return volumes_allow(&place, self->record, ret_reason);
 }
 
@@ -200,6 +201,7 @@ bool pod_claim(const struct scene *scene, struct control_workload *workload,
     char reason[PLACE_REASON_BYTES];
     memcpy(claim.slot.workload_uid, workload->uid, sizeof(claim.slot.workload_uid));
     make_uid(control, claim.pod_uid);
+    control->run_bytes += workload->attempt_bytes;
     if (!has_volumes(scene, spec, ordinal, reason) ||
         !book(scene, spec, claim.pod_uid, terms->preempts, reason)) {
         if (terms->decline_if_full)

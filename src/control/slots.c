@@ -227,11 +227,21 @@ static void fill_vacancies(const struct scene *scene, struct control_workload *w
         offers_make(scene, workload, candidates, claims, wishes);
     if (!scene->view->may_heal)
         return;
-    for (uint32_t i = 0; i < workload->slots_count; i++)
-        if (claims[i].count == 0 && wishes[i].fill != SLOT_FILL_WAIT &&
-            slot_vacant_since(workload, i) != BOOT_MS_NEVER &&
-            (!submitted || workload->slots[i].was_claimed))
-            heal(scene, workload, candidates, i, wishes[i].fill == SLOT_FILL_PAST);
+    size_t run_bytes = scene->control->run_bytes;
+    uint32_t first = workload->next_healed;
+    workload->next_healed = 0;
+    for (uint32_t n = 0; n < workload->slots_count; n++) {
+        uint32_t i = (first + n) % workload->slots_count;
+        if (claims[i].count > 0 || wishes[i].fill == SLOT_FILL_WAIT ||
+            slot_vacant_since(workload, i) == BOOT_MS_NEVER ||
+            (submitted && !workload->slots[i].was_claimed))
+            continue;
+        if (workload_must_pause(scene, workload, run_bytes)) {
+            workload->next_healed = (uint16_t)i;
+            break;
+        }
+        heal(scene, workload, candidates, i, wishes[i].fill == SLOT_FILL_PAST);
+    }
     preempt_first(scene, workload, candidates, claims, wishes);
 }
 

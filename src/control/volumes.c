@@ -11,6 +11,9 @@
 #include "spec/volume.h"
 #include "where.h"
 
+/* What reading the binding of one claim counts for in volumes_place.read_bytes. */
+#define BINDING_BYTES 128
+
 /* ---- what is known */
 
 const struct store_object *volumes_claim(const struct control_view *view,
@@ -107,6 +110,7 @@ static void note_free(const struct control_view *view, const struct store_object
 {
     struct disk_choice choice;
     disk_choose(view, claim, &choice);
+    place->read_bytes += choice.read_bytes;
     if (choice.kind == DISK_COPY)
         note_copy(view, claim, choice.source, place);
     else if (choice.kind == DISK_NONE)
@@ -124,19 +128,22 @@ void volumes_place(const struct control_view *view, const struct spec_workload *
     for (size_t i = 0; i < spec->claims_count && !ret_place->nowhere; i++) {
         struct spec_binding binding;
         struct spec_key key = {.name = ""};
+        if (i > 0 && spec->claims[i].of_slot == spec->claims[i - 1].of_slot &&
+            strcmp(spec->claims[i].name, spec->claims[i - 1].name) == 0)
+            continue; /* they are sorted */
         const struct store_object *claim = volumes_claim(view, spec, i, ordinal);
         (void)spec_claim_of_slot(spec, &spec->claims[i], ordinal, &key);
         if (claim == NULL && view->is_plan && spec->claims[i].of_slot)
             continue;
-        if (claim == NULL) {
+        ret_place->read_bytes += claim != NULL ? BINDING_BYTES : 0;
+        if (claim == NULL)
             forbid(ret_place, "persistentvolumeclaim \"%.100s\" not found", key.name);
-        } else if (volumes_binding(view, claim, &binding) && binding.anywhere) {
-            note_remote(view, &binding, ret_place);
-        } else if (volumes_binding(view, claim, &binding)) {
-            note_binding(ret_place, key.name, &binding);
-        } else {
+        else if (!volumes_binding(view, claim, &binding))
             note_free(view, claim, key.name, ret_place);
-        }
+        else if (binding.anywhere)
+            note_remote(view, &binding, ret_place);
+        else
+            note_binding(ret_place, key.name, &binding);
     }
 }
 

@@ -26,6 +26,7 @@ struct volumes_place {
     uint64_t node;                   /* it has the data of some claim; 0: no claim is bound yet */
     uint64_t size_bytes;             /* of the largest claim that is not */
     const struct store_object *disk; /* a PersistentVolume that one will get; NULL: none */
+    size_t read_bytes;               /* of the objects that were decoded to find this out */
     char reason[PLACE_REASON_BYTES]; /* with `nowhere` or `node`: why not elsewhere */
 };
 /* O(claims * log objects). */

@@ -9,6 +9,10 @@
 
 /* Times the first byte of its uid: within a second. */
 #define RULED_SPREAD_MS 4
+/* Trying a pod compares its selectors, ports and tolerations, which grow with the object. It costs
+ * about this share of decoding it, plus the assignment or decline that results. */
+#define ATTEMPT_SHARE     32
+#define ATTEMPT_BYTES_MIN 128
 
 static int compare_uids(const struct control_workload *a, const struct control_workload *b)
 {
@@ -48,6 +52,15 @@ void workload_due(struct control *control, struct control_workload *workload, bo
     RB_REMOVE(control_due, &control->due, workload);
     workload->due_boot_ms = boot_ms;
     RB_INSERT(control_due, &control->due, workload);
+}
+
+bool workload_must_pause(const struct scene *scene, struct control_workload *workload,
+                         size_t run_bytes_before)
+{
+    if (scene->control->run_bytes - run_bytes_before <= RUN_BYTES_MAX)
+        return false;
+    workload_due(scene->control, workload, scene->view->now.boot_ms + SLOTS_PAUSE_MS);
+    return true;
 }
 
 void workload_postpone(struct control *control, struct control_workload *workload)
@@ -286,6 +299,7 @@ static void decode_spec(const struct scene *scene, struct control_workload *work
     struct spec_workload spec;
     spec_let_go(scene->control, workload);
     scene->control->run_bytes += body.size_bytes;
+    workload->attempt_bytes = (uint32_t)(ATTEMPT_BYTES_MIN + body.size_bytes / ATTEMPT_SHARE);
     workload->spec_valid = spec_workload_decode(body, &spec, &error) == 0;
     if (!workload->spec_valid)
         return;

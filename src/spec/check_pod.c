@@ -125,6 +125,23 @@ static void check_mount_names(struct spec_checker *checker, const json_t *contai
     }
 }
 
+/* Placing a pod compares each unbound claim with every PersistentVolume. Cloud providers attach
+ * about half as many disks to a node. */
+#define CLAIMS_MAX 64
+
+static void check_claims(struct spec_checker *checker, const json_t *spec,
+                         const struct spec_path *path)
+{
+    const json_t *volumes = json_object_get(spec, "volumes");
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(volumes); i++)
+        count += json_object_get(json_array_get(volumes, i), "persistentVolumeClaim") != NULL;
+    if (count > CLAIMS_MAX)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "volumes"), SPEC_REASON_TOO_MANY,
+                          "a pod has at most %d PersistentVolumeClaims, not %zu", CLAIMS_MAX,
+                          count);
+}
+
 /* --- host ports --- */
 
 /* Of one pod. A node compares each with the ports of its other pods. */
@@ -314,6 +331,7 @@ void spec_check_pod_spec(struct spec_checker *checker, json_t *object, const str
         spec_check_report(checker, SPEC_PATH_KEY(path, "containers"), SPEC_REASON_TOO_MANY,
                           "a pod has at most %d containers, init containers included",
                           POD_CONTAINERS_MAX);
+    check_claims(checker, object, path);
     check_host_ports(checker, object, path);
     check_namespaces(checker, object, path);
     spec_check_users(checker, object, path);

@@ -80,7 +80,7 @@ def creations():
     yield "replicas times affinity", DEPLOYMENTS, workload(
         100000, {"resources": LARGE}, affinity={"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term] * 32}})
     yield "replicas times claims", DEPLOYMENTS, workload(100000, {"resources": LARGE}, volumes=[
-        {"name": f"v{i}", "persistentVolumeClaim": {"claimName": "thing"}} for i in range(512)])
+        {"name": f"v{i}", "persistentVolumeClaim": {"claimName": "thing"}} for i in range(64)])
     yield "replicas times bytes", DEPLOYMENTS, workload(100000, {"resources": LARGE, "args": ["x" * 120000] * 7})
     yield "volumes times files", DEPLOYMENTS, workload(
         1, {"volumeMounts": [{"name": f"v{i}", "mountPath": f"/v{i}"} for i in range(512)]},

@@ -75,7 +75,7 @@ NEEDS = {
     "OwnerReference": lambda i: {"uid": f"00000000-0000-4000-8000-{i:012}"},
     "LabelSelectorRequirement": lambda i: {"operator": "NotIn", "values": ["x"]},
     "NodeSelectorRequirement": lambda i: {"operator": "NotIn", "values": ["x"]},
-    "NodeSelectorTerm": lambda i: {"matchExpressions": [{"key": "x", "operator": "DoesNotExist"}]},
+    "NodeSelectorTerm": lambda i: {"matchExpressions": [{"key": "x", "operator": "NotIn", "values": ["x"]}]},
     "PodAffinityTerm": lambda i: {"labelSelector": SELECTOR, "topologyKey": "kubernetes.io/hostname"},
     "TopologySpreadConstraint": lambda i: {"labelSelector": SELECTOR, "topologyKey": "kubernetes.io/hostname"},
     "PersistentVolumeClaimSpec": lambda i: CLAIM,
@@ -101,7 +101,8 @@ NEEDS = {
 }
 # (type, field): a function of item number and length, for strings and map keys whose syntax has no format
 STRINGS = {
-    ("IPBlock", "except"): lambda i, n: f"198.18.{i}.7/32",
+    ("IPBlock", "except"): lambda i, n: f"198.18.{i % 256}.7/32",
+    ("ObjectMeta", "name"): lambda i, n: padded(f"x{i}", min(n, 50)),  # every kind allows that many
     ("HTTPIngressPath", "path"): lambda i, n: padded("/x", n),
     ("PipelineMLflow", "uri"): lambda i, n: padded("http://mlflow.default/", n),
     ("PipelineStep", "when"): lambda i, n: padded("1 != ", n),
@@ -248,6 +249,8 @@ def with_size(site, count, length):
     there = holder.get(key) if "maxItems" in field or "maxProperties" in field else None
     value = make_value(site.kind, step, 1, max(count - len(there or ()), 0 if there else 1), length)
     holder[key] = value if not there else there + value if isinstance(there, list) else {**there, **value}
+    if owner == "ServiceSpec" and key == "ports":
+        holder[key][0]["name"] = "first"
     if key == "volumes":
         holder["containers"][0]["volumeMounts"] = [{"name": v["name"], "mountPath": "/" + v["name"]} for v in holder[key]]
     if key == "matchLabels" and len(site.route) == 3 and "template" in document["spec"]:
