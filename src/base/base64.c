@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+/* Appending to a buffer byte by byte takes longer than the conversion. A multiple of 4. */
+#define CHUNK_BYTES 256
+
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 static int value_of(char c)
@@ -37,6 +40,8 @@ void base64_decode(const char *text, struct buf *data)
 {
     uint32_t bits = 0;
     unsigned int bits_count = 0;
+    uint8_t chunk[CHUNK_BYTES];
+    size_t count = 0;
     for (; is_break(*text) || value_of(*text) >= 0; text++) {
         if (is_break(*text))
             continue;
@@ -45,12 +50,19 @@ void base64_decode(const char *text, struct buf *data)
         if (bits_count < 8)
             continue;
         bits_count -= 8;
-        buf_append_byte(data, (uint8_t)(bits >> bits_count));
+        chunk[count++] = (uint8_t)(bits >> bits_count);
+        if (count == sizeof(chunk)) {
+            buf_append(data, chunk, count);
+            count = 0;
+        }
     }
+    buf_append(data, chunk, count);
 }
 
 void base64_encode(struct bytes data, struct buf *text)
 {
+    char chunk[CHUNK_BYTES];
+    size_t count = 0;
     for (size_t i = 0; i < data.size_bytes; i += 3) {
         size_t left_bytes = data.size_bytes - i;
         uint32_t bits = (uint32_t)data.data[i] << 16;
@@ -59,6 +71,11 @@ void base64_encode(struct bytes data, struct buf *text)
         char four[4] = {alphabet[bits >> 18], alphabet[bits >> 12 & 63],
                         left_bytes > 1 ? alphabet[bits >> 6 & 63] : '=',
                         left_bytes > 2 ? alphabet[bits & 63] : '='};
-        buf_append(text, four, sizeof(four));
+        memcpy(chunk + count, four, sizeof(four));
+        count += sizeof(four);
+        if (count == sizeof(chunk) || left_bytes <= 3) {
+            buf_append(text, chunk, count);
+            count = 0;
+        }
     }
 }
