@@ -236,6 +236,9 @@ void brain_step(struct brain *brain, struct instant now, const struct event *eve
                 struct effects *effects);
 /* When EVENT_TIMER is due; BOOT_MS_NEVER: nothing planned. O(log n) or better. */
 boot_ms_t brain_deadline(const struct brain *brain);
+/* While `paused`, steps handle their event but run no controllers, which continue at the first step
+ * after the pause. For a caller that has been busy for too long. */
+void brain_pause_control(struct brain *brain, bool paused);
 
 /* From now on (or no longer) every message in and out is told as an EFFECT_TRACE that is `fine`,
  * with its fields in words; records that travel as rumours are counted, not listed. Changes nothing

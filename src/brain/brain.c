@@ -381,7 +381,8 @@ static void settle(struct brain *brain)
         keys_members_changed(brain);
     brain->candidates_stale = brain->candidates_stale || brain->members_changed;
     brain->members_changed = false;
-    if (may_decide(brain) && control_has_work(brain->control, brain->now.boot_ms)) {
+    if (!brain->control_paused && may_decide(brain) &&
+        control_has_work(brain->control, brain->now.boot_ms)) {
         struct control_view view = control_view_of(brain);
         struct control_output output = control_output_of(brain);
         control_run(brain->control, &view, &output);
@@ -398,6 +399,11 @@ static void settle(struct brain *brain)
     withdrawals_settle(brain);
     keys_look(brain);
     rumours_flush(brain);
+}
+
+void brain_pause_control(struct brain *brain, bool paused)
+{
+    brain->control_paused = paused;
 }
 
 void brain_step(struct brain *brain, struct instant now, const struct event *event,

@@ -116,6 +116,7 @@ struct brain {
     struct gossip_heard *heard; /* records that came lately */
     struct store *store;
     struct control *control;
+    bool control_paused; /* brain_pause_control */
     struct registers *registers;
     struct services *services;
     bool services_told;                   /* that they have changed; nobody has read them since */

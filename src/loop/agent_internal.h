@@ -213,6 +213,8 @@ struct agent {
     uint64_t backups_made_count;
 
     struct turns turns;
+    boot_ms_t
+        control_paused_boot_ms; /* since when controllers wait for a quiet turn; 0: they do not */
     uv_signal_t sigterm, sigint;
     bool closing;
     bool ended;         /* it is being taken apart: the brain is not stepped any more */

@@ -189,17 +189,38 @@ static void tidy(struct agent *agent)
     (void)malloc_trim(0);
 }
 
+/* The CPU time after which a turn runs no more controllers, and how long they wait at most. */
+#define BUSY_TURN_US         20000
+#define CONTROL_PAUSE_MS_MAX 2000
+
 static void on_brain_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     agent_step(agent, &(struct event){.kind = EVENT_TIMER});
+    /* libuv runs a timer that is due again before it polls, so the sockets would starve. */
+    if (uv_is_active((uv_handle_t *)timer) && uv_timer_get_due_in(timer) == 0)
+        (void)uv_timer_start(timer, on_brain_timer, 1, 0);
     tidy(agent);
+}
+
+/* Many steps can fall into one turn, and each would run the controllers. Once the turn is long they
+ * wait for the next one, but not forever. */
+static void pace_control(struct agent *agent, boot_ms_t now_boot_ms)
+{
+    bool is_busy = turns_current_cpu_us(&agent->turns) > BUSY_TURN_US;
+    if (is_busy && agent->control_paused_boot_ms == 0)
+        agent->control_paused_boot_ms = now_boot_ms;
+    else if (!is_busy || now_boot_ms > agent->control_paused_boot_ms + CONTROL_PAUSE_MS_MAX)
+        agent->control_paused_boot_ms = 0;
+    brain_pause_control(agent->brain, agent->control_paused_boot_ms != 0);
 }
 
 static void arm(struct agent *agent)
 {
     boot_ms_t deadline_boot_ms = brain_deadline(agent->brain);
     boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (agent->control_paused_boot_ms != 0)
+        deadline_boot_ms = now_boot_ms;
     if (deadline_boot_ms == BOOT_MS_NEVER) {
         (void)uv_timer_stop(&agent->brain_timer);
         return;
@@ -212,7 +233,9 @@ static void arm(struct agent *agent)
 static void step_once(struct agent *agent, const struct event *event)
 {
     struct effects effects;
-    brain_step(agent->brain, agent_now(), event, &agent->effects);
+    const struct instant now = agent_now();
+    pace_control(agent, now.boot_ms);
+    brain_step(agent->brain, now, event, &agent->effects);
     /* Carrying out never steps the brain (it defers), so the list is ours until it is done. */
     effects = agent->effects;
     for (size_t i = 0; i < effects.count; i++)

@@ -38,6 +38,11 @@ static void note(struct turns *turns, uint64_t now_ns, uint64_t busy_us, uint64_
     turns->longest_cpu_us[0] = larger(turns->longest_cpu_us[0], cpu_us);
 }
 
+uint64_t turns_current_cpu_us(const struct turns *turns)
+{
+    return turns->count > 0 ? (cpu_ns() - turns->cpu_ns) / 1000 : 0;
+}
+
 uint64_t turns_longest_us(const struct turns *turns)
 {
     return larger(turns->longest_us[0], turns->longest_us[1]);

@@ -23,6 +23,8 @@ struct turns {
 void turns_open(struct turns *turns, uv_loop_t *loop);
 /* Returns the CPU time that the calling thread has used. */
 uint64_t turns_cpu_us(void);
+/* Returns the CPU time that the current turn has used so far. */
+uint64_t turns_current_cpu_us(const struct turns *turns);
 /* Of the last 30 to 60 seconds. */
 uint64_t turns_longest_us(const struct turns *turns);
 uint64_t turns_longest_cpu_us(const struct turns *turns);
