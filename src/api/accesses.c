@@ -8,6 +8,7 @@
 #include "kinds.h"
 #include "seal/digest.h"
 #include "spec/name.h"
+#include "spec/stored.h"
 
 #define TOKEN_BYTES   32
 #define TTL_S_DEFAULT (30 * 24 * 3600)
@@ -35,7 +36,7 @@ static void set_key(const char *name, char key[static ACCESS_KEY_BYTES])
 
 static json_t *load(const struct brain_object *object)
 {
-    return json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    return spec_stored_parse(object->body.data, object->body.size_bytes);
 }
 
 /* New reference; NULL: there is none. */

@@ -7,6 +7,8 @@
 #include "exposure.h"
 #include "kinds.h"
 #include "spec/podsecurity.h"
+#include "spec/slice.h"
+#include "spec/stored.h"
 #include "spec/workload.h"
 
 /* How many workloads of a namespace are looked at when its level rises, and how many are named. */
@@ -30,27 +32,22 @@ static struct bytes namespace_body(struct api *api, const char *name)
                : (struct bytes){.data = NULL};
 }
 
-static const json_t *template_of(const struct spec_kind_info *info, const json_t *object)
+static struct bytes template_of(const struct spec_kind_info *info, struct bytes object)
 {
     for (const char *const *key = info->pod_keys; *key != NULL; key++)
-        object = json_object_get(object, *key);
+        object = slice_member(object, *key);
     return object;
 }
 
-/* Compares contents, since the template hash is not collision resistant. The metadata of a Pod may
- * change while it runs, so it never counts. */
+/* Compares canonical bytes, since the template hash is not collision resistant. The metadata of a
+ * Pod may change while it runs, so it never counts. */
 static bool same_template(const struct spec_kind_info *info, struct bytes before,
                           struct bytes after, bool with_metadata)
 {
-    json_t *old_object = json_loadb((const char *)before.data, before.size_bytes, 0, NULL);
-    json_t *next_object = json_loadb((const char *)after.data, after.size_bytes, 0, NULL);
-    const json_t *old = template_of(info, old_object), *next = template_of(info, next_object);
-    bool same = with_metadata && info->pod_keys[0] != NULL
-                    ? json_equal(old, next)
-                    : json_equal(json_object_get(old, "spec"), json_object_get(next, "spec"));
-    json_decref(old_object);
-    json_decref(next_object);
-    return same;
+    const struct bytes old = template_of(info, before), next = template_of(info, after);
+    if (with_metadata && info->pod_keys[0] != NULL)
+        return slice_equal(old, next);
+    return slice_equal(slice_member(old, "spec"), slice_member(next, "spec"));
 }
 
 struct hash_search {
@@ -99,12 +96,15 @@ static bool makes_no_pods(const struct spec_kind_info *info, struct bytes before
 {
     struct spec_workload old, next;
     struct error ignored = ERROR_INIT;
-    if (before.data == NULL || spec_workload_decode(before, &old, &ignored) < 0)
+    if (before.data == NULL || !same_template(info, before, after, true))
+        return false;
+    if (slice_equal(slice_member(before, "spec"), slice_member(after, "spec")))
+        return true;
+    if (spec_workload_decode(before, &old, &ignored) < 0)
         return false;
     bool none = spec_workload_decode(after, &next, &ignored) == 0;
     if (none) {
-        none = same_template(info, before, after, true) && next.replicas <= old.replicas &&
-               next.first_ordinal == old.first_ordinal &&
+        none = next.replicas <= old.replicas && next.first_ordinal == old.first_ordinal &&
                next.run.parallelism <= old.run.parallelism;
         spec_workload_fini(&next);
     }
@@ -162,20 +162,19 @@ static void warn_of_existing(struct api_connection *connection, const struct spe
 
 /* ---- an object with pods */
 
-static void warn_of_priority(struct api_connection *connection, struct bytes body)
+static void warn_of_priority(struct api_connection *connection, const struct spec_kind_info *info,
+                             struct bytes body)
 {
-    struct spec_workload workload;
-    struct error ignored = ERROR_INIT;
-    if (spec_workload_decode(body, &workload, &ignored) < 0)
-        return;
-    priorityclasses_check(connection, workload.priority_class);
-    spec_workload_fini(&workload);
+    char name[SPEC_NAME_CHARS_MAX + 1];
+    const struct bytes spec = slice_member(template_of(info, body), "spec");
+    (void)slice_text(slice_member(spec, "priorityClassName"), name, sizeof(name));
+    priorityclasses_check(connection, name);
 }
 
 /* Each as if the user wrote it. False: answered. */
 static bool jobs_are_allowed(struct api_connection *connection, const struct spec_object *object)
 {
-    json_t *json = json_loadb(object->canonical, object->size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object->canonical, object->size_bytes);
     json_t *jobs = spec_kind_info(object->key.kind)->jobs(json);
     bool allowed = true;
     for (size_t i = 0; i < json_array_size(jobs) && allowed; i++) {
@@ -228,7 +227,7 @@ bool admission_allows(struct api_connection *connection, const char *key,
     if (allowed) {
         (void)spec_pod_security_check(after, &warned, true, &issues);
         respond_warnings(connection, &issues);
-        warn_of_priority(connection, after);
+        warn_of_priority(connection, info, after);
     } else {
         respond_issues(connection, 403, "Forbidden", &issues);
     }

@@ -6,6 +6,8 @@
 #include "base/jsontext.h"
 #include "kinds.h"
 #include "spec/managed.h"
+#include "spec/patch.h"
+#include "spec/stored.h"
 
 /* ---- who writes */
 
@@ -56,7 +58,7 @@ void managed_update(struct api_connection *connection, const struct resource_pat
     json_t *live = object_stored(connection->api, spec_key_format(&object->key, key));
     if (live == NULL)
         return;
-    json_t *after = json_loadb(object->canonical, object->size_bytes, 0, NULL);
+    json_t *after = spec_stored_parse(object->canonical, object->size_bytes);
     author_take(connection, path->subresource, &author);
     json_t *managed = spec_update_managed(
         live, after, json_object_get(json_object_get(document, "metadata"), "managedFields"),
@@ -94,7 +96,7 @@ static bool settle(struct api_connection *connection, const struct resource_path
                    struct spec_object *object)
 {
     struct conflicts conflicts = {.causes = json_array()};
-    json_t *after = json_loadb(object->canonical, object->size_bytes, 0, NULL);
+    json_t *after = spec_stored_parse(object->canonical, object->size_bytes);
     json_t *managed =
         spec_apply_managed(live, config, after, path->kind, &author->writer,
                            request_flag(&connection->request, "force"), add_conflict, &conflicts);
@@ -130,6 +132,12 @@ void apply_object(struct api_connection *connection, const struct resource_path 
     json_t *config = body_document(connection);
     if (config == NULL)
         return;
+    struct error error = ERROR_INIT;
+    if (spec_patch_apply_fits(config, path->kind->schema, &error) < 0) {
+        respond_failure(connection, 422, "Invalid", NULL, "%s", error.message);
+        json_decref(config);
+        return;
+    }
     author_take(connection, NULL, &author);
     body_complete(connection->api, path, config);
     json_t *live = NULL;

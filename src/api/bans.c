@@ -7,13 +7,14 @@
 #include "api_internal.h"
 #include "base/memory.h"
 #include "kinds.h"
+#include "spec/stored.h"
 
 /* ---- reading */
 
 static bool add_ban(void *context, const struct brain_object *object)
 {
     json_t *items = context;
-    json_t *item = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *item = spec_stored_parse(object->body.data, object->body.size_bytes);
     if (item == NULL)
         return true;
     (void)json_object_set_new(item, "since", present_time(object->version.hlc >> 16));
@@ -63,7 +64,7 @@ static bool match_member(void *context, const struct brain_member *member)
 static bool match_ban(void *context, const struct brain_object *object)
 {
     struct search *search = context;
-    json_t *item = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *item = spec_stored_parse(object->body.data, object->body.size_bytes);
     const char *name = json_string_value(json_object_get(item, "name"));
     uint64_t node = brain_ban_node(object->key);
     if (node == search->id || (name != NULL && strcmp(name, search->text) == 0)) {

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "spec/field.h"
+#include "spec/stored.h"
 
 /* Kubernetes' DeletionTimeout and MaxDisruptedPodSize: an eviction that never reached the pod's
  * node is forgotten after that time. */
@@ -129,7 +130,7 @@ static bool match_budget(void *context, const struct brain_object *object)
     struct covering *covering = search->covering;
     struct spec_budget budget;
     struct spec_key key;
-    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
     if (spec_key_parse(object->key, &key) && spec_budget_decode(json, &budget)) {
         if (!spec_budget_selects(&budget, search->pod)) {
             spec_budget_fini(&budget);
@@ -171,7 +172,7 @@ json_t *budget_status(struct api *api, const struct brain_object *object)
     struct spec_budget_state state = {.expected = 0};
     struct spec_key key;
     json_int_t generation = (json_int_t)object->generation;
-    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
     if (spec_key_parse(object->key, &key) && spec_budget_decode(json, &budget)) {
         state = state_of(api, key.namespace_name, &budget);
         spec_budget_fini(&budget);

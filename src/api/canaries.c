@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "spec/canonical.h"
 #include "spec/ingress.h"
+#include "spec/stored.h"
 
 /* Where another machine was faster, or the Ingress has changed, there is nothing left to do. */
 static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
@@ -22,7 +23,7 @@ static void stop(struct api *api, const struct brain_object *object, const char 
     struct error error = ERROR_INIT;
     char *body = NULL;
     size_t body_bytes;
-    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
     json_t *annotations = json_object_get(json_object_get(json, "metadata"), "annotations");
     (void)json_object_set_new(annotations, SPEC_ANNOTATION_CANARY_STOPPED, json_string(reason));
     if (spec_canonicalize(json, &body, &body_bytes, &error) == 0) {

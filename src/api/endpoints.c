@@ -13,6 +13,7 @@
 #include "kinds.h"
 #include "spec/field.h"
 #include "spec/owner.h"
+#include "spec/stored.h"
 
 /* ---- one endpoint */
 
@@ -94,7 +95,7 @@ static json_t *metadata_of(struct api *api, const struct service *service, const
     if (spec_key_set(&key, SPEC_KIND_SERVICE, service->namespace_name, service->name))
         (void)brain_object(api->host.brain(api->host.context), spec_key_format(&key, text),
                            &object);
-    json_t *body = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    json_t *body = spec_stored_parse(object.body.data, object.body.size_bytes);
     json_t *labels = json_deep_copy(field_at(body, "metadata.labels"));
     json_decref(body);
     for (uint64_t i = 0; i < 2; i++) {

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "kinds.h"
 #include "spec/field.h"
+#include "spec/stored.h"
 #include "upgrade.h"
 
 struct addition {
@@ -167,9 +168,8 @@ void ephemeral_show(const struct wire_claim *claim, json_t *spec)
     json_t *list = json_array();
     for (size_t i = 0; i < claim->containers_count; i++) {
         struct bytes text = claim->containers[i].ephemeral;
-        json_t *container = text.size_bytes > 0
-                                ? json_loadb((const char *)text.data, text.size_bytes, 0, NULL)
-                                : NULL;
+        json_t *container =
+            text.size_bytes > 0 ? spec_stored_parse(text.data, text.size_bytes) : NULL;
         if (container != NULL)
             (void)json_array_append_new(list, container);
     }

@@ -13,6 +13,7 @@
 #include "spec/field.h"
 #include "spec/podsecurity.h"
 #include "spec/revision.h"
+#include "spec/stored.h"
 
 /* ---- service accounts */
 
@@ -99,7 +100,7 @@ bool escalation_allows_pods(struct api_connection *connection, const struct spec
         return true;
     if (!allows_privileges(connection, key, body))
         return false;
-    json_t *object = json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    json_t *object = spec_stored_parse(body.data, body.size_bytes);
     const json_t *template = object;
     for (const char *const *at = spec_kind_info(key->kind)->pod_keys; *at != NULL; at++)
         template = json_object_get(template, *at);
@@ -162,7 +163,7 @@ static bool allows_pinned_images(struct api_connection *connection,
                                  const struct spec_object *object)
 {
     char key[SPEC_KEY_TEXT_BYTES_MAX];
-    json_t *after = json_loadb(object->canonical, object->size_bytes, 0, NULL);
+    json_t *after = spec_stored_parse(object->canonical, object->size_bytes);
     json_t *before = object_stored(connection->api, spec_key_format(&object->key, key));
     bool allowed = access_is_owner(&connection->user) || pinned_images(after) == NULL ||
                    json_equal(pinned_images(before), pinned_images(after));
@@ -213,7 +214,7 @@ static void warn_of_tenants(struct api_connection *connection, const json_t *bin
 static bool allows_binding(struct api_connection *connection, const struct spec_object *object)
 {
     const char *namespace_name = object->key.namespace_name;
-    json_t *binding = json_loadb(object->canonical, object->size_bytes, 0, NULL);
+    json_t *binding = spec_stored_parse(object->canonical, object->size_bytes);
     bool is_role = strcmp(field_text(binding, "roleRef.kind"), "Role") == 0;
     const struct access_wish bind =
         rbac_wish("bind", is_role ? &spec_kind_role : &spec_kind_clusterrole, namespace_name,

@@ -13,6 +13,7 @@
 #include "service/ingress.h"
 #include "spec/field.h"
 #include "spec/ingress.h"
+#include "spec/stored.h"
 
 /* A chain has three certificates of 2 KiB or so. Each takes the proxy a millisecond to parse. */
 #define PEM_BYTES_MAX    ((size_t)32 << 10)
@@ -186,7 +187,7 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
         return error_set(error, ERROR_LIMIT, "the Secrets of one Ingress can have %zu MiB in total",
                          SECRETS_BYTES_MAX >> 20);
     certificate->read_bytes += object.body.size_bytes;
-    json_t *secret = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    json_t *secret = spec_stored_parse(object.body.data, object.body.size_bytes);
     int result = vault_open(host, text, secret, error);
     if (result == 0) {
         take_value(secret, "tls.crt", &certificate->chain);

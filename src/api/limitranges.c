@@ -5,18 +5,22 @@
 
 #include "api_internal.h"
 #include "spec/field.h"
+#include "spec/stored.h"
 
 struct visit {
     const struct spec_kind_info *info;
-    json_t *document;           /* to complete; NULL: to check */
-    json_t *object;             /* to check */
+    json_t *document; /* to complete; NULL: to check */
+    const struct spec_object *checked;
+    json_t *object;             /* parsed when the first LimitRange is found */
     struct spec_issues *issues; /* of the check */
 };
 
 static bool look(void *context, const struct brain_object *object)
 {
-    const struct visit *visit = context;
-    json_t *range = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    struct visit *visit = context;
+    if (visit->checked != NULL && visit->object == NULL)
+        visit->object = spec_stored_parse(visit->checked->canonical, visit->checked->size_bytes);
+    json_t *range = spec_stored_parse(object->body.data, object->body.size_bytes);
     if (visit->document != NULL)
         spec_limitrange_complete(range, visit->info, visit->document);
     else
@@ -56,14 +60,13 @@ void limitranges_complete(struct api *api, const struct resource_path *path, jso
 bool limitranges_allow(struct api_connection *connection, const struct spec_object *object)
 {
     struct spec_issues issues = {.items = NULL};
-    json_t *json = json_loadb(object->canonical, object->size_bytes, 0, NULL);
-    visit_ranges(connection->api, object->key.namespace_name,
-                 &(struct visit){
-                     .info = spec_kind_info(object->key.kind), .object = json, .issues = &issues});
+    struct visit visit = {
+        .info = spec_kind_info(object->key.kind), .checked = object, .issues = &issues};
+    visit_ranges(connection->api, object->key.namespace_name, &visit);
     bool allowed = issues.errors_count == 0;
     if (!allowed)
         respond_issues(connection, 403, "Forbidden", &issues);
     spec_issues_fini(&issues);
-    json_decref(json);
+    json_decref(visit.object);
     return allowed;
 }

@@ -10,6 +10,7 @@
 #include "spec/deletion.h"
 #include "spec/owner.h"
 #include "spec/revision.h"
+#include "spec/stored.h"
 
 static bool is_text(struct bytes bytes, const char *text)
 {
@@ -73,9 +74,7 @@ static const json_t *version_of(struct pod_listing *listing, const struct wire_c
     (void)snprintf(hash, sizeof(hash), "%016" PRIx64, claim->template_hash);
     if (json_object_get(listing->versions, hash) == NULL) {
         struct bytes body = brain_claim_body(host->brain(host->context), claim);
-        json_t *json = body.size_bytes > 0
-                           ? json_loadb((const char *)body.data, body.size_bytes, 0, NULL)
-                           : NULL;
+        json_t *json = body.size_bytes > 0 ? spec_stored_parse(body.data, body.size_bytes) : NULL;
         (void)json_object_set_new(listing->versions, hash, json != NULL ? json : json_null());
     }
     return json_object_get(listing->versions, hash);

@@ -8,6 +8,7 @@
 #include "api_internal.h"
 #include "kinds.h"
 #include "spec/owner.h"
+#include "spec/stored.h"
 
 json_t *present_time(wall_ms_t wall_ms)
 {
@@ -98,7 +99,7 @@ json_t *present_body(struct api *api, const struct brain_object *object)
 {
     struct error error = ERROR_INIT;
     const struct spec_kind_info *kind = spec_key_kind(object->key);
-    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
     if (!json_is_object(json)) {
         json_decref(json);
         return json_object();

@@ -12,6 +12,7 @@
 #include "api_internal.h"
 #include "base/jsontext.h"
 #include "spec/field.h"
+#include "spec/stored.h"
 
 /* Limits the claims that are counted for one workload; the store holds no more objects than this.
  */
@@ -151,9 +152,9 @@ static bool add_stored(void *context, const struct brain_object *stored)
     struct spec_quota_object object = {.info = tally->info};
     if (tally->except != NULL && strcmp(stored->key, tally->except) == 0)
         return true;
-    json_t *json = spec_quota_reads(tally->info) ? json_loadb((const char *)stored->body.data,
-                                                              stored->body.size_bytes, 0, NULL)
-                                                 : NULL;
+    json_t *json = spec_quota_reads(tally->info)
+                       ? spec_stored_parse(stored->body.data, stored->body.size_bytes)
+                       : NULL;
     object.json = json;
     object.pods_count = pods_count(tally, json, stored);
     if (object.pods_count > 0 && is_over(tally, field_text(json, "metadata.name")))
@@ -168,7 +169,7 @@ static bool add_autoscaler(void *context, const struct brain_object *stored)
     struct tally *tally = context;
     if (tally->except != NULL && strcmp(stored->key, tally->except) == 0)
         return true;
-    json_t *json = json_loadb((const char *)stored->body.data, stored->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(stored->body.data, stored->body.size_bytes);
     note_autoscaler(tally, json);
     json_decref(json);
     return true;
@@ -262,7 +263,9 @@ static bool ask_quota(void *context, const struct brain_object *stored)
     struct asking *asking = context;
     const struct spec_key *key = &asking->object->key;
     const struct spec_kind_info *info = spec_kind_info(key->kind);
-    json_t *quota = json_loadb((const char *)stored->body.data, stored->body.size_bytes, 0, NULL);
+    json_t *quota = spec_stored_parse(stored->body.data, stored->body.size_bytes);
+    if (asking->json == NULL)
+        asking->json = spec_stored_parse(asking->object->canonical, asking->object->size_bytes);
     refuse_silent(asking, quota);
     bool silent = asking->refusal.size_bytes > 0;
     if (!silent) {
@@ -293,8 +296,7 @@ bool quotas_allow(struct api_connection *connection, const char *key,
         .api = connection->api, .object = object, .key = key, .refusal = BUF_INIT};
     if (!info->namespaced)
         return true;
-    json_t *json = json_loadb(object->canonical, object->size_bytes, 0, NULL);
-    asking.json = json;
+
     brain_each_object(connection->api->host.brain(connection->api->host.context),
                       spec_key_prefix(&spec_kind_resourcequota, object->key.namespace_name, prefix),
                       ask_quota, &asking);
@@ -303,7 +305,7 @@ bool quotas_allow(struct api_connection *connection, const char *key,
         respond_failure(connection, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s",
                         info->plural, object->key.name, buf_text(&asking.refusal));
     buf_fini(&asking.refusal);
-    json_decref(json);
+    json_decref(asking.json);
     return allowed;
 }
 
@@ -312,7 +314,7 @@ bool quotas_allow(struct api_connection *connection, const char *key,
 json_t *quota_status(struct api *api, const struct brain_object *object)
 {
     struct spec_key key;
-    json_t *quota = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *quota = spec_stored_parse(object->body.data, object->body.size_bytes);
     json_t *hard = field_at(quota, "spec.hard"), *texts = json_object(), *amount = NULL;
     const char *resource = NULL;
     if (spec_key_parse(object->key, &key)) {

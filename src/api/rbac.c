@@ -6,6 +6,7 @@
 
 #include "api/token.h"
 #include "spec/field.h"
+#include "spec/stored.h"
 
 #define GROUP                 "rbac.authorization.k8s.io"
 #define ROLES                 "roles." GROUP "/"
@@ -41,7 +42,7 @@ static const json_t *parsed(struct api *api, const struct brain_object *object)
     json_t *json = json_object_get(api->rights, object->key);
     if (json != NULL)
         return json;
-    json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json = spec_stored_parse(object->body.data, object->body.size_bytes);
     (void)json_object_set_new(api->rights, object->key, json != NULL ? json : json_null());
     return json_object_get(api->rights, object->key);
 }

@@ -14,6 +14,7 @@
 #include "spec/ingress.h"
 #include "spec/owner.h"
 #include "spec/slice.h"
+#include "spec/stored.h"
 
 /* The death of a member is told by those who come after it in the order of ids, so that one of them
  * will live on, and not by everybody. */
@@ -228,7 +229,7 @@ int64_t recorder_replicas(const struct spec_kind_info *kind, struct bytes body)
 {
     if (!kind->scalable)
         return -1;
-    json_t *json = json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(body.data, body.size_bytes);
     int64_t replicas = field_number(json, "spec.replicas", -1);
     json_decref(json);
     return replicas;

@@ -9,6 +9,7 @@
 #include "api/vault.h"
 #include "api_internal.h"
 #include "base/memory.h"
+#include "spec/stored.h"
 
 /* Secrets in one step: none takes long. */
 #define OBJECTS_MAX 32
@@ -73,7 +74,7 @@ struct stale {
 static bool seal_again(const struct api *api, const struct brain_object *object, struct buf *sealed)
 {
     struct error error = ERROR_INIT;
-    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
     bool opened = vault_open(&api->host, object->key, json, &error) == 0;
     char *text = opened ? json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     bool done = text != NULL && vault_seal(&api->host, object->key,

@@ -12,6 +12,7 @@
 #include "kinds.h"
 #include "service/service.h"
 #include "spec/field.h"
+#include "spec/stored.h"
 
 static const struct services *table_of(struct api *api)
 {
@@ -369,7 +370,7 @@ static json_t *stored_spec(struct api *api, const struct resource_path *path, co
     if (!spec_key_set(&key, SPEC_KIND_SERVICE, path->namespace_name, name) ||
         !brain_object(api->host.brain(api->host.context), spec_key_format(&key, text), &object))
         return NULL;
-    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
     json_t *spec = json_incref(json_object_get(json, "spec"));
     json_decref(json);
     return spec;

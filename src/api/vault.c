@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "seal/text.h"
+#include "spec/stored.h"
 
 #define SEALED_MARK       '!' /* neither base64 nor JSON begins with it */
 #define FINGERPRINT_BYTES 8
@@ -141,7 +142,7 @@ static int convert_all(const struct api_host *host, const char *key, json_t *obj
 int vault_seal(const struct api_host *host, const char *key, struct bytes canonical,
                struct buf *sealed, struct error *error)
 {
-    json_t *object = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    json_t *object = spec_stored_parse(canonical.data, canonical.size_bytes);
     int result = convert_all(host, key, object, seal_value, error);
     char *text = result == 0 ? json_dumps(object, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     if (text != NULL)

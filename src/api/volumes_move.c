@@ -21,6 +21,7 @@
 #include "spec/canonical.h"
 #include "spec/field.h"
 #include "spec/quantity.h"
+#include "spec/stored.h"
 #include "spec/volume.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
@@ -153,7 +154,7 @@ static void tell_all(struct move *move)
         end(move, ERROR_NOT_FOUND, "the claim was deleted meanwhile");
         return;
     }
-    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
     json_t *wanted = spec_binding_encode(&move->binding);
     bool same = json_equal(json_object_get(json, "spec"), wanted);
     (void)json_object_set_new(json, "spec", wanted);
@@ -298,7 +299,7 @@ static void on_read(void *user, enum error_code code, const char *message, struc
     json_t *json = NULL;
     if (decoded && answer.records_count == 1 && answer.records[0].has_value) {
         const struct wire_register_value *value = &answer.records[0].value;
-        json = json_loadb((const char *)value->body.data, value->body.size_bytes, 0, NULL);
+        json = spec_stored_parse(value->body.data, value->body.size_bytes);
         move->sequence = value->sequence;
     }
     if (move->connection == NULL)

@@ -238,12 +238,16 @@ static bool update_allowed(struct api_connection *connection, const char *key,
         return false;
     }
     struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
-    json_t *json = present_body(connection->api, &current);
-    char *before = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
-    bool allowed = spec_check_update((struct bytes){(const uint8_t *)before, strlen(before)}, after,
-                                     &issues) == 0;
-    free(before);
-    json_decref(json);
+    const struct spec_kind_info *kind = spec_kind_info(object->key.kind);
+    if (kind->check_update == NULL)
+        return true;
+    json_t *opened = kind->sealed ? present_body(connection->api, &current) : NULL;
+    char *text = opened != NULL ? spec_dump_made(opened, &current.body.size_bytes) : NULL;
+    if (text != NULL)
+        current.body.data = (const uint8_t *)text;
+    bool allowed = spec_check_update(current.body, after, &issues) == 0;
+    mem_free(text);
+    json_decref(opened);
     if (!allowed)
         respond_issues(connection, 422, "Invalid", &issues);
     spec_issues_fini(&issues);

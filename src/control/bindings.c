@@ -13,6 +13,7 @@
 #include "spec/canonical.h"
 #include "spec/field.h"
 #include "spec/owner.h"
+#include "spec/stored.h"
 #include "spec/volume.h"
 #include "volumes.h"
 #include "where.h"
@@ -154,7 +155,7 @@ static json_t *consult(struct binder *binder, const struct store_object *subject
     binder->again_boot_ms = now_boot_ms + LOOK_MS;
     if (question != NULL && question->decided) {
         json_decref(wanted);
-        return json_loadb(question->value, question->value_bytes, 0, NULL);
+        return spec_stored_parse(question->value, question->value_bytes);
     }
     if (question != NULL && question->answered) {
         tell_waiting(binder->scene, binder->pod);

@@ -84,6 +84,9 @@ bool slot_declined(const struct scene *scene, const struct control_workload *wor
     return declined;
 }
 
+/* What applying one affinity rule to one slot counts for; see RUN_BYTES_MAX. */
+#define RULE_BYTES 16
+
 /* `whole`: also those that declined, or that rules about other pods exclude. */
 static struct chain make_chain(const struct scene *scene, const struct control_workload *workload,
                                const struct spec_workload *spec, struct candidates *candidates,
@@ -96,7 +99,7 @@ static struct chain make_chain(const struct scene *scene, const struct control_w
     struct volumes_place place;
     size_t preferred_count = 0;
     volumes_place(scene->view, spec, ordinal, &place);
-    scene->control->run_bytes += place.read_bytes;
+    scene->control->run_bytes += place.read_bytes + RULE_BYTES * candidates->neighbours.count;
     chain.nodes = MEM_NEW_ARRAY(struct place_candidate, candidates->count);
     chain.longer_boot_ms = decliners.first_until_boot_ms;
     chain.refusals_count = decliners.refusals_count;

@@ -12,6 +12,7 @@
 #include "control_internal.h"
 #include "ranges.h"
 #include "spec/owner.h"
+#include "spec/stored.h"
 
 struct control_run {
     struct slot_outcome *slots;
@@ -89,7 +90,7 @@ static void merge_object(struct merging *merging, const struct control_workload 
     if (object == NULL || object->version.hlc == run->progress_hlc)
         return;
     run->progress_hlc = object->version.hlc;
-    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
     const char *result = json_string_value(json_object_get(json, "result"));
     const char *succeeded = json_string_value(json_object_get(json, "succeeded"));
     run->progress.started_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "started"));

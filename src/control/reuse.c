@@ -6,6 +6,7 @@
 #include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/pipeline.h"
+#include "spec/stored.h"
 
 /* ---- files */
 
@@ -92,8 +93,7 @@ static bool look_at(void *context, const struct store_object *progress)
     if (progress->created_wall_ms < search->created_wall_ms ||
         !mentions(progress->body, search->digest))
         return true;
-    json_t *json =
-        json_loadb((const char *)progress->body.data, progress->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(progress->body.data, progress->body.size_bytes);
     const json_t *steps = field_at(json, "status.steps");
     for (size_t i = 0; i < json_array_size(steps); i++) {
         json_t *step = json_array_get(steps, i);

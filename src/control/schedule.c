@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "spec/owner.h"
 #include "spec/schedule.h"
+#include "spec/stored.h"
 #include "spec/when.h"
 
 #define MINUTE_DIGITS_MAX 10
@@ -124,7 +125,7 @@ static void read_progress(struct scheduled *scheduled)
     const struct store_object *object = store_object(scheduled->store, spec_key_format(&key, text));
     if (object == NULL)
         return;
-    json_t *json = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
     const json_t *status = json_object_get(json, "status");
     scheduled->last_minute = time_in(status, "lastScheduleTime") / MINUTE_MS;
     scheduled->succeeded_wall_ms = time_in(status, "lastSuccessfulTime");
@@ -253,8 +254,7 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
     struct scheduled scheduled = {.kind = kind, .store = view->store};
     struct spec_schedule schedule;
     struct error error = ERROR_INIT;
-    json_t *json =
-        json_loadb((const char *)view->object->body.data, view->object->body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(view->object->body.data, view->object->body.size_bytes);
     const json_t *spec = json_object_get(json, "spec");
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
     if (json_object_get(spec, "schedule") == NULL) { /* it runs when it is asked to */

@@ -12,7 +12,7 @@
 /* Trying a pod compares its selectors, ports and tolerations, which grow with the object. It costs
  * about this share of decoding it, plus the assignment or decline that results. */
 #define ATTEMPT_SHARE     32
-#define ATTEMPT_BYTES_MIN 128
+#define ATTEMPT_BYTES_MIN 256
 
 static int compare_uids(const struct control_workload *a, const struct control_workload *b)
 {

@@ -9,6 +9,7 @@
 #include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/podsecurity.h"
+#include "spec/stored.h"
 #include "spec/volume.h"
 #include "volume/volume.h"
 
@@ -21,8 +22,7 @@ static json_t *read_object(const struct agent *agent, const char *key,
                            struct brain_object *ret_object)
 {
     return brain_object(agent->brain, key, ret_object)
-               ? json_loadb((const char *)ret_object->body.data, ret_object->body.size_bytes, 0,
-                            NULL)
+               ? spec_stored_parse(ret_object->body.data, ret_object->body.size_bytes)
                : NULL;
 }
 
@@ -257,7 +257,7 @@ static bool review_volume(void *context, const char *name, struct bytes about)
 {
     struct review *review = context;
     const char *data_dir = review->agent->options->data_dir;
-    json_t *json = json_loadb((const char *)about.data, about.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(about.data, about.size_bytes);
     struct question question = {.name = name, .about = json};
     if (json != NULL && !atomic_load(jobs_closing(review->agent->jobs)))
         jobs_ask(review->agent->jobs, answer, &question);

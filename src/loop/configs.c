@@ -17,6 +17,7 @@
 #include "secretdir.h"
 #include "spec/config.h"
 #include "spec/kind.h"
+#include "spec/stored.h"
 
 #define DESCRIPTION "pod" /* "namespace/name", a line break, and its workload's canonical JSON */
 /* A turn of the loop may take so long for this; the rest is done at the next one. */
@@ -39,7 +40,7 @@ json_t *configs_object(struct agent *agent, const char *key, struct error *error
         (void)error_set(error, ERROR_NOT_FOUND, "%s not found", key);
         return NULL;
     }
-    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
     host_init(agent, &host);
     if (kind == NULL || !kind->sealed || vault_open(&host, key, json, error) == 0)
         return json;

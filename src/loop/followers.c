@@ -8,6 +8,7 @@
 #include "configs.h"
 #include "spec/config.h"
 #include "spec/kind.h"
+#include "spec/stored.h"
 
 #define FOLLOWS "shoal.dev/restart-on-change"
 /* In the template: the revision of the newest object that its pods have read. */
@@ -111,7 +112,7 @@ bool followers_check_next(struct agent *agent)
     (void)json_object_del(agent->followers, key);
     if (!brain_object(agent->brain, key, &object))
         return true;
-    json_t *root = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    json_t *root = spec_stored_parse(object.body.data, object.body.size_bytes);
     if (strcmp(annotation_of(root, FOLLOWS), "true") == 0) {
         const struct wire_version newest = newest_config(agent, object.body);
         if (newest.node == agent->identity.id &&

@@ -9,6 +9,7 @@
 #include "spec/config.h"
 #include "spec/field.h"
 #include "spec/kind.h"
+#include "spec/stored.h"
 
 #define VOLUME_NAME "kube-api-access"
 #define CA_OBJECT   "configmaps/kube-root-ca.crt" /* there is one in each namespace */
@@ -29,7 +30,7 @@ static json_t *find_account(const struct agent *agent, const struct spec_pod *sp
         !brain_object(agent->brain, spec_key_format(&key, text), &object))
         return NULL;
     memcpy(ret_uid, object.uid, sizeof(object.uid));
-    return json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    return spec_stored_parse(object.body.data, object.body.size_bytes);
 }
 
 /* What the pod says counts before what its account says. */

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "spec/owner.h"
 #include "spec/revision.h"
+#include "spec/stored.h"
 
 struct search {
     const struct wire_claim *own;
@@ -59,7 +60,7 @@ static void look_into_history(const struct agent *agent, const struct search *se
         spec_owners_of(object.body, owners) == 0 ||
         memcmp(owners[0].uid, own->slot.workload_uid, sizeof(owners[0].uid)) != 0)
         return;
-    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
     const struct bytes digest = spec_revision_image(json, search->container);
     if (digest.size_bytes < IMAGE_DIGEST_BYTES_MAX) {
         memcpy(search->digest, digest.data, digest.size_bytes);

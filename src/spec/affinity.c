@@ -3,6 +3,7 @@
 
 #include "decode.h"
 #include "json.h"
+#include "spec/stored.h"
 #include "spec/workload.h"
 
 #define REQUIRED  "requiredDuringSchedulingIgnoredDuringExecution"
@@ -207,7 +208,7 @@ struct spec_pairs spec_labels_decode(struct bytes canonical, void **ret_memory)
 {
     struct spec_decoder decoder = {.wrong = ""};
     spec_json_prepare();
-    json_t *json = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(canonical.data, canonical.size_bytes);
     const struct spec_pairs labels =
         spec_decode_pairs(&decoder, json_object_get(json, "metadata"), "labels");
     json_decref(json);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "spec/field.h"
 #include "spec/owner.h"
+#include "spec/stored.h"
 #include "spec/when.h"
 
 #define WEIGHT_DIGITS_MAX 6 /* as of canary-weight */
@@ -79,7 +80,7 @@ struct spec_key spec_canary_progress_key(const char *namespace_name, const uint8
 
 uint32_t spec_canary_progress_weight(struct bytes progress)
 {
-    json_t *json = json_loadb((const char *)progress.data, progress.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(progress.data, progress.size_bytes);
     uint32_t weight = (uint32_t)field_number(json, "status.weight", 0);
     json_decref(json);
     return weight;

@@ -77,10 +77,20 @@ static bool check_size(struct spec_checker *checker, const struct spec_schema_fi
 {
     size_t count = json_array_size(json) + json_object_size(json);
     uint32_t items_max = spec_schema_items_max(field);
-    if (count > items_max)
+    if (count > items_max) {
         spec_check_report(checker, path, SPEC_REASON_TOO_MANY, "at most %u items, not %zu",
                           items_max, count);
-    return count <= items_max && count_values(checker, count, path);
+        return false;
+    }
+    checker->named_count += field->merge_key != NULL ? count : 0;
+    if (field->merge_key != NULL && checker->named_count > SPEC_NAMED_ITEMS_MAX) {
+        spec_check_report(checker, path, SPEC_REASON_TOO_MANY,
+                          "the object has more than %d variables, ports, mounts and other named "
+                          "items; use envFrom for many variables",
+                          SPEC_NAMED_ITEMS_MAX);
+        return false;
+    }
+    return count_values(checker, count, path);
 }
 
 /* --- fields that nobody knows here --- */

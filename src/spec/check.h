@@ -25,6 +25,7 @@ struct spec_checker {
     size_t errors_kept, warnings_kept;
     size_t errors_count;  /* of this document */
     size_t values_count;  /* walked so far; see SPEC_OBJECT_VALUES_MAX */
+    size_t named_count;   /* the same for SPEC_NAMED_ITEMS_MAX */
     size_t process_bytes; /* of the containers checked so far; see POD_PROCESSES_BYTES_MAX */
     enum spec_kind kind;
     enum spec_unknown unknown;

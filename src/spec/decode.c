@@ -8,6 +8,7 @@
 #include "json.h"
 #include "names.h"
 #include "spec/quantity.h"
+#include "spec/stored.h"
 
 const char *const spec_protocol_names[] = {"TCP", "UDP", "SCTP", NULL};
 const char *const spec_restart_names[] = {"Always", "OnFailure", "Never", NULL};
@@ -234,11 +235,9 @@ int spec_decode_begin(struct bytes canonical, struct spec_decoder *ret_decoder, 
                       enum spec_kind *ret_kind, json_t **ret_template, struct error *error)
 {
     spec_json_prepare();
-    json_error_t problem;
-    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes,
-                              JSON_REJECT_DUPLICATES, &problem);
+    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
     if (root == NULL)
-        return error_set(error, ERROR_CORRUPT, "stored object is not JSON: %s", problem.text);
+        return error_set(error, ERROR_CORRUPT, "stored object is not JSON");
     const char *api_version = spec_json_text(root, "apiVersion");
     const char *kind = spec_json_text(root, "kind");
     const struct spec_kind_info *info =

@@ -5,12 +5,13 @@
 #include "base/jsontext.h"
 #include "base/memory.h"
 #include "json.h"
+#include "spec/stored.h"
 #include "spec/when.h"
 
 static json_t *parse(struct bytes body)
 {
     spec_json_prepare();
-    return json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    return spec_stored_parse(body.data, body.size_bytes);
 }
 
 static void dump(json_t *object, struct buf *ret_body)

@@ -5,13 +5,14 @@
 #include "json.h"
 #include "schema.h"
 #include "spec/field.h"
+#include "spec/stored.h"
 #include "spec/volume.h"
 
 static json_t *begin(struct bytes canonical, struct spec_decoder *ret_decoder)
 {
     *ret_decoder = (struct spec_decoder){.wrong = ""};
     spec_json_prepare();
-    return json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    return spec_stored_parse(canonical.data, canonical.size_bytes);
 }
 
 static spec_access_modes_t decode_modes(const json_t *spec)

@@ -5,6 +5,7 @@
 #include "base/address.h"
 #include "decode.h"
 #include "json.h"
+#include "spec/stored.h"
 
 /* On Endpoints: leave them out (Kubernetes makes no EndpointSlices from them). */
 #define LABEL_SKIP "endpointslice.kubernetes.io/skip-mirror"
@@ -113,8 +114,7 @@ int spec_endpoints_decode(struct bytes canonical, struct spec_endpoints *ret_end
 {
     struct spec_decoder decoder = {.wrong = ""};
     spec_json_prepare();
-    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes,
-                              JSON_REJECT_DUPLICATES, NULL);
+    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
     const json_t *meta = spec_decode_object(&decoder, root, "metadata");
     const struct spec_pairs labels = spec_decode_pairs(&decoder, meta, "labels");
     struct spec_endpoints endpoints = {.namespace_name =

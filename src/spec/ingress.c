@@ -8,6 +8,7 @@
 #include "foreign_annotations.h"
 #include "json.h"
 #include "spec/field.h"
+#include "spec/stored.h"
 
 /* Answers of models take minutes; ingress-nginx's 60 s is what its users raise first. */
 #define SILENCE_S_DEFAULT 300
@@ -282,7 +283,7 @@ static void decode_certificates(struct spec_decoder *decoder, const json_t *spec
 
 bool spec_ingress_class_served(struct bytes body)
 {
-    json_t *class = json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    json_t *class = spec_stored_parse(body.data, body.size_bytes);
     bool served = strcmp(field_text(class, "spec.controller"), SPEC_INGRESS_CONTROLLER) == 0;
     json_decref(class);
     return served;
@@ -293,8 +294,7 @@ int spec_ingress_decode(struct bytes canonical, struct spec_ingress *ret_ingress
 {
     struct spec_decoder decoder = {.wrong = ""};
     spec_json_prepare();
-    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes,
-                              JSON_REJECT_DUPLICATES, NULL);
+    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
     const json_t *spec = spec_decode_object(&decoder, root, "spec");
     const json_t *meta = spec_decode_object(&decoder, root, "metadata");
     if (spec == NULL || meta == NULL)

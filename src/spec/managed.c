@@ -8,6 +8,7 @@
 #include "spec/bounds.h"
 #include "spec/field.h"
 #include "spec/patch.h"
+#include "spec/stored.h"
 
 #define APPLY               "Apply"
 #define UPDATE              "Update"
@@ -235,7 +236,7 @@ static json_t *last_applied_fields(json_t *live, const struct spec_kind_info *ki
         return set;
     json_t *config = spec_json_parse(text, SPEC_OBJECT_VALUES_MAX);
     if (config != NULL && spec_load_json(config, NULL, &object, &issues) == 0) {
-        json_t *applied = json_loadb(object.canonical, object.size_bytes, 0, NULL);
+        json_t *applied = spec_stored_parse(object.canonical, object.size_bytes);
         json_t *changed = fields_of(applied, live, kind);
         json_decref(set);
         set = fields_of(NULL, config, kind);
@@ -377,7 +378,7 @@ void spec_object_set_managed(struct spec_object *object, json_t *managed)
     spec_json_prepare();
     if (managed == NULL)
         return;
-    json_t *document = spec_json_made(json_loadb(object->canonical, object->size_bytes, 0, NULL));
+    json_t *document = spec_json_made(spec_stored_parse(object->canonical, object->size_bytes));
     spec_json_put(json_object_get(document, "metadata"), "managedFields", json_incref(managed));
     mem_free(object->canonical);
     object->canonical = spec_json_dump(document, &object->size_bytes);

@@ -6,6 +6,7 @@
 #include "base/address.h"
 #include "decode.h"
 #include "json.h"
+#include "spec/stored.h"
 
 /* "10.1.0.0/16": what stands before the slash, and behind it. */
 static bool parse(const char *text, struct address *ret_address, unsigned long *ret_bits)
@@ -140,8 +141,7 @@ int spec_network_policy_decode(struct bytes canonical, struct spec_network_polic
 {
     struct spec_decoder decoder = {.wrong = ""};
     spec_json_prepare();
-    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes,
-                              JSON_REJECT_DUPLICATES, NULL);
+    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
     const json_t *spec = spec_decode_object(&decoder, root, "spec");
     const json_t *meta = spec_decode_object(&decoder, root, "metadata");
     size_t types_count;

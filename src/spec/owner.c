@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "json.h"
 #include "spec/slice.h"
+#include "spec/stored.h"
 
 const char *spec_uid_format(const uint8_t uid[static 16], char text[static SPEC_UID_TEXT_BYTES])
 {
@@ -59,7 +60,7 @@ static bool mentions_owners(struct bytes canonical)
 static json_t *parse(struct bytes canonical)
 {
     spec_json_prepare();
-    return json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    return spec_stored_parse(canonical.data, canonical.size_bytes);
 }
 
 static json_t *references_of(const json_t *object)

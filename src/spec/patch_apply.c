@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "fieldset.h"
 #include "json.h"
+#include "spec/bounds.h"
 #include "spec/patch.h"
 
 static void merge_fields(json_t *object, json_t *config, const struct spec_schema_field *field);
@@ -94,4 +95,34 @@ void spec_patch_apply(json_t *document, json_t *config, const struct spec_schema
     const struct spec_schema_field root = {.type = SPEC_TYPE_OBJECT, .object = schema};
     spec_json_prepare();
     merge_fields(document, config, &root);
+}
+
+static size_t count_named(json_t *object, const struct spec_schema_object *schema)
+{
+    size_t count = 0;
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach(object, key, value)
+    {
+        const struct spec_schema_field *field = spec_schema_find(schema, key);
+        if (field != NULL && field->merge_key != NULL)
+            count += json_array_size(value);
+        if (field == NULL || field->object == NULL)
+            continue;
+        count += count_named(value, field->object);
+        for (size_t i = 0; i < json_array_size(value); i++)
+            count += count_named(json_array_get(value, i), field->object);
+    }
+    return count;
+}
+
+int spec_patch_apply_fits(json_t *config, const struct spec_schema_object *schema,
+                          struct error *error)
+{
+    if (count_named(config, schema) > SPEC_NAMED_ITEMS_MAX)
+        return error_set(
+            error, ERROR_LIMIT,
+            "the object has more than %d variables, ports, mounts and other named items",
+            SPEC_NAMED_ITEMS_MAX);
+    return 0;
 }

@@ -16,8 +16,8 @@
 #define ORDER_PREFIX  "$setElementOrder/"
 
 /* Limits the time spent on lists (list_index.work_bytes). A patch that names one container many
- * times would merge its long lists each time. Replacing 10,000 variables takes half of this. */
-#define WORK_BYTES_MAX ((size_t)8 << 20)
+ * times would merge its long lists each time. Replacing 3,000 variables takes half of this. */
+#define WORK_BYTES_MAX ((size_t)4 << 20)
 
 struct merging {
     bool strategic;

@@ -7,6 +7,7 @@
 #include "json.h"
 #include "podsecurity.h"
 #include "spec/priority.h"
+#include "spec/stored.h"
 
 /* ---- the rules, in the order and with the names of Kubernetes' messages */
 
@@ -357,7 +358,7 @@ size_t spec_pod_security_check(struct bytes canonical, const struct spec_pod_sec
     if (security->level == SPEC_POD_SECURITY_PRIVILEGED)
         return 0;
     spec_json_prepare();
-    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
     const char *api_version = spec_json_text(root, "apiVersion");
     const char *kind = spec_json_text(root, "kind");
     const struct spec_kind_info *info =
@@ -403,7 +404,7 @@ static const json_t *pod_of(json_t *root)
 
 spec_privileges_t spec_privileges_of(struct bytes canonical)
 {
-    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
     const json_t *pod = pod_of(root);
     spec_privileges_t privileges = pod != NULL ? spec_pod_privileges(pod) : 0;
     json_decref(root);
@@ -421,7 +422,7 @@ static bool has_nfs_volume(const json_t *spec)
 
 bool spec_needs_administrator(struct bytes canonical, struct buf *reason)
 {
-    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
     const json_t *pod = pod_of(root), *spec = json_object_get(pod, "spec");
     const char *priority = spec_json_text(spec, "priorityClassName");
     spec_privileges_t privileges =

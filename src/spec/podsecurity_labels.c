@@ -5,6 +5,7 @@
 #include "check.h"
 #include "json.h"
 #include "podsecurity.h"
+#include "spec/stored.h"
 
 static const char *const level_names[] = {"privileged", "baseline", "restricted", NULL};
 
@@ -37,8 +38,7 @@ struct spec_pod_security spec_pod_security_of(struct bytes canonical_namespace, 
     if (canonical_namespace.data == NULL)
         return security;
     spec_json_prepare();
-    json_t *json =
-        json_loadb((const char *)canonical_namespace.data, canonical_namespace.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(canonical_namespace.data, canonical_namespace.size_bytes);
     const char *level = label_of(json, mode, "");
     const char *version = label_of(json, mode, "-version");
     for (int i = 0; level != NULL && level_names[i] != NULL; i++)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "json.h"
+#include "spec/stored.h"
 
 /* Manifests of programs that clusters need name them. */
 const struct spec_priority_builtin spec_priority_builtins[SPEC_PRIORITY_BUILTINS_COUNT] = {
@@ -24,7 +25,7 @@ size_t spec_priority_builtin_find(const char *name)
 struct spec_priority spec_priority_read(struct bytes canonical, bool *ret_is_default)
 {
     spec_json_prepare();
-    json_t *json = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(canonical.data, canonical.size_bytes);
     const char *policy = spec_json_text(json, "preemptionPolicy");
     struct spec_priority priority = {
         .value = (int32_t)json_integer_value(json_object_get(json, "value")),

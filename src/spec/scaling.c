@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "json.h"
+#include "spec/stored.h"
 #include "spec/workload.h"
 
 bool spec_decision_name(const struct spec_key *target,
@@ -49,7 +50,7 @@ uint32_t spec_decided_replicas(struct bytes body, uint32_t replicas)
 {
     if (body.size_bytes == 0 || replicas == 0)
         return replicas;
-    json_t *json = json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(body.data, body.size_bytes);
     json_int_t decided =
         json_integer_value(json_object_get(json_object_get(json, "spec"), "replicas"));
     json_decref(json);

@@ -2,7 +2,9 @@
 #include "base/podrules.h"
 #include "schema.h"
 
-#define ID_MAX 2147483647 /* Kubernetes' limit of user and group numbers */
+/* Leaves room for other lists within SPEC_NAMED_ITEMS_MAX.  */
+#define VARIABLES_MAX 3000
+#define ID_MAX        2147483647 /* Kubernetes' limit of user and group numbers */
 
 static const char *const protocols[] = {"TCP", "UDP", "SCTP", NULL};
 const char *const spec_pull_policies[] = {"Always", "IfNotPresent", "Never", NULL};
@@ -263,7 +265,7 @@ static const struct spec_schema_field container[] = {
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_env,
-     .items_max = POD_ENV_MAX,
+     .items_max = VARIABLES_MAX,
      .merge_key = "name"},
     {.name = "resources", .number = 8, .type = SPEC_TYPE_OBJECT, .object = &schema_resources},
     {.name = "volumeMounts",

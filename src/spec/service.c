@@ -6,6 +6,7 @@
 #include "base/address.h"
 #include "decode.h"
 #include "json.h"
+#include "spec/stored.h"
 
 bool spec_service_is_api(const char *namespace_name, const char *name)
 {
@@ -74,8 +75,7 @@ int spec_service_decode(struct bytes canonical, struct spec_service *ret_service
     static const char *const policies[] = {"Cluster", "Local", NULL};
     struct spec_decoder decoder = {.wrong = ""};
     spec_json_prepare();
-    json_t *root = json_loadb((const char *)canonical.data, canonical.size_bytes,
-                              JSON_REJECT_DUPLICATES, NULL);
+    json_t *root = spec_stored_parse(canonical.data, canonical.size_bytes);
     json_t *spec = spec_decode_object(&decoder, root, "spec");
     const json_t *meta = spec_decode_object(&decoder, root, "metadata");
     if (spec == NULL || meta == NULL)

@@ -102,3 +102,9 @@ json_t *slice_parse(struct bytes value)
     spec_json_prepare();
     return json_loadb((const char *)value.data, value.size_bytes, JSON_DECODE_ANY, NULL);
 }
+
+bool slice_equal(struct bytes a, struct bytes b)
+{
+    return a.size_bytes > 0 && a.size_bytes == b.size_bytes &&
+           memcmp(a.data, b.data, a.size_bytes) == 0;
+}

@@ -2,14 +2,14 @@
 #include "base/assert.h"
 #include "check.h"
 #include "json.h"
+#include "spec/stored.h"
 
 int spec_check_update(struct bytes canonical_old, struct bytes canonical_new,
                       struct spec_issues *issues)
 {
     spec_json_prepare();
-    json_t *before =
-        json_loadb((const char *)canonical_old.data, canonical_old.size_bytes, 0, NULL);
-    json_t *after = json_loadb((const char *)canonical_new.data, canonical_new.size_bytes, 0, NULL);
+    json_t *before = spec_stored_parse(canonical_old.data, canonical_old.size_bytes);
+    json_t *after = spec_stored_parse(canonical_new.data, canonical_new.size_bytes);
     ASSERT(after != NULL);
     struct spec_checker checker;
     spec_checker_init(&checker, NULL, NULL, 0, issues);

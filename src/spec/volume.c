@@ -8,6 +8,7 @@
 #include "json.h"
 #include "spec/field.h"
 #include "spec/owner.h"
+#include "spec/stored.h"
 
 const char *spec_binding_register(const char *key, char text[static SPEC_BINDING_REGISTER_BYTES])
 {
@@ -105,7 +106,7 @@ bool spec_binding_decode(const json_t *spec, struct spec_binding *ret_binding)
 
 bool spec_binding_read(struct bytes canonical, struct spec_binding *ret_binding)
 {
-    json_t *json = json_loadb((const char *)canonical.data, canonical.size_bytes, 0, NULL);
+    json_t *json = spec_stored_parse(canonical.data, canonical.size_bytes);
     bool valid = spec_binding_decode(json_object_get(json, "spec"), ret_binding);
     json_decref(json);
     return valid;

@@ -191,7 +191,7 @@ static json_t *many(size_t count, const char *text)
 START_TEST(the_longest_lists_run)
 {
     json_t *env = json_array(), *mounts = json_array(), *volumes = json_array();
-    for (int i = 0; i < (_i == 0 ? POD_ENV_MAX : 1); i++)
+    for (int i = 0; i < (_i == 0 ? 3000 : 1); i++)
         json_array_append_new(env, json_pack("{s:o}", "name", json_sprintf("V%d", i)));
     for (int i = 0; i < (_i == 0 ? POD_VOLUMES_MAX : 1); i++) {
         json_array_append_new(volumes, json_pack("{s:o}", "name", json_sprintf("v%d", i)));

@@ -25,6 +25,7 @@ foreach name, suite : {
     'schedule': 'unit',
     'schema': 'unit',
     'slice': 'property',
+    'stored': 'property',
     'typed': 'unit',
     'values': 'unit',
   }

@@ -100,11 +100,20 @@ END_TEST
 START_TEST(lists_within_their_limits_can_make_too_large_an_object)
 {
     json_t *document = job();
-    json_object_set_new(container_of(document), "env", variables(10000));
+    json_object_set_new(container_of(document), "env", variables(3000));
     expect(json_incref(document), true, NULL);
     json_t *second = json_deep_copy(container_of(document));
     json_object_set_new(second, "name", json_string("d"));
     json_array_append_new(field_at(document, "spec.template.spec.containers"), second);
+    ck_assert_int_eq(spec_patch_apply_fits(document, spec_kind_job.schema, &ERROR_INIT), -1);
+    expect(document, false, "the object has more than 4096 variables");
+    json_t *words = json_array();
+    for (int i = 0; i < 20000; i++)
+        json_array_append_new(words, json_string("a"));
+    document = job();
+    json_object_set(container_of(document), "args", words);
+    expect(json_incref(document), true, NULL);
+    json_object_set_new(container_of(document), "command", words);
     expect(document, false, "the object has more than 32768 values");
 }
 END_TEST
@@ -200,7 +209,7 @@ static enum error_code merge_containers(json_t *containers)
     json_t *document = job();
     json_t *patch =
         json_pack("{s:{s:{s:{s:o}}}}", "spec", "template", "spec", "containers", containers);
-    json_object_set_new(container_of(document), "env", variables(10000));
+    json_object_set_new(container_of(document), "env", variables(3000));
     (void)spec_patch_strategic(document, patch, spec_kind_job.schema, &error);
     json_decref(patch);
     json_decref(document);
@@ -210,10 +219,10 @@ static enum error_code merge_containers(json_t *containers)
 START_TEST(long_lists_are_rejected_before_they_are_merged)
 {
     ck_assert_int_eq(
-        merge_containers(json_pack("[{s:s, s:o}]", "name", "c", "env", variables(10000))),
+        merge_containers(json_pack("[{s:s, s:o}]", "name", "c", "env", variables(3000))),
         ERROR_NONE);
     ck_assert_int_eq(
-        merge_containers(json_pack("[{s:s, s:o}]", "name", "c", "env", variables(20002))),
+        merge_containers(json_pack("[{s:s, s:o}]", "name", "c", "env", variables(6002))),
         ERROR_LIMIT);
     json_t *again = json_array();
     for (int i = 0; i < 32; i++)

@@ -13,6 +13,7 @@
 #include "base/jsontext.h"
 #include "spec/quantity.h"
 #include "spec/scaling.h"
+#include "spec/stored.h"
 
 /* What was measured is shown to users by the decision: it is written again for that, but seldom,
  * since all members get it. */
@@ -25,7 +26,7 @@ static const json_t *member(const json_t *json, const char *first, const char *s
 
 static json_t *parse(struct bytes body)
 {
-    return json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    return spec_stored_parse(body.data, body.size_bytes);
 }
 
 /* The key of what it names (`scaleTargetRef`, `describedObject`); false: there can be none. */

@@ -19,6 +19,7 @@
 #include "spec/ingress.h"
 #include "spec/owner.h"
 #include "spec/service.h"
+#include "spec/stored.h"
 
 /* Claims do not wake an Ingress, so its pods are polled; no probe runs more often than this. */
 #define POLL_MS 1000
@@ -39,7 +40,7 @@ static json_t *parse(const struct store_object *object)
 {
     if (object == NULL)
         return NULL;
-    return json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    return spec_stored_parse(object->body.data, object->body.size_bytes);
 }
 
 /* ---- pods */

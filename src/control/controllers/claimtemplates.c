@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "spec/field.h"
 #include "spec/owner.h"
+#include "spec/stored.h"
 #include "spec/workload.h"
 
 /* In one look: a set may have thousands of members. */
@@ -211,8 +212,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     } else if (has_templates(&members.spec)) {
         workload_join_decision(view->store, view->object->key, &members.spec);
         memcpy(members.uid, view->object->uid, sizeof(members.uid));
-        members.json = json_loadb((const char *)view->object->body.data,
-                                  view->object->body.size_bytes, 0, NULL);
+        members.json = spec_stored_parse(view->object->body.data, view->object->body.size_bytes);
         tend(&members);
         json_decref(members.json);
     }

@@ -14,6 +14,7 @@
 #include "../ranges.h"
 #include "base/hash.h"
 #include "spec/owner.h"
+#include "spec/stored.h"
 #include "spec/when.h"
 
 /* Kubernetes' pause after a failure, doubled with each one. */
@@ -392,9 +393,7 @@ json_t *job_progress(const struct store *store, const struct spec_key *job,
     char text[SPEC_KEY_TEXT_BYTES_MAX];
     spec_progress_key(&key, SPEC_KIND_JOBPROGRESS, uid);
     const struct store_object *object = store_object(store, spec_key_format(&key, text));
-    return object == NULL
-               ? NULL
-               : json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    return object == NULL ? NULL : spec_stored_parse(object->body.data, object->body.size_bytes);
 }
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)

@@ -18,6 +18,7 @@
 #include "spec/mlflow.h"
 #include "spec/owner.h"
 #include "spec/pipeline.h"
+#include "spec/stored.h"
 #include "spec/when.h"
 
 /* How a step stands; a run is never "Waiting" or "Skipped". */
@@ -350,9 +351,7 @@ static boot_ms_t go_on(const struct run *run, struct instant now)
 
 static json_t *read_json(const struct store_object *object)
 {
-    return object == NULL
-               ? NULL
-               : json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    return object == NULL ? NULL : spec_stored_parse(object->body.data, object->body.size_bytes);
 }
 
 json_t *pipelinerun_progress(const struct store *store, const struct spec_key *run,

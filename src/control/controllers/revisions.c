@@ -15,6 +15,7 @@
 #include "spec/owner.h"
 #include "spec/revision.h"
 #include "spec/slice.h"
+#include "spec/stored.h"
 
 /* Old ones that are kept, whatever revisionHistoryLimit says: the store has a limit, too. */
 #define REVISIONS_KEPT_MAX 50
@@ -47,7 +48,7 @@ static void copy_hash(const struct spec_kind_info *workload, struct bytes revisi
 
 static json_t *parse(struct bytes body)
 {
-    return json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    return spec_stored_parse(body.data, body.size_bytes);
 }
 
 bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object)
@@ -335,11 +336,10 @@ bool revision_status(const struct control_view *view, const struct store_object 
         return false;
     (void)spec_owners_of(object->body, owners);
     const struct spec_kind_info *workload = spec_key_kind(owners[0].key);
-    json_t *json = parse(object->body);
+    json_t *json = slice_parse(slice_member(slice_member(object->body, "spec"), "minReadySeconds"));
     struct revision_use use = {.workload = workload,
                                .now_wall_ms = view->now.wall_ms,
-                               .min_ready_seconds = (uint32_t)json_integer_value(json_object_get(
-                                   json_object_get(json, "spec"), "minReadySeconds"))};
+                               .min_ready_seconds = (uint32_t)json_integer_value(json)};
     copy_hash(workload, object->body, use.hash);
     json_decref(json);
     store_each_claim_brief_of(view->store, owners[0].uid, count_pod, &use);

@@ -12,9 +12,11 @@
 
 #include "../control_internal.h"
 #include "../objects.h"
+#include "base/jsontext.h"
 #include "spec/field.h"
 #include "spec/revision.h"
 #include "spec/slice.h"
+#include "spec/stored.h"
 
 #define COMPLETE "complete"
 #define FAILED   "failed"
@@ -27,7 +29,7 @@ static bool concerns(const struct object_view *view)
 
 static json_t *parse(const struct store_object *object)
 {
-    return json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
+    return spec_stored_parse(object->body.data, object->body.size_bytes);
 }
 
 static const char *annotation(const json_t *object, const char *name)
@@ -186,21 +188,21 @@ void rollout_status(const struct control_view *view, const struct control_worklo
         object != NULL ? revision_now(view->store, object, workload->template_hash) : NULL;
     if (now == NULL)
         return;
-    json_t *deployment = parse(object);
-    json_t *revision = parse(now);
+    json_t *undone = slice_parse(slice_annotation(object->body, SPEC_ANNOTATION_UNDONE));
+    json_t *result = slice_parse(slice_annotation(now->body, SPEC_ANNOTATION_ROLLOUT));
     char hash[SPEC_REVISION_HASH_BYTES];
-    const char *mark = annotation(deployment, SPEC_ANNOTATION_UNDONE);
+    const char *mark = json_text(undone);
     const char *message = NULL;
     (void)spec_revision_hash(&spec_kind_deployment, workload->template_hash, hash);
     if (strncmp(mark, hash, strlen(hash)) == 0 && mark[strlen(hash)] == ' ')
         message = mark + strlen(hash) + 1;
-    else if (strcmp(annotation(revision, SPEC_ANNOTATION_ROLLOUT), FAILED) == 0)
+    else if (strcmp(json_text(result), FAILED) == 0)
         message = "no new pod has become Ready for progressDeadlineSeconds";
     if (message != NULL) {
         (void)json_object_set_new(progressing, "status", json_string("False"));
         (void)json_object_set_new(progressing, "reason", json_string("ProgressDeadlineExceeded"));
         (void)json_object_set_new(progressing, "message", json_string(message));
     }
-    json_decref(revision);
-    json_decref(deployment);
+    json_decref(result);
+    json_decref(undone);
 }

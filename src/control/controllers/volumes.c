@@ -8,11 +8,12 @@
 #include "../objects.h"
 #include "spec/field.h"
 #include "spec/owner.h"
+#include "spec/stored.h"
 #include "spec/volume.h"
 
 static json_t *parse(struct bytes body)
 {
-    return json_loadb((const char *)body.data, body.size_bytes, 0, NULL);
+    return spec_stored_parse(body.data, body.size_bytes);
 }
 
 /* As the claim's StorageClass says; without one, the data goes with the claim. */

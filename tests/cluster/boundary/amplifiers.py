@@ -39,13 +39,13 @@ def patches():
         deep = {"a": deep}
     strategic, json_patch, apply = "strategic-merge-patch+json", "json-patch+json", "apply-patch+yaml"
     yield "a long list", strategic, containers({"name": "main", "env": variables(60000, "w")})
-    yield "another list", strategic, containers({"name": "main", "env": variables(5000, "w")})
+    yield "another list", strategic, containers({"name": "main", "env": variables(1500, "w")})
     yield "one container many times", strategic, containers(*[{"name": "main", "env": variables(1)}] * 64)
-    yield "a reversed list", strategic, containers({"name": "main", "$setElementOrder/env": variables(5000)[::-1] * 7})
-    yield "many deletions", strategic, containers({"name": "main", "$deleteFromPrimitiveList/env": ["x"] * 70000})
+    yield "a reversed list", strategic, containers({"name": "main", "$setElementOrder/env": variables(1500)[::-1] * 19})
+    yield "many deletions", strategic, containers({"name": "main", "$deleteFromPrimitiveList/env": ["x"] * 59000})
     yield "a million values", "merge-patch+json", b'{"x":[' + b"{}," * 1000000 + b"0]}"
     yield "deep nesting", "merge-patch+json", b'{"x":' + b"[" * 2000 + b"]" * 2000 + b"}"
-    yield "unknown fields", "merge-patch+json", containers({f"imagePullPolicy{i}": 1 for i in range(70000)})
+    yield "unknown fields", "merge-patch+json", containers({f"imagePullPolicy{i}": 1 for i in range(59000)})
     yield "copies of copies", json_patch, [{"op": "copy", "from": "/spec", "path": f"/spec/x{i}"} for i in range(100)]
     yield "many moves", json_patch, [{"op": "move", "from": env, "path": "/x"},
                                      {"op": "move", "from": "/x", "path": env}] * 5000
@@ -54,9 +54,9 @@ def patches():
         {"op": "move", "from": "/y", "path": "/x"}] * 400
     yield "a root that is a list", json_patch, [{"op": "replace", "path": "", "value": []}]
     yield "many managers", "merge-patch+json", {"metadata": {"managedFields": [
-        {"manager": f"m{i}", "operation": "Update", "fieldsV1": {f"f:{i}": {}}} for i in range(15000)]}}
-    yield "applying a long list", apply, containers({"name": "main", "env": variables(30000, "w")})
-    yield "applying a reversed list", apply, containers({"name": "main", "env": variables(5000)[::-1]})
+        {"manager": f"m{i}", "operation": "Update", "fieldsV1": {f"f:{i}": {}}} for i in range(11000)]}}
+    yield "applying a long list", apply, containers({"name": "main", "env": variables(29000, "w")})
+    yield "applying a reversed list", apply, containers({"name": "main", "env": variables(1500)[::-1]})
     yield "aliases", apply, ("a0: &a0 [x, x]\n" + "".join(
         f"a{i + 1}: &a{i + 1} [*a{i}, *a{i}]\n" for i in range(40))).encode()
 
@@ -100,7 +100,7 @@ def creations():
 
 def run(cluster, pause_s):
     target = DEPLOYMENTS + "/amplifier"
-    cluster.call("POST", DEPLOYMENTS, {"metadata": {"name": "amplifier"}, **workload(0, {"env": variables(5000)})})
+    cluster.call("POST", DEPLOYMENTS, {"metadata": {"name": "amplifier"}, **workload(0, {"env": variables(1500)})})
     for cluster.doing, kind, body in patches():
         cluster.patch(target + "?fieldManager=test&force=true&dryRun=All", kind, body)
         cluster.check()

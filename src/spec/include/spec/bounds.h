@@ -14,9 +14,12 @@
 #define SPEC_DEPTH_MAX 64
 /* Values in one object as a user writes it. A large real workload has about 2,000. */
 #define SPEC_OBJECT_VALUES_MAX 32768
+/* Items of lists with a merge key (variables, ports, mounts and so on) in one object. Each has an
+ * entry of its own in managedFields, which makes it several times as expensive as other values. */
+#define SPEC_NAMED_ITEMS_MAX 4096
 /* Values in one request: an object, and its managedFields and status if a client sends them back.
  */
-#define SPEC_REQUEST_VALUES_MAX 80000
+#define SPEC_REQUEST_VALUES_MAX 60000
 
 /* Parses JSON that a user wrote. Returns a new reference to a value of any type, or NULL with
  * ERROR_LIMIT (checked before anything is allocated) or ERROR_INVALID. */

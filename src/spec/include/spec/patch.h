@@ -32,6 +32,11 @@ int spec_patch_merge(json_t *document, json_t *patch, struct error *error);
 int spec_patch_strategic(json_t *document, json_t *patch, const struct spec_schema_object *schema,
                          struct error *error);
 
+/* Returns -1 with ERROR_LIMIT if `config` has more list items than any valid object. Call it before
+ * an apply, which merges first and validates afterward. */
+int spec_patch_apply_fits(json_t *config, const struct spec_schema_object *schema,
+                          struct error *error);
+
 /* What server-side apply wants to be there: merged as above, but items of lists are told apart by
  * all their keys, and nothing is removed (spec/managed.h does that). Always applies. */
 void spec_patch_apply(json_t *document, json_t *config, const struct spec_schema_object *schema);

@@ -23,6 +23,8 @@ struct bytes slice_annotation(struct bytes canonical, const char *name);
 struct bytes slice_item(struct bytes list, size_t index);
 /* Copies a string with a NUL. False, and `text` is "": it is no string, or does not fit. */
 bool slice_text(struct bytes value, char *text, size_t text_bytes);
+/* Returns true if both values are there and have the same text. */
+bool slice_equal(struct bytes a, struct bytes b);
 /* Returns the value as a tree, a new reference; NULL: it is not there. */
 json_t *slice_parse(struct bytes value);
 
