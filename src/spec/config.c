@@ -209,21 +209,16 @@ int spec_config_check(const struct spec_pod *pod, const json_t *configs, struct 
 
 /* ---- files */
 
-/* Of one volume: all keys of one ConfigMap. A projected volume could repeat them 100 times. */
-#define FILES_MAX 4096
-
 struct files {
     int (*take)(void *context, const struct spec_file *file, struct error *error);
     void *context;
-    size_t count, size_bytes;
+    size_t size_bytes;
     struct error *error;
 };
 
 static int hand_out(struct files *files, const char *path, uint32_t mode, struct bytes data)
 {
     const struct spec_file file = {.path = path, .mode = mode, .data = data};
-    if (++files->count > FILES_MAX)
-        return error_set(files->error, ERROR_LIMIT, "a volume has at most %d files", FILES_MAX);
     files->size_bytes += data.size_bytes;
     if (files->size_bytes > SPEC_CONFIG_VOLUME_BYTES_MAX)
         return error_set(files->error, ERROR_LIMIT,
