@@ -106,8 +106,8 @@ struct spec_schema_object {
     const char *name; /* Kubernetes' name of the type */
     const struct spec_schema_field *fields;
     size_t fields_count;
-    /* What no table says; sees the normalised object with defaults and may add to it. May be NULL.
-     */
+    /* Checks between fields. Runs only if all fields, including nested ones, are valid. It sees the
+     * normalized object with its defaults and may add to it. May be NULL. */
     void (*check)(struct spec_checker *checker, json_t *object, const struct spec_path *path);
 };
 
