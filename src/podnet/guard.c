@@ -5,7 +5,6 @@
  *
  *     chain guard { type filter hook prerouting priority raw;
  *         iifname "sh*" ip daddr 127.0.0.0/8 drop
- *         iifname "sh*" fib saddr . iif oif 0 drop                      # a forged source
  *         udp dport 7601 fib daddr type local ip saddr != @nodes drop } # VXLAN, if it is used
  *     chain guard-input { type filter hook input priority filter - 4;
  *         ct state established,related accept
@@ -61,12 +60,6 @@ static void put_prerouting(const struct podnet *podnet, struct nft *nft)
     nft_rule_begin(nft, "guard");
     nft_match_input(nft, PODNET_LINK_PREFIX);
     nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, LOOPBACK_PREFIX_BITS, true);
-    end_rule(nft, NF_DROP, NULL);
-
-    /* The interface's rp_filter is not enough: conf.all.rp_filter=2 overrides it. */
-    nft_rule_begin(nft, "guard");
-    nft_match_input(nft, PODNET_LINK_PREFIX);
-    nft_match_forged_source(nft);
     end_rule(nft, NF_DROP, NULL);
 
     if (podnet->tunnel_index == 0)

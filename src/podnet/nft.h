@@ -152,8 +152,6 @@ void nft_match_input(struct nft *nft, const char *name_prefix);
 void nft_match_output(struct nft *nft, const char *name);
 /* The destination is an address of this machine. */
 void nft_match_local_destination(struct nft *nft);
-/* The route to the source address does not use the interface that the packet came in by. */
-void nft_match_forged_source(struct nft *nft);
 /* Any of these bits is set: of the connection's state (NF_CT_STATE_BIT), or status (IPS_...). */
 void nft_match_state(struct nft *nft, uint32_t bits);
 void nft_match_status(struct nft *nft, uint32_t bits);

@@ -235,24 +235,15 @@ void nft_match_output(struct nft *nft, const char *name)
     end(nft, expression);
 }
 
-static void match_route(struct nft *nft, uint32_t flags, uint32_t result, uint32_t value)
-{
-    struct expression expression = begin(nft, "fib");
-    nft_put_u32(nft->message, NFTA_FIB_FLAGS, flags);
-    nft_put_u32(nft->message, NFTA_FIB_RESULT, result);
-    nft_put_u32(nft->message, NFTA_FIB_DREG, register_number(REG_SCRATCH));
-    end(nft, expression);
-    compare(nft, NFT_CMP_EQ, &value, sizeof(value));
-}
-
 void nft_match_local_destination(struct nft *nft)
 {
-    match_route(nft, NFTA_FIB_F_DADDR, NFT_FIB_RESULT_ADDRTYPE, RTN_LOCAL);
-}
-
-void nft_match_forged_source(struct nft *nft)
-{
-    match_route(nft, NFTA_FIB_F_SADDR | NFTA_FIB_F_IIF, NFT_FIB_RESULT_OIF, 0);
+    const uint32_t local = RTN_LOCAL;
+    struct expression expression = begin(nft, "fib");
+    nft_put_u32(nft->message, NFTA_FIB_FLAGS, NFTA_FIB_F_DADDR);
+    nft_put_u32(nft->message, NFTA_FIB_RESULT, NFT_FIB_RESULT_ADDRTYPE);
+    nft_put_u32(nft->message, NFTA_FIB_DREG, register_number(REG_SCRATCH));
+    end(nft, expression);
+    compare(nft, NFT_CMP_EQ, &local, sizeof(local));
 }
 
 static void match_connection(struct nft *nft, uint32_t key, uint32_t bits)

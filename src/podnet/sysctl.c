@@ -115,7 +115,8 @@ int podnet_restrict_link(const char *link, struct error *error)
     static const struct {
         const char *family, *name, *value;
     } settings[] = {
-        /* Packets must come from the pod's own address. */
+        /* Packets must come from the pod's own address. The interface has no address, so the
+         * check stays strict even with conf.all.rp_filter=2. */
         {"ipv4", "rp_filter", "1"},
         {"ipv4", "accept_redirects", "0"},
         /* A pod is no router: else one advertisement would make it the node's. */
