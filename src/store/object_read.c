@@ -4,12 +4,35 @@
 
 #include "base/assert.h"
 #include "records.h"
+#include "store/quarantine.h"
 #include "store/revision.h"
 
-const struct store_object *store_object(const struct store *store, const char *key)
+static bool is_hidden(const struct store *store, const struct store_object *object)
+{
+    bool hidden = store->quarantined_count > 0 && store_is_quarantined(store, &object->version);
+    store->reads->hidden_count += hidden;
+    return hidden;
+}
+
+static bool visit_in_trail(const struct store *store, const struct store_object *object,
+                           store_object_visit visit, void *context)
+{
+    trail_enter(&store->reads->trail, object->key, object->version.hlc, object->version.node);
+    bool continues = visit(context, object);
+    trail_leave(&store->reads->trail);
+    return continues;
+}
+
+const struct store_object *store_raw_object(const struct store *store, const char *key)
 {
     const struct version *current = entry_current(store, key);
     return current != NULL ? &current->view : NULL;
+}
+
+const struct store_object *store_object(const struct store *store, const char *key)
+{
+    const struct store_object *object = store_raw_object(store, key);
+    return object != NULL && !is_hidden(store, object) ? object : NULL;
 }
 
 const struct store_object *store_object_by_uid(const struct store *store,
@@ -22,7 +45,7 @@ const struct store_object *store_object_by_uid(const struct store *store,
     const struct version *head = entry_at(store, id)->head;
     bool found =
         memcmp(head->view.uid, uid, 16) == 0 && entry_current(store, head->view.key) == head;
-    return found ? &head->view : NULL;
+    return found && !is_hidden(store, &head->view) ? &head->view : NULL;
 }
 
 uint64_t store_revision(const struct store *store, const struct store_object *object)
@@ -34,14 +57,8 @@ uint64_t store_revision(const struct store *store, const struct store_object *ob
     return id != INDEX_NONE ? revision_join(hlc, workload_at(store, id)->newest_seq) : hlc;
 }
 
-void store_each_object(const struct store *store, const char *prefix, store_object_visit visit,
-                       void *context)
-{
-    store_each_object_after(store, prefix, "", visit, context);
-}
-
-void store_each_object_after(const struct store *store, const char *prefix, const char *after,
-                             store_object_visit visit, void *context)
+static void each_object(const struct store *store, const char *prefix, const char *after, bool raw,
+                        store_object_visit visit, void *context)
 {
     size_t prefix_bytes = strlen(prefix);
     bool begins = strcmp(after, prefix) < 0;
@@ -56,9 +73,28 @@ void store_each_object_after(const struct store *store, const char *prefix, cons
             return;
         bool current = !head->deleted && (last == NULL || strcmp(last, head->view.key) != 0);
         last = head->view.key;
-        if (current && !visit(context, &head->view))
+        if (current && (raw || !is_hidden(store, &head->view)) &&
+            !visit_in_trail(store, &head->view, visit, context))
             return;
     }
+}
+
+void store_each_object(const struct store *store, const char *prefix, store_object_visit visit,
+                       void *context)
+{
+    each_object(store, prefix, "", false, visit, context);
+}
+
+void store_each_object_after(const struct store *store, const char *prefix, const char *after,
+                             store_object_visit visit, void *context)
+{
+    each_object(store, prefix, after, false, visit, context);
+}
+
+void store_each_raw_object_after(const struct store *store, const char *prefix, const char *after,
+                                 store_object_visit visit, void *context)
+{
+    each_object(store, prefix, after, true, visit, context);
 }
 
 void store_each_version(const struct store *store, const char *key, store_object_visit visit,
@@ -76,7 +112,11 @@ void store_each_version(const struct store *store, const char *key, store_object
         for (size_t i = 0; i < count; i++)
             if (next[i] != NULL && (newest == NULL || object_version_compare(next[i], *newest) > 0))
                 newest = &next[i];
-        if (newest == NULL || !visit(context, &(*newest)->view))
+        if (newest == NULL)
+            return;
+        const struct store_object *object = &(*newest)->view;
+        if (!store_is_quarantined(store, &object->version) &&
+            !visit_in_trail(store, object, visit, context))
             return;
         *newest = (*newest)->next;
     }

@@ -3,6 +3,7 @@
 #define SHOAL_STORE_STATE_H
 
 #include "base/arena.h"
+#include "base/trail.h"
 #include "blobs.h"
 #include "index.h"
 #include "reader.h"
@@ -120,6 +121,12 @@ struct timer {
     uint32_t node;
 };
 
+/* What readers leave behind, although the store is const to them. */
+struct reads {
+    struct trail trail;
+    uint64_t hidden_count;
+};
+
 struct store {
     struct store_config config;
     struct hlc hlc;
@@ -135,6 +142,9 @@ struct store {
     uint32_t settled_count;
     wall_ms_t settled_before_ms; /* tombstones of an earlier wall time are settled */
     uint64_t versions_count;
+    struct wire_version *quarantined; /* sorted */
+    size_t quarantined_count;
+    struct reads *reads;
 
     struct slab records, nodes, workloads, timers;
     struct blobs blobs;           /* of records, unless they are shared with other stores */

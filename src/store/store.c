@@ -31,6 +31,7 @@ struct store *store_new(const struct store_config *config)
     records_init(store);
     arena_init(&store->scratch, 0);
     store->reader = record_reader_new();
+    store->reads = MEM_NEW(struct reads);
     return store;
 }
 
@@ -59,6 +60,8 @@ void store_free(struct store *store)
     hints_free(store);
     arena_fini(&store->scratch);
     record_reader_free(store->reader);
+    mem_free(store->reads);
+    mem_free(store->quarantined);
     mem_free(store->persists);
     mem_free(store->old_blobs);
     mem_free(store->old_statuses);

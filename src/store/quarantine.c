@@ -1,0 +1,92 @@
+#include "store/quarantine.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "entries.h"
+
+static int compare_versions(const void *left, const void *right)
+{
+    const struct wire_version *a = left, *b = right;
+    if (a->hlc != b->hlc)
+        return a->hlc < b->hlc ? -1 : 1;
+    return (a->node > b->node) - (a->node < b->node);
+}
+
+void store_set_quarantined(struct store *store, const struct wire_version *versions, size_t count)
+{
+    mem_free(store->quarantined);
+    store->quarantined = NULL;
+    store->quarantined_count = count;
+    if (count == 0)
+        return;
+    store->quarantined = MEM_NEW_ARRAY(struct wire_version, count);
+    memcpy(store->quarantined, versions, count * sizeof(*versions));
+    qsort(store->quarantined, count, sizeof(*versions), compare_versions);
+}
+
+bool store_has_quarantines(const struct store *store)
+{
+    return store->quarantined_count > 0;
+}
+
+bool store_is_quarantined(const struct store *store, const struct wire_version *version)
+{
+    size_t low = 0, high = store->quarantined_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        int order = compare_versions(&store->quarantined[middle], version);
+        if (order == 0)
+            return true;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return false;
+}
+
+const struct store_object *store_quarantined_object(const struct store *store, const char *key)
+{
+    const struct store_object *object =
+        store->quarantined_count > 0 ? store_raw_object(store, key) : NULL;
+    return object != NULL && store_is_quarantined(store, &object->version) ? object : NULL;
+}
+
+uint64_t store_hidden_count(const struct store *store)
+{
+    return store->reads->hidden_count;
+}
+
+bool store_holds_version(const struct store *store, const char *key,
+                         const struct wire_version *version)
+{
+    uint32_t ids[UIDS_MAX];
+    size_t count = entry_live(store, key, ids);
+    for (size_t i = 0; i < count; i++)
+        for (const struct version *held = entry_at(store, ids[i])->head; held != NULL;
+             held = held->next)
+            if (compare_versions(&held->view.version, version) == 0)
+                return true;
+    return false;
+}
+
+void store_enter(const struct store *store, const char *key)
+{
+    const struct store_object *object = store_raw_object(store, key);
+    if (object != NULL)
+        trail_enter(&store->reads->trail, key, object->version.hlc, object->version.node);
+    else
+        trail_enter(&store->reads->trail, NULL, 0, 0);
+}
+
+void store_leave(const struct store *store)
+{
+    trail_leave(&store->reads->trail);
+}
+
+struct trail *store_trail(const struct store *store)
+{
+    return &store->reads->trail;
+}
