@@ -55,7 +55,8 @@ struct brain_config {
     uint32_t forbidden; /* privileges that no pod gets here (spec/podsecurity.h) */
     /* Why no pod can have users of its own (hostUsers: false) here; "": they can. */
     char no_own_users[BRAIN_PRESSURE_BYTES_MAX];
-    bool joining; /* there are peers to be found, even if no seed's address is known yet */
+    bool safe_mode; /* objects are replicated and can be written, but nothing else reads them */
+    bool joining;   /* there are peers to be found, even if no seed's address is known yet */
     /* Of the machines, for HTTP and HTTPS to Ingresses, while there are some; 0: none. */
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;
@@ -256,7 +257,8 @@ struct brain_object {
     struct bytes body; /* canonical JSON */
 };
 
-/* False when there is none (or only a tombstone). O(log n). */
+/* False when there is none, only a tombstone, or a quarantined version (shoal/quarantine.h).
+ * O(log n). */
 bool brain_object(const struct brain *brain, const char *key, struct brain_object *ret_object);
 /* In key order, those that begin with `prefix` ("" for all). The callback returns false to stop. */
 typedef bool (*brain_object_visit)(void *context, const struct brain_object *object);

@@ -84,6 +84,8 @@ void brain_free(struct brain *brain)
     mem_free(brain->resumables);
     mem_free(brain->candidates);
     mem_free(brain->bans.nodes);
+    mem_free(brain->quarantines.items);
+    mem_free(brain->unrecorded.items);
     mem_free(brain->digests);
     control_free(brain->control);
     registers_free(brain->registers);
@@ -109,10 +111,6 @@ static int restore_object(struct brain *brain, struct bytes payload, struct erro
         return error_set(error, ERROR_CORRUPT, "an object on disk does not decode: %s",
                          wire_verdict_name(verdict));
     (void)store_apply(brain->store, brain->now, STORE_DISK, &message, &change);
-    if (is_workload(change.object))
-        control_object_changed(brain->control, change.object->uid, change.key, brain->now.boot_ms);
-    if (change.key != NULL)
-        control_object_written(brain->control, brain->store, change.key, false, brain->now);
     return 0;
 }
 
@@ -273,15 +271,32 @@ static void note_pressure(struct brain *brain, struct bytes reason)
 
 /* ---- the step */
 
+static bool mark_restored(void *context, const struct store_object *object)
+{
+    records_mark_object(context, object->key);
+    return true;
+}
+
+/* No body of an object is read before it is known which ones are quarantined. */
+static void start(struct brain *brain)
+{
+    ASSERT(!brain->started);
+    brain->started = true;
+    swim_start(brain);
+    strong_start(brain);
+    quarantine_apply(brain);
+    store_each_object(brain->store, "", mark_restored, brain);
+    bans_apply(brain);
+    if (brain->config.safe_mode)
+        note_pressure(brain, (struct bytes){(const uint8_t *)BRAIN_SAFE_MODE_PRESSURE,
+                                            strlen(BRAIN_SAFE_MODE_PRESSURE)});
+}
+
 static void dispatch(struct brain *brain, const struct event *event)
 {
     switch (event->kind) {
     case EVENT_START:
-        ASSERT(!brain->started);
-        brain->started = true;
-        swim_start(brain);
-        strong_start(brain);
-        bans_apply(brain);
+        start(brain);
         return;
     case EVENT_TIMER:
         return;
@@ -394,6 +409,7 @@ static void settle(struct brain *brain)
         brain->services_told = true;
         effects_services(brain->effects);
     }
+    quarantine_tend(brain);
     held_settle(brain);
     acks_settle(brain);
     withdrawals_settle(brain);

@@ -11,8 +11,10 @@
 #include "ring.h"
 #include "service/refresh.h"
 #include "shoal/brain.h"
+#include "shoal/quarantine.h"
 #include "store/claims.h"
 #include "store/objects.h"
+#include "store/quarantine.h"
 #include "store/store.h"
 #include "store/sync.h"
 
@@ -89,6 +91,11 @@ struct keys {
 #define BANS_MAX 4096
 
 /* Sorted. */
+struct quarantines {
+    struct brain_quarantine *items;
+    size_t count, capacity;
+};
+
 struct bans {
     uint64_t *nodes;
     size_t count, capacity;
@@ -188,6 +195,10 @@ struct brain {
     size_t unknown_count; /* members known from before that have not been heard yet */
 
     struct keys keys;
+    struct quarantines quarantines;
+    struct quarantines unrecorded; /* this node's culprits that may have no record yet */
+    uint64_t culprits_sequence;    /* the records of the others are on disk with it */
+    boot_ms_t quarantine_due_boot_ms;
     struct bans bans;
     bool expelled; /* we are banned ourselves */
     struct leave leave;
@@ -214,6 +225,8 @@ uint64_t records_apply(struct brain *brain, const struct wire_message *message, 
 void records_restate_status(struct brain *brain);
 void records_say_complete(struct brain *brain);
 /* control_holder_changed, now. */
+/* Tells the controllers and Services that the object has changed. */
+void records_mark_object(struct brain *brain, const char *key);
 void records_mark_holder(struct brain *brain, uint64_t node);
 /* Turns a deletion into a mark while somebody waits for it, keeps the mark in what is written
  * later, and turns the write that ends the waiting into the deletion. `body` is what `write` points
@@ -291,6 +304,15 @@ void keys_ring_changed(struct brain *brain);
 /* ---- rotation.c */
 /* BRAIN_KEY_INSTALL, _USE, _REMOVE. */
 int keys_change(struct brain *brain, const struct brain_request *request, struct error *error);
+
+/* ---- quarantine.c */
+bool quarantine_is_record(const char *key);
+/* Hides what the records and this node's culprits name: at the start, and when a record changes. */
+void quarantine_apply(struct brain *brain);
+/* Writes the records of this node's culprits, and deletes expired ones. Cheap, except once an hour.
+ */
+void quarantine_tend(struct brain *brain);
+bool quarantine_allows_controller(const struct brain *brain, const struct control_write *write);
 
 /* ---- bans.c */
 /* The objects have changed. */

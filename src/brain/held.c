@@ -87,7 +87,7 @@ void held_settle(struct brain *brain)
     for (size_t i = 0; i < brain->held_count; i++) {
         struct held held = brain->held[i];
         if (held.until_boot_ms > brain->now.boot_ms &&
-            !knows(&held.request, store_object(brain->store, held.key)))
+            !knows(&held.request, store_raw_object(brain->store, held.key)))
             brain->held[kept_count++] = held;
         else
             release(brain, &held);

@@ -20,7 +20,8 @@ static void notify_object(struct brain *brain, const struct store_change *change
                               : change->before == NULL ? EFFECT_APPEARED
                                                        : EFFECT_CHANGED;
     if (kind == EFFECT_VANISHED && change->before != NULL &&
-        change->before->body.size_bytes <= LAST_BODY_BYTES_MAX)
+        change->before->body.size_bytes <= LAST_BODY_BYTES_MAX && !brain->config.safe_mode &&
+        !store_is_quarantined(brain->store, &change->before->version))
         object_encode(change->before, &last);
     effects_notify(brain->effects, EFFECT_TABLE_OBJECT, kind,
                    (struct bytes){(const uint8_t *)change->key, strlen(change->key)},

@@ -100,7 +100,9 @@ static bool write_object(void *context, const struct control_write *write)
     };
     struct buf body = BUF_INIT;
     memcpy(request.new_uid, write->uid, sizeof(request.new_uid));
-    if (current == NULL && request.verb == STORE_DELETE)
+    if (!quarantine_allows_controller(brain, write))
+        return false;
+    if (request.verb == STORE_DELETE && store_raw_object(brain->store, write->key) == NULL)
         return true;
     bool written = deletion_shape(brain, current, false, &request, &body, &error) == 0 &&
                    store_write(brain->store, brain->now, &request, &change, &error) == 0;
@@ -246,18 +248,30 @@ bool is_workload(const struct store_object *object)
            !spec_is_revision(object->key, object->body);
 }
 
+void records_mark_object(struct brain *brain, const char *key)
+{
+    if (brain->config.safe_mode)
+        return;
+    store_enter(brain->store, key);
+    const struct store_object *object = store_object(brain->store, key);
+    const struct store_object *quarantined = store_quarantined_object(brain->store, key);
+    if (is_workload(object)) {
+        control_object_changed(brain->control, object->uid, key, brain->now.boot_ms);
+        services_workload_changed(brain->services, object->uid);
+    }
+    control_name_changed(brain->control, key, brain->now.boot_ms);
+    services_object_changed(brain->services, key);
+    if (quarantined == NULL)
+        control_object_written(brain->control, brain->store, key, brain->takes_write, brain->now);
+    store_leave(brain->store);
+}
+
 static void mark(struct brain *brain, const struct store_change *change)
 {
-    boot_ms_t now_boot_ms = brain->now.boot_ms;
     if (change->type == WIRE_MESSAGE_OBJECT) {
-        if (is_workload(change->object)) {
-            control_object_changed(brain->control, change->object->uid, change->key, now_boot_ms);
-            services_workload_changed(brain->services, change->object->uid);
-        }
-        control_name_changed(brain->control, change->key, now_boot_ms);
-        services_object_changed(brain->services, change->key);
-        control_object_written(brain->control, brain->store, change->key, brain->takes_write,
-                               brain->now);
+        records_mark_object(brain, change->key);
+        if (quarantine_is_record(change->key))
+            quarantine_apply(brain);
         if (brain->started && brain_ban_node(change->key) != 0)
             bans_apply(brain);
     } else if (change->type == WIRE_MESSAGE_NODE_STATUS && !brain->candidates_stale) {

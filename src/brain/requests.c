@@ -230,7 +230,7 @@ void request_take(struct brain *brain, const struct brain_request *request)
         return;
     }
     struct error error = ERROR_INIT;
-    const struct store_object *current = store_object(brain->store, request->key);
+    const struct store_object *current = store_raw_object(brain->store, request->key);
     if (held_take(brain, request, current))
         return;
     if (request->verb == BRAIN_DELETE && current == NULL && evict_pod(brain, request))

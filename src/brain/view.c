@@ -33,6 +33,21 @@ bool brain_object(const struct brain *brain, const char *key, struct brain_objec
     return object != NULL;
 }
 
+bool brain_raw_object(const struct brain *brain, const char *key, struct brain_object *ret_object)
+{
+    const struct store_object *object = store_raw_object(brain->store, key);
+    if (object != NULL)
+        memcpy(ret_object, object, sizeof(*ret_object));
+    return object != NULL;
+}
+
+void brain_each_raw_object_after(const struct brain *brain, const char *prefix, const char *after,
+                                 brain_object_visit visit, void *context)
+{
+    struct object_visit each = {.visit = visit, .context = context};
+    store_each_raw_object_after(brain->store, prefix, after, visit_object, &each);
+}
+
 bool brain_is_deleted(const struct brain *brain, const char *key, const uint8_t uid[static 16])
 {
     return store_is_deleted(brain->store, key, uid);
@@ -139,6 +154,8 @@ const struct wire_claim *brain_claim_of_pod(const struct brain *brain,
 
 struct bytes brain_claim_body(struct brain *brain, const struct wire_claim *claim)
 {
+    if (brain->config.safe_mode)
+        return (struct bytes){.data = NULL};
     struct control_view view = control_view_of(brain);
     return control_claim_body(brain->control, &view, claim);
 }
@@ -186,6 +203,8 @@ static struct services_source source_of(struct brain *brain)
 
 bool brain_refresh_services(struct brain *brain, size_t steps_max)
 {
+    if (brain->config.safe_mode)
+        return true;
     const struct services_source source = source_of(brain);
     bool done = services_refresh(brain->services, &source, steps_max);
     brain->services_told = brain->services_told && !done;

@@ -17,6 +17,8 @@
 #define MEMBERS_COALESCE_MS     50
 #define MEMBERS_COALESCE_MS_MAX 5000
 #define MEMBERS_SLOTS_PER_MS    20
+/* A frozen workload is not told when the object that froze it is released or deleted. */
+#define FROZEN_RETRY_MS 5000
 
 struct control *control_new(const struct control_config *config)
 {
@@ -214,10 +216,12 @@ void control_offered(struct control *control, const struct control_view *view,
     if (workload == NULL || view->leaving || control->run_bytes > RUN_BYTES_MAX)
         return;
     size_t run_bytes = control->run_bytes;
+    store_enter(view->store, workload->key);
     workload_refresh(&scene, workload);
     control->run_bytes = run_bytes; /* decoding it once must not cost the offers behind this one */
     answer_offer(&scene, workload, offer);
     workload_rest(control, workload);
+    store_leave(view->store);
 }
 
 bool control_evict(struct control *control, const struct control_view *view,
@@ -243,7 +247,8 @@ bool control_evict(struct control *control, const struct control_view *view,
  * name since may begin then. */
 static void forget_if_over(const struct scene *scene, struct control_workload *workload)
 {
-    bool known = workload->hlc != 0 || (!workload->deleted && workload->slots_made_count > 0);
+    bool known = workload->hlc != 0 || workload->frozen ||
+                 (!workload->deleted && workload->slots_made_count > 0);
     if (known || workload_has_pods(workload) || workload_holder(scene->view, workload) != 0)
         return;
     char *key = mem_strdup(workload->key);
@@ -271,7 +276,11 @@ void control_run(struct control *control, const struct control_view *view,
     while ((workload = workloads_next_due(control)) != NULL &&
            workload->due_boot_ms <= view->now.boot_ms) {
         workload_postpone(control, workload);
+        store_enter(view->store, workload->key);
         workload_evaluate(&scene, workload);
+        store_leave(view->store);
+        if (workload->frozen)
+            workload_due(control, workload, view->now.boot_ms + FROZEN_RETRY_MS);
         /* What an evaluation asks for "now" comes in the next millisecond: time moves on, so this
          * loop ends. */
         if (workload->due_boot_ms <= view->now.boot_ms) {

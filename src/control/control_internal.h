@@ -16,6 +16,7 @@
 #include "spec/workload.h"
 #include "store/claims.h"
 #include "store/objects.h"
+#include "store/quarantine.h"
 #include "tasks.h"
 #include "volumes.h"
 
@@ -98,6 +99,7 @@ struct control_workload {
     uint64_t generation;
     bool deleted; /* no such object any more: our pods go */
     bool spec_valid;
+    bool frozen;    /* by a quarantine: its pods stay, and none starts */
     bool redecided; /* an autoscaler's decision on it has changed */
     bool settled;  /* one pod of the current template in each slot: nothing to do till claims change
                     */

@@ -190,9 +190,11 @@ void control_remember(struct control *control, const struct control_view *view,
                       const struct wire_claim *past, const struct control_output *output)
 {
     const struct scene scene = {.control = control, .view = view, .output = output};
+    uint64_t hidden_count = store_hidden_count(view->store);
     /* The object got to the disk before any claim of it: what is not there is gone. */
     if (past->slot.ordinal >= SLOTS_MAX ||
-        store_object_by_uid(view->store, past->slot.workload_uid) == NULL) {
+        (store_object_by_uid(view->store, past->slot.workload_uid) == NULL &&
+         store_hidden_count(view->store) == hidden_count)) {
         output->keep_past(output->context, &past->slot, NULL);
         return;
     }

@@ -141,8 +141,10 @@ static bool mark_content(void *context, const struct store_object *object)
 static void mark_key(const struct marking *marking, const char *key)
 {
     const struct store_object *object = store_object(marking->store, key);
+    store_enter(marking->store, key);
     if (object != NULL)
         mark(marking, object);
+    store_leave(marking->store);
 }
 
 static void mark_related(void *context, const char *child)
@@ -265,12 +267,20 @@ struct object_writer {
     uint8_t uid[16];
     size_t run_bytes_before; /* when the controller was called */
     bool *failed;            /* set when a write did not succeed: the controller runs again */
+    uint64_t hidden_count;   /* of the store, before the controller read anything */
 };
+
+/* A controller takes a quarantined object for absent, so it may not act on what it concluded. */
+static bool has_missed_objects(const struct object_writer *writer)
+{
+    return store_hidden_count(writer->scene->view->store) != writer->hidden_count;
+}
 
 static void submit(const struct object_writer *writer, const struct control_write *write)
 {
     const struct control_output *output = writer->scene->output;
-    *writer->failed = !output->write_object(output->context, write) || *writer->failed;
+    if (has_missed_objects(writer) || !output->write_object(output->context, write))
+        *writer->failed = true;
 }
 
 /* The same at all nodes, and another one after each deletion. */
@@ -376,7 +386,8 @@ void object_write_once(const struct object_writer *writer, json_t *document)
 void object_make(const struct scene *scene, const struct store_object *owner, json_t *document)
 {
     bool failed = false;
-    struct object_writer writer = {.scene = scene, .failed = &failed};
+    struct object_writer writer = {
+        .scene = scene, .failed = &failed, .hidden_count = store_hidden_count(scene->view->store)};
     memcpy(writer.uid, owner->uid, sizeof(writer.uid));
     if (spec_key_parse(owner->key, &writer.key))
         object_write(&writer, document, false);
@@ -392,6 +403,8 @@ bool object_writer_is_spent(const struct object_writer *writer)
 void object_report(const struct object_writer *writer, const char *message)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
+    if (has_missed_objects(writer))
+        return;
     effects_trace(writer->scene->output->effects, "%s: %s", spec_key_format(&writer->key, text),
                   message);
 }
@@ -542,7 +555,9 @@ static boot_ms_t reconcile(const struct scene *scene, const char *key)
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
     for (size_t i = 0; i < CONTROLLERS_COUNT; i++) {
         bool failed = false;
-        struct object_writer writer = {.scene = scene, .failed = &failed};
+        struct object_writer writer = {.scene = scene,
+                                       .failed = &failed,
+                                       .hidden_count = store_hidden_count(scene->view->store)};
         struct object_view view = {.object = store_object(scene->view->store, key),
                                    .store = scene->view->store,
                                    .control = scene->control,
@@ -562,7 +577,8 @@ static boot_ms_t reconcile(const struct scene *scene, const char *key)
         boot_ms_t boot_ms = controllers[i]->reconcile(&view, &writer);
         workload_view_fini(&workload);
         let_rest(scene, writer.uid);
-        if (failed && boot_ms > scene->view->now.boot_ms + RETRY_MS)
+        if ((failed || has_missed_objects(&writer)) &&
+            boot_ms > scene->view->now.boot_ms + RETRY_MS)
             boot_ms = scene->view->now.boot_ms + RETRY_MS;
         next_boot_ms = boot_ms < next_boot_ms ? boot_ms : next_boot_ms;
     }
@@ -594,7 +610,9 @@ void tasks_run(const struct scene *scene)
             char key[SPEC_KEY_TEXT_BYTES_MAX];
             (void)snprintf(key, sizeof(key), "%s", task->key);
             task_free(tasks, task); /* what is written may ask for another look */
+            store_enter(scene->view->store, key);
             boot_ms_t next_boot_ms = reconcile(scene, key);
+            store_leave(scene->view->store);
             if (next_boot_ms != BOOT_MS_NEVER)
                 task_due(tasks, key, next_boot_ms, false);
         }

@@ -208,7 +208,9 @@ const char *control_why(const struct control *control, const struct control_view
     struct wire_slot slot = {.ordinal = ordinal};
     const struct control_workload *workload = workload_find(control, workload_uid);
     memcpy(slot.workload_uid, workload_uid, sizeof(slot.workload_uid));
-    if (workload == NULL || !workload->spec_valid) {
+    if (workload != NULL && workload->frozen) {
+        buf_append_text(&why, "the workload is quarantined; see shoal quarantine list");
+    } else if (workload == NULL || !workload->spec_valid) {
         buf_append_text(&why, "the workload is not known here");
     } else {
         struct search search = {.workload = workload, .template_hash = workload->template_hash};

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "control_internal.h"
+#include "spec/owner.h"
 #include "spec/scaling.h"
 #include "volumes.h"
 #include "where.h"
@@ -336,14 +337,36 @@ static void take_version(const struct scene *scene, struct control_workload *wor
     offers_forget(workload, NULL);
 }
 
+/* Without its progress a Job would run finished work again, and without the autoscaler's decision a
+ * workload would shrink. So their quarantine counts as that of the workload. */
+static bool is_frozen(const struct store *store, const struct control_workload *workload)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    const struct store_object *object =
+        store_has_quarantines(store) ? store_raw_object(store, workload->key) : NULL;
+    if (object == NULL || memcmp(object->uid, workload->uid, sizeof(workload->uid)) != 0 ||
+        !spec_key_parse(workload->key, &key))
+        return false;
+    spec_progress_key(&key, SPEC_KIND_JOBPROGRESS, workload->uid);
+    return store_is_quarantined(store, &object->version) ||
+           store_quarantined_object(store, spec_key_format(&key, text)) != NULL ||
+           (spec_decision_key(workload->key, text) &&
+            store_quarantined_object(store, text) != NULL);
+}
+
 /* A UID that is not current under a name that we know was deleted or lost to another; where the
  * name itself is not known (the disk was lost), its pods go on. */
 void workload_refresh(const struct scene *scene, struct control_workload *workload)
 {
     struct control *control = scene->control;
     const struct store *store = scene->view->store;
-    const struct store_object *object = store_object_by_uid(store, workload->uid);
-    workload->deleted = object == NULL && store_name_known(store, workload->key);
+    workload->frozen = is_frozen(store, workload);
+    const struct store_object *object =
+        workload->frozen ? NULL : store_object_by_uid(store, workload->uid);
+    workload->deleted =
+        object == NULL && !workload->frozen && store_name_known(store, workload->key);
+    store_enter(store, workload->key);
     if (object == NULL) {
         spec_let_go(control, workload);
         workload->spec_valid = false;
@@ -353,6 +376,7 @@ void workload_refresh(const struct scene *scene, struct control_workload *worklo
     } else if (workload->spec == NULL && workload->spec_valid) {
         decode_spec(scene, workload, object->body);
     }
+    store_leave(store);
     wake(control, workload);
 }
 

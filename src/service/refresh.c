@@ -7,6 +7,7 @@
 #include "spec/kind.h"
 #include "store/claims.h"
 #include "store/objects.h"
+#include "store/quarantine.h"
 
 /* ---- marking */
 
@@ -171,8 +172,8 @@ static void expand_all(struct services *services, const struct store *store)
     for (size_t i = 0; i < services->policies_count; i++)
         add_key(services, services->policies[i].key);
     for (size_t i = 0; i < KINDS_COUNT; i++)
-        store_each_object(store, spec_key_prefix(spec_kind_info(kinds[i]), NULL, text), add_object,
-                          services);
+        store_each_raw_object_after(store, spec_key_prefix(spec_kind_info(kinds[i]), NULL, text),
+                                    "", add_object, services);
     for (size_t i = 0; i < services->workloads_count; i++)
         mark_workload(services, services->workloads[i].uid);
     if (services->keys_count > 0)
@@ -202,6 +203,15 @@ static void read_service(struct services *services, const struct spec_key *key,
         services_remove(services, place);
 }
 
+/* A quarantined policy gets a body that does not decode, which isolates its namespace. */
+static struct bytes policy_body(const struct store *store, const char *key)
+{
+    const struct store_object *object = store_object(store, key);
+    if (store_quarantined_object(store, key) != NULL)
+        return (struct bytes){(const uint8_t *)"?", 1};
+    return object != NULL ? object->body : (struct bytes){.data = NULL};
+}
+
 static void read_object(struct services *services, const struct store *store, const char *key)
 {
     const struct store_object *object = store_object(store, key);
@@ -209,8 +219,7 @@ static void read_object(struct services *services, const struct store *store, co
     if (!spec_key_parse(key, &parsed))
         return;
     if (parsed.kind == SPEC_KIND_NETWORKPOLICY) {
-        services_read_policy(services, key,
-                             object != NULL ? object->body : (struct bytes){.data = NULL});
+        services_read_policy(services, key, policy_body(store, key));
         return;
     }
     if (parsed.kind != SPEC_KIND_SERVICE) {
@@ -230,16 +239,32 @@ static bool step(struct services *services, const struct services_source *source
         expand_all(services, source->store);
     } else if (services->keys_count > 0) {
         char *key = services->keys[--services->keys_count];
+        store_enter(source->store, key);
         read_object(services, source->store, key);
+        store_leave(source->store);
         mem_free(key);
     } else if (services->marks_count > 0) {
         struct workload_mark mark = services->marks[--services->marks_count];
+        const struct store_object *workload = store_object_by_uid(source->store, mark.uid);
+        store_enter(source->store, workload != NULL ? workload->key : "");
         services_read_workload(services, source, mark.uid);
+        store_leave(source->store);
         services->policies_stale |= services->policies_count > 0;
     } else {
         return false;
     }
     return true;
+}
+
+static void read_endpoints(struct services *services, const struct services_source *source,
+                           struct entry *entry, size_t allowance)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    bool named = spec_key_set(&key, SPEC_KIND_SERVICE, entry->namespace_name, entry->name);
+    store_enter(source->store, named ? spec_key_format(&key, text) : "");
+    services_read_endpoints(services, source, entry, allowance);
+    store_leave(source->store);
 }
 
 /* Returns the steps that remain after one, which counts more if it handled many bytes. */
@@ -265,7 +290,7 @@ static size_t read_stale(struct services *services, const struct services_source
         if (entry->stale) {
             if (steps_max == 0)
                 return 0;
-            services_read_endpoints(services, source, entry, allowance);
+            read_endpoints(services, source, entry, allowance);
             entry->stale = false;
             services->stale_count--;
             steps_max = count_step(services, steps_max);

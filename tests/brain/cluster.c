@@ -167,6 +167,8 @@ void cluster_start(struct cluster *cluster, size_t index)
     peer->brain = brain_new(config, cluster_now(cluster, index));
     mem_free(config);
     peer->written = peer->persisted = peer->persisted_due_ms = 0;
+    if (peer->culprit.key[0] != '\0')
+        brain_restore_culprit(peer->brain, &peer->culprit);
     cluster_step(cluster, index, &(struct event){.kind = EVENT_START});
     cluster_step(cluster, index, &(struct event){.kind = EVENT_ADOPTION_DONE});
 }

@@ -8,7 +8,7 @@
 
 #include <check.h>
 
-#include "shoal/brain.h"
+#include "shoal/quarantine.h"
 
 #define PEERS_MAX        8
 #define RUNNING_PODS_MAX 32
@@ -33,9 +33,10 @@ struct peer {
     uint64_t node;
     int64_t wall_ahead_ms;
     bool disk_stuck;
-    bool cordoned;               /* from its next start */
-    uint64_t written, persisted; /* sequences */
-    uint64_t persisted_due_ms;   /* 0: nothing under way */
+    struct trail_subject culprit; /* of its crashes, for its next start; no key: none */
+    bool cordoned;                /* from its next start */
+    uint64_t written, persisted;  /* sequences */
+    uint64_t persisted_due_ms;    /* 0: nothing under way */
     uint64_t datagram_bytes, stream_bytes, records_written;
     uint64_t pods_started, pods_stopped, traces_fine;
     struct running_pod pods[RUNNING_PODS_MAX];
