@@ -81,6 +81,8 @@ struct api_kind {
     /* What `find` shows without an object, as the namespace "default", is made by its first change.
      */
     bool implied;
+    bool
+        restricts_namespace; /* admission depends on it, and fails closed while it is quarantined */
     bool (*is_builtin)(const char *name); /* nobody writes it; NULL: none is */
     /* Puts into `json`, the object as it was written, what the cluster made of it. NULL: nothing.
      */

@@ -11,6 +11,7 @@
 #include "api_internal.h"
 #include "base/memory.h"
 #include "kinds.h"
+#include "quarantine.h"
 
 /* An answer begins to go out when it is so long. */
 #define CHUNK_BYTES ((size_t)64 << 10)
@@ -45,8 +46,8 @@ bool objects_each(struct api *api, const struct spec_kind_info *kind, const char
         .api = api, .kind = kind, .place = place, .add = add, .context = context};
     memcpy(after, place->after, sizeof(after));
     (void)spec_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
-    brain_each_object_after(api->host.brain(api->host.context), prefix, after, add_object,
-                            &listing);
+    brain_each_raw_object_after(api->host.brain(api->host.context), prefix, after, add_object,
+                                &listing);
     return !listing.stopped;
 }
 

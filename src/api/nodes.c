@@ -7,6 +7,7 @@
 #include "api_internal.h"
 #include "base/jsontext.h"
 #include "kinds.h"
+#include "quarantine.h"
 #include "spec/field.h"
 #include "spec/quantity.h"
 
@@ -93,8 +94,12 @@ static json_t *conditions(const struct brain_member *member, struct instant now)
                   "reason", brain_member_status_name(member->status), "lastHeartbeatTime",
                   time_of(now, member->self ? 0 : member->last_heard_boot_ms), "lastTransitionTime",
                   time_of(now, member->since_boot_ms));
-    json_t *disk = condition("DiskPressure", member->pressure, "NodeHasDiskPressure",
-                             "NodeHasNoDiskPressure", ready);
+    bool is_safe =
+        member->pressure.size_bytes == strlen(BRAIN_SAFE_MODE_PRESSURE) &&
+        memcmp(member->pressure.data, BRAIN_SAFE_MODE_PRESSURE, member->pressure.size_bytes) == 0;
+    json_t *disk = is_safe ? condition("SafeMode", member->pressure, "AgentInSafeMode", "", ready)
+                           : condition("DiskPressure", member->pressure, "NodeHasDiskPressure",
+                                       "NodeHasNoDiskPressure", ready);
     json_t *network = condition("NetworkUnavailable", member->cut_off, "PodsAreCutOff",
                                 "PodsReachOtherMachines", ready);
     json_t *overlap =

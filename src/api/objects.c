@@ -5,27 +5,28 @@
 
 #include "delete.h"
 #include "kinds.h"
+#include "quarantine.h"
 
 json_t *object_find(struct api *api, const struct resource_path *path)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
     struct spec_key key;
     struct brain_object object;
-    if (api_kind(path->kind)->find != NULL)
-        return api_kind(path->kind)->find(api, path->namespace_name, path->name);
-    if (!spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name))
-        return NULL;
-    if (brain_object(api->host.brain(api->host.context), spec_key_format(&key, text), &object))
+    const struct api_kind *kind = api_kind(path->kind);
+    bool is_stored =
+        spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
+                     path->name) &&
+        brain_raw_object(api->host.brain(api->host.context), spec_key_format(&key, text), &object);
+    if (is_stored && (kind->find == NULL || quarantine_shows_raw(api, &object)))
         return present_object(api, &object, path->kind);
-    return NULL;
+    return kind->find != NULL ? kind->find(api, path->namespace_name, path->name) : NULL;
 }
 
 json_t *object_stored(struct api *api, const char *key)
 {
     struct brain_object object;
     char version[24];
-    if (!brain_object(api->host.brain(api->host.context), key, &object))
+    if (!brain_raw_object(api->host.brain(api->host.context), key, &object))
         return NULL;
     json_t *json = present_body(api, &object);
     (void)snprintf(version, sizeof(version), "%" PRIu64, object.version.hlc);
@@ -40,6 +41,7 @@ static void get_object(struct api_connection *connection, const struct resource_
     if (!view_take(connection, path->kind, &view))
         return;
     json_t *json = object_find(connection->api, path);
+    quarantine_warn(connection, json);
     if (json != NULL)
         respond_json(connection, 200, view_alone(&view, connection->api, json, true));
     else

@@ -7,6 +7,7 @@
 #include "api/vault.h"
 #include "api_internal.h"
 #include "kinds.h"
+#include "quarantine.h"
 #include "spec/owner.h"
 #include "spec/stored.h"
 
@@ -109,6 +110,20 @@ json_t *present_body(struct api *api, const struct brain_object *object)
     return json;
 }
 
+static void add_computed(struct api *api, const struct brain_object *object,
+                         const struct api_kind *kind, json_t *json)
+{
+    brain_enter(api->host.brain(api->host.context), object->key);
+    add_conflicts(api, object->key, json);
+    if (kind->enrich != NULL)
+        kind->enrich(api, object, json);
+    if (kind->status != NULL)
+        (void)json_object_set_new(json, "status", kind->status(api, object));
+    if (kind->complete != NULL)
+        kind->complete(json);
+    brain_leave(api->host.brain(api->host.context));
+}
+
 json_t *present_object(struct api *api, const struct brain_object *object,
                        const struct spec_kind_info *kind)
 {
@@ -125,12 +140,9 @@ json_t *present_object(struct api *api, const struct brain_object *object,
     (void)json_object_set_new(metadata, "resourceVersion", revision_of_object(api, object));
     (void)json_object_set_new(metadata, "generation", json_integer((json_int_t)object->generation));
     (void)json_object_set_new(metadata, "creationTimestamp", present_time(object->created_wall_ms));
-    add_conflicts(api, object->key, json);
-    if (api_kind(kind)->enrich != NULL)
-        api_kind(kind)->enrich(api, object, json);
-    if (api_kind(kind)->status != NULL)
-        (void)json_object_set_new(json, "status", api_kind(kind)->status(api, object));
-    if (api_kind(kind)->complete != NULL)
-        api_kind(kind)->complete(json);
+    if (quarantine_shows_raw(api, object))
+        quarantine_mark(api, object, json);
+    else
+        add_computed(api, object, api_kind(kind), json);
     return json;
 }

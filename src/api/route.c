@@ -4,6 +4,7 @@
 #include "access.h"
 #include "delete.h"
 #include "kinds.h"
+#include "quarantine.h"
 #include "route.h"
 #include "spec/absent.h"
 #include "spec/name.h"
@@ -65,6 +66,8 @@ static const struct route routes[] = {
     {HTTP_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL, RULE_OWNER},
     {HTTP_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL, RULE_OWNER},
     {HTTP_DELETE, "/shoal/v1/nodes/{name}/ban", bans_delete, NULL, RULE_OWNER},
+    {HTTP_GET, "/shoal/v1/quarantines", quarantines_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP_DELETE, "/shoal/v1/quarantines/{name}", quarantines_release, NULL, RULE_OWNER},
     {HTTP_GET, "/shoal/v1/requests", requests_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP_GET, "/shoal/v1/requests/here", requests_here, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
@@ -278,9 +281,9 @@ static void serve_resource(struct api_connection *connection, const struct spec_
     };
     connection->request.subject = path;
     if (path.subresource == NULL)
-        objects_handle(connection, &path);
+        quarantine_guard(connection, &path, objects_handle);
     else if (spec_may_be_name(kind, path.name))
-        serve_subresource(connection, &path);
+        quarantine_guard(connection, &path, serve_subresource);
     else
         respond_not_found(connection, kind, path.name);
 }
@@ -392,7 +395,8 @@ void route_headers(struct api_connection *connection)
 {
     resolve(&connection->request);
     const struct route *found = connection->request.route;
-    if (found != NULL && found->begin != NULL && access_is_allowed(connection))
+    if (found != NULL && found->begin != NULL && access_is_allowed(connection) &&
+        !safe_mode_excludes(connection))
         found->begin(connection);
 }
 
@@ -408,6 +412,10 @@ void route(struct api_connection *connection)
                         "a request body is at most %zu bytes", API_BODY_BYTES_MAX);
     else if (request->malformed != NULL)
         respond_failure(connection, 400, "BadRequest", NULL, "the URL %s", request->malformed);
+    else if (safe_mode_excludes(connection))
+        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+                        "node %s runs in safe mode and serves only objects; use another node",
+                        connection->api->host.node_name);
     else if (request->route != NULL && request->route->handle != NULL)
         request->route->handle(connection);
     else if (request->other_method)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api_internal.h"
+#include "quarantine.h"
 #include "spec/column.h"
 #include "spec/field.h"
 
@@ -128,7 +129,8 @@ json_t *view_item(const struct view *view, struct api *api, json_t *item)
     if (!view->kind->unnamed)
         (void)json_array_append_new(cells, json_string(field_text(item, "metadata.name")));
     for (size_t i = 0; i < view->kind->columns_count; i++) {
-        spec_column_fill(&view->kind->columns[i], item, now_wall_ms, &cell);
+        if (!quarantine_is_marked(item))
+            spec_column_fill(&view->kind->columns[i], item, now_wall_ms, &cell);
         (void)json_array_append_new(cells, value_of(&view->kind->columns[i], &cell));
     }
     buf_fini(&cell.text);

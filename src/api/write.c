@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "kinds.h"
+#include "quarantine.h"
 #include "recorder.h"
 #include "spec/canonical.h"
 #include "spec/deletion.h"
@@ -65,6 +66,8 @@ static void answer(struct write *write, const char *result, int status,
         json = present_object(write->connection->api, object, write->kind);
     if (write->dry_run && write->verb != BRAIN_DELETE)
         add_shown(write, json);
+    if (write->verb != BRAIN_DELETE && !write->dry_run)
+        quarantine_warn(write->connection, json);
     respond_header(write->connection, "Shoal-Result",
                    write->verb == BRAIN_DELETE ? "deleted" : result);
     respond_json(
@@ -91,7 +94,7 @@ static void answer_object(struct write *write, struct bytes encoded)
         };
         memcpy(view.uid, object.uid, sizeof(view.uid));
         bool same = write->existed && object.version.hlc == write->hlc_before;
-        if (write->verb != BRAIN_DELETE)
+        if (write->verb != BRAIN_DELETE && !quarantine_shows_raw(write->connection->api, &view))
             record_written(write->connection->api, write->kind, &view, write->replicas_before);
         answer(write,
                !write->existed ? "created"
@@ -107,7 +110,7 @@ static void answer_dry_run(struct write *write)
 {
     struct api *api = write->connection->api;
     struct brain_object view = {.created_wall_ms = api->host.now(api->host.context).wall_ms};
-    bool exists = brain_object(api->host.brain(api->host.context), write->key, &view);
+    bool exists = brain_raw_object(api->host.brain(api->host.context), write->key, &view);
     struct bytes body = {write->body.data, write->body.size_bytes};
     bool same = exists && view.body.size_bytes == body.size_bytes &&
                 memcmp(view.body.data, body.data, body.size_bytes) == 0;
@@ -172,9 +175,11 @@ static void submit(struct api_connection *connection, const struct spec_kind_inf
     write->present = present;
     ASSERT(strlen(request->key) < sizeof(write->key));
     memcpy(write->key, request->key, strlen(request->key) + 1);
-    write->existed = brain_object(api->host.brain(api->host.context), request->key, &current);
+    write->existed = brain_raw_object(api->host.brain(api->host.context), request->key, &current);
     write->hlc_before = write->existed ? current.version.hlc : 0;
-    write->replicas_before = write->existed ? recorder_replicas(kind, current.body) : -1;
+    write->replicas_before = write->existed && !quarantine_shows_raw(api, &current)
+                                 ? recorder_replicas(kind, current.body)
+                                 : -1;
     write->dry_run = request->dry_run;
     if (request->dry_run)
         buf_append(&write->body, request->body.data, request->body.size_bytes);
@@ -227,7 +232,8 @@ static bool update_allowed(struct api_connection *connection, const char *key,
 {
     struct brain_object current;
     struct spec_issues issues = {.items = NULL};
-    if (!brain_object(connection->api->host.brain(connection->api->host.context), key, &current))
+    if (!brain_raw_object(connection->api->host.brain(connection->api->host.context), key,
+                          &current))
         return true;
     if (spec_is_revision(key, current.body)) {
         struct spec_owner owners[SPEC_OWNERS_MAX];
@@ -292,11 +298,13 @@ void write_checked(struct api_connection *connection, const struct resource_path
         !access_requires(connection, &create))
         return;
     if (kind->implied && request->verb == BRAIN_REPLACE &&
-        !brain_object(connection->api->host.brain(connection->api->host.context), key, &current)) {
+        !brain_raw_object(connection->api->host.brain(connection->api->host.context), key,
+                          &current)) {
         request->verb = BRAIN_APPLY;
         request->precondition_hlc = 0;
     }
-    if ((request->verb == BRAIN_CREATE || update_allowed(connection, key, object)) &&
+    if (quarantine_admits(connection, &object->key) &&
+        (request->verb == BRAIN_CREATE || update_allowed(connection, key, object)) &&
         admission_allows(connection, key, object))
         write_submit(connection, path->kind, request, present);
 }
@@ -374,7 +382,7 @@ json_t *write_current(struct api_connection *connection, const struct resource_p
     const struct brain *brain = connection->api->host.brain(connection->api->host.context);
     if (spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
                      path->name) &&
-        brain_object(brain, spec_key_format(&key, text), &object))
+        brain_raw_object(brain, spec_key_format(&key, text), &object))
         return view_in_version(view_former(&connection->request, path->kind),
                                present_object(connection->api, &object, path->kind));
     json_t *shown = object_find(connection->api, path);

@@ -504,6 +504,22 @@ static struct brain *new_brain(const struct rig *rig)
     return brain_new(&config, rig->now);
 }
 
+static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)user;
+    (void)message;
+    (void)object;
+    ASSERT(code == ERROR_NONE);
+}
+
+void rig_store(struct rig *rig, const char *key, const char *body)
+{
+    const struct brain_request request = {
+        .verb = BRAIN_APPLY, .key = key, .body = {(const uint8_t *)body, strlen(body)}};
+    host_submit(rig, &request, ignore_reply, NULL);
+    rig_turn(rig, 10);
+}
+
 void rig_init(struct rig *rig)
 {
     *rig = (struct rig){.now = {.boot_ms = RIG_BOOT_0, .wall_ms = RIG_WALL_0},

@@ -85,6 +85,8 @@ void rig_report(struct rig *rig, const struct brain_pod *pod);
 /* Returns a key as api_host.key_secret does. `context` is the rig. */
 bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
                     struct wire_ring_key *ret_key);
+/* Writes an object past the API. */
+void rig_store(struct rig *rig, const char *key, const char *body);
 
 /* From another node. */
 void rig_datagram(struct rig *rig, uint64_t from_node, struct bytes payload);

@@ -102,6 +102,8 @@ static const struct {
     {"GET /shoal/v1/nodes/{name}/net", OWNER},
     {"PUT /shoal/v1/nodes/{name}/ban", OWNER},
     {"DELETE /shoal/v1/nodes/{name}/ban", OWNER},
+    {"GET /shoal/v1/quarantines", CLUSTER},
+    {"DELETE /shoal/v1/quarantines/{name}", OWNER},
     {"GET /shoal/v1/requests", CLUSTER},
     {"GET /shoal/v1/requests/here", CLUSTER "p"},
     {"POST /shoal/v1/roster/reset", OWNER},

@@ -1,0 +1,159 @@
+/* Quarantined objects, as clients of one agent see them. */
+#include <check.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client.h"
+#include "shoal/quarantine.h"
+
+#define CONFIGMAPS  "/api/v1/namespaces/default/configmaps"
+#define QUOTAS      "/api/v1/namespaces/default/resourcequotas"
+#define BINDINGS    "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings"
+#define QUARANTINES "/shoal/v1/quarantines"
+#define CONFIGMAP   "{\"metadata\":{\"name\":\"c\"},\"data\":{\"kept\":\"yes\"}}"
+
+static struct rig rig;
+static struct answer answer;
+static char token[65];
+
+static void again(const char *method, const char *url, const char *body, int status)
+{
+    answer_free(&answer);
+    EXPECT(&rig, method, url, body, status, &answer);
+    rig_turn(&rig, 10);
+}
+
+static void setup(void)
+{
+    rig_init(&rig);
+}
+
+static void teardown(void)
+{
+    answer_free(&answer);
+    rig_fini(&rig);
+}
+
+static void given_user(const char *request)
+{
+    again("POST", "/shoal/v1/access", request, 200);
+    (void)snprintf(token, sizeof(token), "%s", at(&answer, "token"));
+}
+
+static int as_user(const char *method, const char *url, const char *body)
+{
+    return ask_as(&rig, token, "", method, url, body, &answer);
+}
+
+/* Writes the record that a peer would send. Returns its URL. */
+static const char *quarantine_version(const char *key, struct wire_version version)
+{
+    static char url[128];
+    char record[BRAIN_QUARANTINE_KEY_BYTES], body[512];
+    (void)snprintf(record, sizeof(record), BRAIN_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64,
+                   version.hlc, version.node);
+    (void)snprintf(body, sizeof(body), "{\"key\":\"%s\"}", key);
+    rig_store(&rig, record, body);
+    (void)snprintf(url, sizeof(url), QUARANTINES "/%s", record + strlen(BRAIN_QUARANTINE_PREFIX));
+    return url;
+}
+
+static const char *quarantine(const char *key)
+{
+    struct brain_object object;
+    ck_assert(brain_object(rig.brain, key, &object));
+    return quarantine_version(key, object.version);
+}
+
+START_TEST(it_is_shown_as_stored_with_a_warning)
+{
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
+    (void)quarantine("deployments.apps/default/web");
+    again("GET", DEPLOYMENTS "/web", NULL, 200);
+    ck_assert_ptr_nonnull(strstr(answer.head, "quarantined"));
+    ck_assert_ptr_null(json_object_get(answer.json, "status"));
+    again("GET", DEPLOYMENTS, NULL, 200);
+    ck_assert_ptr_nonnull(strstr(answer.text, "\"quarantined\":true"));
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 409);
+    again("GET", QUARANTINES, NULL, 200);
+    ck_assert_ptr_nonnull(strstr(answer.text, "\"current\":true"));
+    again("DELETE", DEPLOYMENTS "/web", NULL, 200);
+    again("GET", DEPLOYMENTS "/web", NULL, 404);
+    again("GET", QUARANTINES, NULL, 200);
+    ck_assert_ptr_nonnull(strstr(answer.text, "\"current\":false"));
+}
+END_TEST
+
+START_TEST(a_patch_keeps_its_other_fields_and_ends_the_quarantine)
+{
+    again("POST", CONFIGMAPS, CONFIGMAP, 201);
+    (void)quarantine("configmaps/default/c");
+    answer_free(&answer);
+    ask(&rig, "PATCH", CONFIGMAPS "/c", "application/merge-patch+json", "{\"data\":{\"a\":\"b\"}}",
+        &answer);
+    ck_assert_str_eq(at(&answer, "data.kept"), "yes");
+    ck_assert(!brain_is_quarantined(rig.brain, "configmaps/default/c"));
+}
+END_TEST
+
+START_TEST(a_binding_grants_nothing)
+{
+    given_user("{\"name\":\"joe\",\"role\":\"none\"}");
+    again("POST", BINDINGS,
+          "{\"metadata\":{\"name\":\"b\"},\"subjects\":[{\"kind\":\"User\",\"name\":\"joe\"}],"
+          "\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"view\"}}",
+          201);
+    ck_assert_int_eq(as_user("GET", CONFIGMAPS, NULL), 200);
+    const char *record = quarantine("rolebindings.rbac.authorization.k8s.io/default/b");
+    ck_assert_int_eq(as_user("GET", CONFIGMAPS, NULL), 403);
+    again("DELETE", record, NULL, 200);
+    ck_assert_int_eq(as_user("GET", CONFIGMAPS, NULL), 200);
+}
+END_TEST
+
+START_TEST(a_quota_fails_closed)
+{
+    given_user("{\"name\":\"joe\",\"role\":\"edit\",\"namespace\":\"default\"}");
+    again("POST", QUOTAS, "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{\"pods\":\"1\"}}}",
+          201);
+    (void)quarantine("resourcequotas/default/q");
+    ck_assert_int_eq(as_user("POST", DEPLOYMENTS, DEPLOYMENT("web", 5)), 403);
+    again("DELETE", QUOTAS "/q", NULL, 200);
+    ck_assert_int_eq(as_user("POST", DEPLOYMENTS, DEPLOYMENT("web", 5)), 201);
+}
+END_TEST
+
+START_TEST(a_blocked_namespace_accepts_only_deletions)
+{
+    const char *record = NULL;
+    given_user("{\"name\":\"joe\",\"role\":\"admin\",\"namespace\":\"default\"}");
+    again("POST", CONFIGMAPS, CONFIGMAP, 201);
+    for (uint64_t i = 1; i <= BRAIN_QUARANTINES_BLOCKING; i++)
+        record =
+            quarantine_version("pods/default/gone", (struct wire_version){.hlc = i, .node = 1});
+    ck_assert_int_eq(as_user("DELETE", CONFIGMAPS "/c", NULL), 200);
+    ck_assert_int_eq(as_user("POST", CONFIGMAPS, CONFIGMAP), 403);
+    ck_assert_int_eq(as_user("DELETE", record, NULL), 403);
+    again("DELETE", record, NULL, 200);
+    ck_assert_int_eq(as_user("POST", CONFIGMAPS, CONFIGMAP), 201);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("quarantine");
+    TCase *tcase = tcase_create("api");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, it_is_shown_as_stored_with_a_warning);
+    tcase_add_test(tcase, a_patch_keeps_its_other_fields_and_ends_the_quarantine);
+    tcase_add_test(tcase, a_binding_grants_nothing);
+    tcase_add_test(tcase, a_quota_fails_closed);
+    tcase_add_test(tcase, a_blocked_namespace_accepts_only_deletions);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
