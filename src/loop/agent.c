@@ -20,6 +20,7 @@
 #include "nfsservers.h"
 #include "policies.h"
 #include "pulls.h"
+#include "quarantine.h"
 #include "seal/random.h"
 #include "services.h"
 
@@ -204,6 +205,7 @@ static int open_brain(struct agent *agent, struct error *error)
         (struct bytes){agent->identity.public_key, sizeof(agent->identity.public_key)};
     config->signer = seal_signer(&agent->identity);
     config->profile = agent->options->profile;
+    config->safe_mode = agent->options->safe_mode;
     config->joining = agent->options->join_count > 0;
     config->ingress_ports[0] = agent->options->http_port;
     config->ingress_ports[1] = agent->options->https_port;
@@ -261,6 +263,23 @@ static int open_images_and_network(struct agent *agent, struct error *error)
     return image_store_open(path, &agent->images, error) < 0 ? -1 : network_open(agent, error);
 }
 
+/* Opens everything that acts on objects, except in safe mode. */
+static int open_workloads(struct agent *agent, struct error *error)
+{
+    if (agent->options->safe_mode) {
+        agent_log(agent, "safe mode: only gossip and the API run; pods are not started, stopped or "
+                         "probed, and Services are not updated on this node");
+        return 0;
+    }
+    if (pods_open(agent, error) < 0)
+        return -1;
+    edge_open(agent);
+    services_open(agent);
+    policies_open(agent);
+    usage_open(agent);
+    return 0;
+}
+
 static int open_all(struct agent *agent, struct error *error)
 {
     if (subnet_check_given(agent, error) < 0) /* before this node joins a cluster */
@@ -282,13 +301,10 @@ static int open_all(struct agent *agent, struct error *error)
     if (machine_advertise(agent, &bound, error) < 0 || open_images_and_network(agent, error) < 0 ||
         open_brain(agent, error) < 0)
         return -1;
+    quarantine_open(agent);
     agent_step(agent, &(struct event){.kind = EVENT_START});
-    if (doors_open(agent, error) < 0 || pods_open(agent, error) < 0)
+    if (doors_open(agent, error) < 0 || open_workloads(agent, error) < 0)
         return -1;
-    edge_open(agent);
-    services_open(agent);
-    policies_open(agent);
-    usage_open(agent);
     secrets_open(agent);
     if (agent->options->join_count > 0)
         (void)uv_timer_start(&agent->resolve_timer, on_resolve_timer, SEEDS_RESOLVE_MS,
@@ -346,6 +362,7 @@ static void close_all(struct agent *agent)
     devices_close(agent);
     json_decref(agent->marks);
     json_decref(agent->followers);
+    crashes_close();
     brain_free(agent->brain);
     effects_fini(&agent->effects);
     mem_free(agent->deferred);

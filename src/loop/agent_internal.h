@@ -187,7 +187,8 @@ struct agent {
     struct brain *brain;
     struct effects effects;
     bool stepping;
-    bool configs_changed;                                 /* since configs_timer ran */
+    bool has_culprits;    /* of earlier crashes, whose quarantine is not on disk yet */
+    bool configs_changed; /* since configs_timer ran */
     char configs_namespace[SPEC_NAMESPACE_CHARS_MAX + 1]; /* where; "" : in several */
     size_t passed_bytes; /* in events and answers, since the heap was tidied */
     boot_ms_t tidied_boot_ms;

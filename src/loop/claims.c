@@ -5,6 +5,7 @@
 #include "base/jsontext.h"
 #include "base/memory.h"
 #include "jobs.h"
+#include "quarantine.h"
 #include "spec/canonical.h"
 #include "spec/field.h"
 #include "spec/owner.h"
@@ -226,6 +227,7 @@ static void answer(void *owner, void *context)
     struct brain_object object;
     uint8_t uid[16];
     const char *claim = field_text(question->about, "claim");
+    uint64_t hidden_count = brain_hidden_count(agent->brain);
     json_t *volume = spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", question->name)
                          ? read_object(agent, spec_key_format(&key, text), &object)
                          : NULL;
@@ -244,6 +246,8 @@ static void answer(void *owner, void *context)
         question->moved = there && !used && is_elsewhere(agent, claim, uid);
         buf_fini(&path);
     }
+    if (brain_hidden_count(agent->brain) != hidden_count) /* quarantined is not deleted */
+        question->gone = question->moved = false;
     json_decref(volume);
 }
 

@@ -14,6 +14,7 @@
 #include "jobs.h"
 #include "podaccess.h"
 #include "pulls.h"
+#include "quarantine.h"
 #include "secretdir.h"
 #include "spec/config.h"
 #include "spec/kind.h"
@@ -36,6 +37,10 @@ json_t *configs_object(struct agent *agent, const char *key, struct error *error
     struct api_host host;
     struct brain_object object;
     const struct spec_kind_info *kind = spec_key_kind(key);
+    if (brain_is_quarantined(agent->brain, key)) { /* not absent: optional files must stay */
+        (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
+        return NULL;
+    }
     if (!brain_object(agent->brain, key, &object)) {
         (void)error_set(error, ERROR_NOT_FOUND, "%s not found", key);
         return NULL;
@@ -366,7 +371,9 @@ static bool follow_some(struct agent *agent)
             agent_now().boot_ms - began_boot_ms >= FOLLOW_MS_MAX)
             break;
         pod->configs_stale = false;
-        follow_pod(agent, fd, pod->uid);
+        if (quarantine_enter_pod(agent, pod->uid))
+            follow_pod(agent, fd, pod->uid);
+        brain_leave(agent->brain);
     }
     if (fd >= 0)
         (void)close(fd);

@@ -15,6 +15,7 @@
 #include "edge_entries.h"
 #include "edge_ingress.h"
 #include "edge_mirror.h"
+#include "quarantine.h"
 #include "service/ingress.h"
 #include "services.h"
 #include "spec/kind.h"
@@ -292,7 +293,11 @@ static void put_entries(struct edge *edge, const char *object, struct buf *frame
     ASSERT(slash != NULL);
     (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)(slash - name), name);
     if (strncmp(object, INGRESS_PREFIX, strlen(INGRESS_PREFIX)) == 0) {
+        char key[SPEC_KEY_TEXT_BYTES_MAX];
+        (void)snprintf(key, sizeof(key), "ingresses.networking.k8s.io/%s", name);
+        brain_enter(edge->agent->brain, key);
         edge_entries_of_ingress(edge->agent, namespace_name, slash + 1, frames);
+        brain_leave(edge->agent->brain);
         return;
     }
     const struct service *service =

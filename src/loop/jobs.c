@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "crashes.h"
 
 #define NICE 10
 
@@ -34,6 +35,7 @@ struct job {
     void (*run)(void *context);
     void (*ended)(void *context);
     void *context;
+    struct trail_subject subject;
 };
 
 static void in_thread(void *context)
@@ -43,7 +45,7 @@ static void in_thread(void *context)
     (void)sigfillset(&all); /* the loop's thread takes them */
     (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
     (void)setpriority(PRIO_PROCESS, 0, NICE); /* on Linux: of this thread and those it makes */
-    job->run(job->context);
+    crashes_run(&job->subject, job->run, job->context);
     (void)uv_async_send(&job->async);
 }
 
@@ -66,6 +68,7 @@ bool jobs_start(struct jobs *jobs, void (*run)(void *context), void (*ended)(voi
 {
     struct job *job = MEM_NEW(struct job);
     *job = (struct job){.jobs = jobs, .run = run, .ended = ended, .context = context};
+    crashes_capture(&job->subject);
     ASSERT(uv_async_init(jobs->loop, &job->async, on_ended) == 0);
     job->async.data = job;
     if (uv_thread_create(&job->thread, in_thread, job) != 0) {

@@ -15,6 +15,7 @@
 #include "podspec.h"
 #include "prune.h"
 #include "pulls.h"
+#include "quarantine.h"
 #include "secretdir.h"
 #include "service/service.h"
 #include "stepfiles.h"
@@ -175,7 +176,7 @@ static void limit(struct agent *agent, const struct agent_pod *pod)
     runtime_limit_pod(agent->runtime, id, pod->until_boot_ms);
 }
 
-static void try_start(struct agent *agent, struct agent_pod *pod)
+static void build_and_start(struct agent *agent, struct agent_pod *pod)
 {
     struct error error = ERROR_INIT;
     struct podspec *podspec = NULL;
@@ -194,6 +195,15 @@ static void try_start(struct agent *agent, struct agent_pod *pod)
             limit(agent, pod);
     }
     podspec_free(podspec);
+}
+
+static void try_start(struct agent *agent, struct agent_pod *pod)
+{
+    if (quarantine_enter_pod(agent, pod->uid))
+        build_and_start(agent, pod);
+    else
+        tell_waiting(agent, pod, "Quarantined", "its workload crashed an agent; edit or delete it");
+    brain_leave(agent->brain);
 }
 
 static void start_queued(struct agent *agent);
@@ -338,10 +348,12 @@ static void on_status(void *user, const struct runtime_status *status)
             on_remains_gone(agent, pod);
         return;
     }
+    bool is_healthy = quarantine_enter_pod(agent, event.pod.pod_uid);
     if (status->gone)
         on_gone(agent, pod, &event);
-    else if (pod != NULL)
+    else if (pod != NULL && is_healthy)
         stepfiles_tell(agent, pod, &told, &event.pod);
+    brain_leave(agent->brain);
     agent_step(agent, &event);
 }
 

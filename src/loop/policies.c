@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "quarantine.h"
 #include "spec/owner.h"
 
 /* Changes that come together, such as the pods of a rollout, are worked off together. */
@@ -19,6 +20,7 @@ struct policy_feed {
     struct agent *agent;
     uv_timer_t timer;
     uv_work_t work;
+    struct trail_subject suspect; /* if the worker crashes */
     bool working, stopped;
     uint64_t revision; /* of what the fences were made from; 0: make them in any case */
     struct arena arena;
@@ -71,11 +73,17 @@ struct podnet_policies policies_convert(const struct policy_result *result, stru
 
 /* ---- the worker's part */
 
+static void install(void *context)
+{
+    struct policy_feed *feed = context;
+    (void)podnet_set_fences(feed->agent->podnet, feed->result.active ? &feed->policies : NULL,
+                            &feed->error);
+}
+
 static void work(uv_work_t *request)
 {
     struct policy_feed *feed = request->data;
-    (void)podnet_set_fences(feed->agent->podnet, feed->result.active ? &feed->policies : NULL,
-                            &feed->error);
+    crashes_run(&feed->suspect, install, feed);
 }
 
 /* ---- reporting */
@@ -174,10 +182,14 @@ static void on_timer(uv_timer_t *timer)
     if (revision == feed->revision || !feed->agent->listening)
         return;
     arena_clear(&feed->arena);
+    static const char *const sources[] = {"networkpolicies.networking.k8s.io/", NULL};
+    brain_enter_newest(brain, sources, agent_now().wall_ms);
+    crashes_capture(&feed->suspect);
     feed->result = brain_fences(brain, &feed->arena);
     feed->revision = revision;
     feed->error = ERROR_INIT;
     feed->policies = policies_convert(&feed->result, &feed->arena);
+    brain_leave(brain);
     feed->working = true;
     ASSERT(uv_queue_work(feed->agent->loop, &feed->work, work, on_worked) == 0);
 }

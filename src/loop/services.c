@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "policies.h"
+#include "quarantine.h"
 #include "service/service.h"
 
 /* Objects and workloads that are looked at in one turn of the loop: a millisecond. */
@@ -25,6 +26,7 @@ struct service_feed {
     uv_timer_t timer, retry_timer;
     uint64_t retry_ms; /* doubles up to RETRY_MS */
     uv_work_t work;
+    struct trail_subject suspect; /* if the worker crashes */
     bool working, stopped;
     bool changed;          /* since the last batch */
     uint64_t revision;     /* of the table when the last batch was made; 0: begin with everything */
@@ -150,15 +152,21 @@ static bool visit(void *context, const struct service *service)
 
 /* ---- the worker's part */
 
-static void work(uv_work_t *request)
+static void install(void *context)
 {
-    struct service_feed *feed = request->data;
+    struct service_feed *feed = context;
     struct podnet *podnet = feed->agent->podnet;
     if (feed->begin)
         podnet_begin_frontends(podnet);
     if (podnet_set_frontends(podnet, feed->owners, feed->owners_count, &feed->error) == 0 &&
         feed->settle)
         (void)podnet_settle_frontends(podnet, &feed->error);
+}
+
+static void work(uv_work_t *request)
+{
+    struct service_feed *feed = request->data;
+    crashes_run(&feed->suspect, install, feed);
 }
 
 /* ---- the loop's part */
@@ -234,6 +242,10 @@ static void on_timer(uv_timer_t *timer)
     if (feed->settled && feed->revision == services_revision(services) &&
         feed->api_revision == api->revision)
         return;
+    static const char *const sources[] = {"services/", "endpoints/",
+                                          "endpointslices.discovery.k8s.io/", NULL};
+    brain_enter_newest(brain, sources, agent_now().wall_ms);
+    crashes_capture(&feed->suspect);
     feed->owners_count = 0;
     feed->error = ERROR_INIT;
     feed->begin = !services_each_changed(services, feed->revision, visit, feed);
@@ -245,6 +257,7 @@ static void on_timer(uv_timer_t *timer)
     feed->api_revision = api->revision;
     /* Until then, the table of the agent before this one knows better. */
     feed->settle = feed->agent->listening;
+    brain_leave(brain);
     feed->working = true;
     ASSERT(uv_queue_work(feed->agent->loop, &feed->work, work, on_worked) == 0);
 }

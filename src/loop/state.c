@@ -8,6 +8,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "quarantine.h"
 #include "seal/random.h"
 
 static const enum disk_table disk_tables[] = {
@@ -177,9 +178,11 @@ static void commit_done(uv_work_t *work, int status)
     agent->committing = false;
     disk_batch_clear(agent->writing);
     buf_clear(&agent->writing_ring);
-    if (!agent->closing)
-        agent_step(agent,
-                   &(struct event){.kind = EVENT_PERSISTED, .sequence = agent->writing_sequence});
+    if (agent->closing)
+        return;
+    agent_step(agent,
+               &(struct event){.kind = EVENT_PERSISTED, .sequence = agent->writing_sequence});
+    quarantine_committed(agent);
 }
 
 static void start_commit(struct agent *agent)

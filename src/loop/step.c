@@ -12,6 +12,7 @@
 #include "edge.h"
 #include "loaded.h"
 #include "mlflow.h"
+#include "quarantine.h"
 #include "services.h"
 #include "volumeclone.h"
 
@@ -96,10 +97,30 @@ static void drop_banned(struct agent *agent, struct bytes key)
 static void on_object(struct agent *agent, struct bytes key)
 {
     drop_banned(agent, key);
+    if (agent->options->safe_mode)
+        return;
     loaded_changed(agent, key);
     configs_changed(agent, key);
     volumeclone_changed(agent, key);
     edge_object_changed(agent, key);
+}
+
+static void notify(struct agent *agent, const struct effect *effect)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX] = "";
+    if (effect->table == EFFECT_TABLE_OBJECT)
+        (void)snprintf(key, sizeof(key), "%.*s", (int)effect->key.size_bytes,
+                       (const char *)effect->key.data);
+    brain_enter(agent->brain, key);
+    if (effect->table == EFFECT_TABLE_OBJECT)
+        on_object(agent, effect->key);
+    if (effect->table == EFFECT_TABLE_MEMBER) {
+        network_member_changed(agent);
+        services_member_changed(agent);
+    }
+    if (agent->api != NULL)
+        api_changed(agent->api, effect);
+    brain_leave(agent->brain);
 }
 
 static void watch(struct agent *agent, const struct effect *effect)
@@ -141,17 +162,12 @@ static void carry_out(struct agent *agent, const struct effect *effect)
         edge_keys_changed(agent);
         return;
     case EFFECT_NOTIFY:
-        if (effect->table == EFFECT_TABLE_OBJECT)
-            on_object(agent, effect->key);
-        if (effect->table == EFFECT_TABLE_MEMBER) {
-            network_member_changed(agent);
-            services_member_changed(agent);
-        }
-        if (agent->api != NULL)
-            api_changed(agent->api, effect);
+        notify(agent, effect);
         return;
     case EFFECT_TRACK:
+        brain_enter(agent->brain, (const char *)effect->key.data);
         mlflow_send(agent, (const char *)effect->key.data);
+        brain_leave(agent->brain);
         return;
     case EFFECT_SERVICES:
         edge_services_changed(agent);

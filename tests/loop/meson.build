@@ -15,3 +15,5 @@ foreach name : ['limits', 'walkers']
 endforeach
 test('loop/imagescope', executable('test_loop_imagescope', 'test_imagescope.c', c_args: gnu_source,
   include_directories: loop_test_inc, dependencies: [loop_test_deps, dirtree_dep]), suite: 'unit', timeout: 60)
+test('loop/crashes', executable('test_loop_crashes', 'test_crashes.c',
+  include_directories: loop_test_inc, dependencies: loop_test_deps, c_args: gnu_source), suite: 'unit', timeout: 60)

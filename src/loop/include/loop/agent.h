@@ -50,6 +50,7 @@ struct agent_options {
     struct agent_label labels[AGENT_LABELS_MAX];
     size_t labels_count;
     enum brain_profile profile;
+    bool safe_mode; /* only gossip and the API run; pods are left as they are */
     bool verbose;
 };
 

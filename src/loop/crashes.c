@@ -1,0 +1,317 @@
+#include "crashes.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+
+#define FILE_NAME  "crashes"
+#define FILE_MAGIC UINT64_C(0x3168736172637368) /* changes with the layout of struct table */
+/* Versions that are remembered. A further one replaces the oldest. */
+#define SUSPECTS_MAX 16
+/* The handler needs a stack of its own to record a stack overflow. */
+#define SIGNAL_STACK_BYTES ((size_t)64 << 10)
+
+static const int fatal_signals[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
+#define FATAL_SIGNALS_COUNT (sizeof(fatal_signals) / sizeof(fatal_signals[0]))
+
+/* The file, in the byte order of this node. */
+struct table {
+    uint64_t magic;
+    uint64_t next; /* the entry to use for a new suspect, modulo SUSPECTS_MAX */
+    struct suspect {
+        uint64_t crashes_count;
+        struct trail_subject subject;
+    } suspects[SUSPECTS_MAX];
+};
+
+static struct {
+    const struct trail *trail; /* NULL: not open */
+    struct crashes_limits limits;
+    struct table table;
+    int fd;
+    pid_t pid; /* a forked child inherits the handlers */
+    pthread_t loop_thread;
+    pid_t loop_tid;
+    atomic_flag recorded; /* an agent fails once */
+    struct sigaction previous[FATAL_SIGNALS_COUNT];
+    stack_t stack, previous_stack;
+    uv_thread_t watchdog;
+    uv_mutex_t lock;
+    uv_cond_t woken;
+    bool closing; /* guarded by the lock */
+} crashes = {.recorded = ATOMIC_FLAG_INIT};
+
+static _Thread_local const struct trail_subject *worker_subject;
+
+/* ---- recording; async-signal-safe */
+
+static bool save(void)
+{
+    return pwrite(crashes.fd, &crashes.table, sizeof(crashes.table), 0) ==
+           (ssize_t)sizeof(crashes.table);
+}
+
+static struct suspect *suspect_of(const struct trail_subject *subject)
+{
+    struct table *table = &crashes.table;
+    for (size_t i = 0; i < SUSPECTS_MAX; i++) {
+        const struct trail_subject *known = &table->suspects[i].subject;
+        if (known->hlc == subject->hlc && known->node == subject->node &&
+            strcmp(known->key, subject->key) == 0)
+            return &table->suspects[i];
+    }
+    struct suspect *suspect = &table->suspects[table->next++ % SUSPECTS_MAX];
+    *suspect = (struct suspect){.subject = *subject};
+    return suspect;
+}
+
+static void print(const char *text)
+{
+    (void)!write(STDERR_FILENO, text, strlen(text));
+}
+
+/* Keys have the form "resource/namespace/name". */
+static bool share_namespace(const char *a, const char *b)
+{
+    a += strcspn(a, "/");
+    b += strcspn(b, "/");
+    return a[0] != '\0' && strncmp(a, b, strcspn(a + 1, "/") + 2) == 0;
+}
+
+/* Either subject may be NULL. A request is not repeated after a restart, so it counts at once,
+ * unless the failure was in an object of another namespace. */
+static void record(const struct trail_subject *object, const struct trail_subject *request,
+                   const char *what)
+{
+    if ((object == NULL && request == NULL) || atomic_flag_test_and_set(&crashes.recorded))
+        return;
+    if (request != NULL && (object == NULL || share_namespace(object->key, request->key)))
+        suspect_of(request)->crashes_count = CRASHES_PER_CULPRIT;
+    if (object != NULL)
+        suspect_of(object)->crashes_count++;
+    (void)save();
+    print(what);
+    print(object != NULL ? object->key : request->key);
+    print("\n");
+}
+
+/* Hands the signal on to its previous handler, so that core dumps and sanitizers still work. */
+static void on_fatal_signal(int number, siginfo_t *info, void *context)
+{
+    static const char what[] = "shoal: the agent crashed while it processed ";
+    (void)context;
+    bool is_fault = info->si_code > 0;
+    bool counts = getpid() == crashes.pid && (is_fault || info->si_pid == crashes.pid);
+    if (counts && gettid() == crashes.loop_tid)
+        record(trail_innermost(crashes.trail), trail_request(crashes.trail), what);
+    else if (counts)
+        record(worker_subject, NULL, what);
+    for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
+        if (fatal_signals[i] == number)
+            (void)sigaction(number, &crashes.previous[i], NULL);
+    if (!is_fault || number == SIGTRAP) /* any other fault repeats when the handler returns */
+        (void)raise(number);
+}
+
+/* ---- the watchdog */
+
+static uint64_t loop_cpu_ms(void)
+{
+    clockid_t clock;
+    struct timespec time;
+    ASSERT(pthread_getcpuclockid(crashes.loop_thread, &clock) == 0);
+    ASSERT(clock_gettime(clock, &time) == 0);
+    return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
+}
+
+/* proc(5): the state follows the name in parentheses, and is S for an interruptible sleep. */
+static bool loop_sleeps(void)
+{
+    char text[256];
+    (void)snprintf(text, sizeof(text), "/proc/self/task/%d/stat", (int)crashes.loop_tid);
+    int fd = open(text, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    ssize_t size_bytes = read(fd, text, sizeof(text) - 1);
+    (void)close(fd);
+    text[size_bytes > 0 ? size_bytes : 0] = '\0';
+    const char *name_end = strrchr(text, ')');
+    return name_end != NULL && strncmp(name_end, ") S", 3) == 0;
+}
+
+/* What the watchdog has seen of one visit of an object. */
+struct visit {
+    uint64_t number;
+    uint64_t began_cpu_ms;
+    uint32_t blocked_checks;
+};
+
+static bool loop_hangs(struct visit *visit)
+{
+    const struct crashes_limits *limits = &crashes.limits;
+    uint64_t number = __atomic_load_n(&crashes.trail->visits_count, __ATOMIC_RELAXED);
+    if (__atomic_load_n(&crashes.trail->depth, __ATOMIC_RELAXED) == 0)
+        return false;
+    if (number != visit->number) {
+        *visit = (struct visit){.number = number, .began_cpu_ms = loop_cpu_ms()};
+        return false;
+    }
+    visit->blocked_checks = loop_sleeps() ? visit->blocked_checks + 1 : 0;
+    return visit->blocked_checks >= limits->blocked_checks ||
+           loop_cpu_ms() - visit->began_cpu_ms >=
+               (uint64_t)limits->busy_checks * limits->check_every_ms;
+}
+
+/* An endless loop enters and leaves inner subjects, so a hang is the outermost one's. */
+static void watch(void *unused)
+{
+    struct visit visit = {.number = 0};
+    sigset_t all;
+    (void)unused;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
+    uv_mutex_lock(&crashes.lock);
+    while (!crashes.closing) {
+        (void)uv_cond_timedwait(&crashes.woken, &crashes.lock,
+                                crashes.limits.check_every_ms * UINT64_C(1000000));
+        if (!loop_hangs(&visit))
+            continue;
+        record(trail_outermost(crashes.trail), trail_request(crashes.trail),
+               "shoal: the agent hung while it processed ");
+        (void)pthread_kill(crashes.loop_thread, SIGABRT);
+    }
+    uv_mutex_unlock(&crashes.lock);
+}
+
+/* ---- opening and closing */
+
+/* Writes the whole file now, so that the handler needs no new block of a full disk. */
+static int load(const char *data_dir, struct error *error)
+{
+    char path[PATH_MAX];
+    struct table *table = &crashes.table;
+    (void)snprintf(path, sizeof(path), "%s/" FILE_NAME, data_dir);
+    crashes.fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (crashes.fd < 0)
+        return error_set_errno(error, errno, "cannot open %s", path);
+    if (pread(crashes.fd, table, sizeof(*table), 0) != (ssize_t)sizeof(*table) ||
+        table->magic != FILE_MAGIC)
+        *table = (struct table){.magic = FILE_MAGIC};
+    for (size_t i = 0; i < SUSPECTS_MAX; i++)
+        table->suspects[i].subject.key[TRAIL_KEY_BYTES - 1] = '\0';
+    errno = ENOSPC; /* of a short write */
+    if (save())
+        return 0;
+    (void)error_set_errno(error, errno, "cannot write %s", path);
+    (void)close(crashes.fd);
+    return -1;
+}
+
+static void stack_install(stack_t *ret_stack, stack_t *ret_previous)
+{
+    *ret_stack =
+        (stack_t){.ss_sp = mem_realloc(NULL, 1, SIGNAL_STACK_BYTES), .ss_size = SIGNAL_STACK_BYTES};
+    ASSERT(sigaltstack(ret_stack, ret_previous) == 0);
+}
+
+static void stack_remove(stack_t *stack, const stack_t *previous)
+{
+    ASSERT(sigaltstack(previous, NULL) == 0);
+    mem_free(stack->ss_sp);
+}
+
+int crashes_open(const char *data_dir, const struct trail *trail, struct crashes_limits limits,
+                 struct error *error)
+{
+    const struct sigaction action = {.sa_sigaction = on_fatal_signal,
+                                     .sa_flags = SA_SIGINFO | SA_ONSTACK};
+    ASSERT(crashes.trail == NULL);
+    if (load(data_dir, error) < 0)
+        return -1;
+    crashes.trail = trail;
+    crashes.limits = limits;
+    crashes.pid = getpid();
+    crashes.loop_thread = pthread_self();
+    crashes.loop_tid = gettid();
+    crashes.closing = false;
+    stack_install(&crashes.stack, &crashes.previous_stack);
+    for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
+        ASSERT(sigaction(fatal_signals[i], &action, &crashes.previous[i]) == 0);
+    ASSERT(uv_mutex_init(&crashes.lock) == 0 && uv_cond_init(&crashes.woken) == 0);
+    ASSERT(uv_thread_create(&crashes.watchdog, watch, NULL) == 0);
+    return 0;
+}
+
+void crashes_close(void)
+{
+    if (crashes.trail == NULL)
+        return;
+    uv_mutex_lock(&crashes.lock);
+    crashes.closing = true;
+    uv_cond_signal(&crashes.woken);
+    uv_mutex_unlock(&crashes.lock);
+    (void)uv_thread_join(&crashes.watchdog);
+    uv_cond_destroy(&crashes.woken);
+    uv_mutex_destroy(&crashes.lock);
+    for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
+        (void)sigaction(fatal_signals[i], &crashes.previous[i], NULL);
+    stack_remove(&crashes.stack, &crashes.previous_stack);
+    (void)close(crashes.fd);
+    crashes.trail = NULL;
+}
+
+/* ---- culprits */
+
+void crashes_each_culprit(void (*visit)(void *context, const struct trail_subject *culprit),
+                          void *context)
+{
+    for (size_t i = 0; i < SUSPECTS_MAX && crashes.trail != NULL; i++)
+        if (crashes.table.suspects[i].crashes_count >= CRASHES_PER_CULPRIT)
+            visit(context, &crashes.table.suspects[i].subject);
+}
+
+void crashes_forget_culprits(void)
+{
+    if (crashes.trail == NULL)
+        return;
+    for (size_t i = 0; i < SUSPECTS_MAX; i++)
+        if (crashes.table.suspects[i].crashes_count >= CRASHES_PER_CULPRIT)
+            crashes.table.suspects[i] = (struct suspect){.crashes_count = 0};
+    (void)save();
+}
+
+/* ---- worker threads */
+
+void crashes_capture(struct trail_subject *ret_subject)
+{
+    const struct trail_subject *subject =
+        crashes.trail != NULL ? trail_innermost(crashes.trail) : NULL;
+    *ret_subject = subject != NULL ? *subject : (struct trail_subject){.key = ""};
+}
+
+void crashes_run(const struct trail_subject *subject, void (*run)(void *context), void *context)
+{
+    stack_t stack, previous_stack;
+    sigset_t fatal, previous_mask;
+    (void)sigemptyset(&fatal);
+    for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
+        (void)sigaddset(&fatal, fatal_signals[i]);
+    (void)pthread_sigmask(SIG_UNBLOCK, &fatal,
+                          &previous_mask); /* or the kernel skips the handler */
+    stack_install(&stack, &previous_stack);
+    worker_subject = subject->key[0] != '\0' ? subject : NULL;
+    run(context);
+    worker_subject = NULL;
+    stack_remove(&stack, &previous_stack);
+    (void)pthread_sigmask(SIG_SETMASK, &previous_mask, NULL);
+}
