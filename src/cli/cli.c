@@ -80,6 +80,8 @@ static const struct {
         &command_top,
         &command_dashboard,
         &command_net_check,
+        &command_quarantine_list,
+        &command_quarantine_release,
         &command_gossip_status,
         &command_gossip_trace}},
     {"Images and volumes", {

@@ -92,6 +92,8 @@ extern const struct cli_command command_lease_show;
 extern const struct cli_command command_logs;
 extern const struct cli_command command_leave;
 extern const struct cli_command command_net_check;
+extern const struct cli_command command_quarantine_list;
+extern const struct cli_command command_quarantine_release;
 extern const struct cli_command command_node_ban;
 extern const struct cli_command command_node_unban;
 extern const struct cli_command command_rollout_pause;

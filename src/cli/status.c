@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "client.h"
+#include "quarantine.h"
 #include "resource.h"
 #include "spec/amount.h"
 #include "spec/field.h"
@@ -29,7 +30,7 @@ static const struct spec_kind_info *const workload_kinds[] = {
 struct status {
     struct cli *cli;
     wall_ms_t now_wall_ms;
-    json_t *gossip, *nodes, *pods, *ingresses;
+    json_t *gossip, *nodes, *pods, *ingresses, *quarantines;
     json_t *workloads; /* lists, by their plurals */
     struct troubles troubles;
     struct troubles warnings; /* of what may be harmless, and cannot always be changed */
@@ -117,6 +118,7 @@ static void show_members(struct status *status)
         if (strcmp(state, "alive") != 0)
             continue;
         condition_trouble(&status->troubles, node, name, "DiskPressure", "takes no new pods");
+        condition_trouble(&status->troubles, node, name, "SafeMode", "manages no pods");
         condition_trouble(&status->troubles, node, name, "NetworkUnavailable",
                           "its pods do not reach other machines");
         condition_trouble(&status->warnings, node, name, "RouteOverlap",
@@ -236,7 +238,10 @@ static void add_workload(struct status *status, const struct spec_kind_info *kin
     resource_title(kind, field_text(workload, "metadata.name"), &title);
     table_cell(table, TONE_NONE, "%s", field_text(workload, "metadata.namespace"));
     table_cell(table, TONE_BOLD, "%s", buf_text(&title));
-    table_cell(table, ready >= desired ? TONE_GOOD : TONE_WARN, "%lld/%lld", ready, desired);
+    if (field_at(workload, "status") == NULL) /* it is quarantined, or the agent is in safe mode */
+        table_cell(table, TONE_WARN, "?/%lld", desired);
+    else
+        table_cell(table, ready >= desired ? TONE_GOOD : TONE_WARN, "%lld/%lld", ready, desired);
     table_cell(table, TONE_NONE, "%s", buf_text(&where));
     if (everywhere)
         node_troubles(status, workload, buf_text(&title));
@@ -363,6 +368,7 @@ static void show(struct status *status)
 {
     FILE *out = status->cli->io.out;
     show_headline(status);
+    quarantine_add_problems(status->quarantines, &status->troubles);
     show_members(status);
     show_workloads(status);
     for (size_t i = 0; i < json_array_size(status->ingresses); i++)
@@ -384,8 +390,9 @@ static void show(struct status *status)
 
 static int show_json(const struct status *status)
 {
-    json_t *json = json_pack("{s:O, s:O, s:O}", "gossip", status->gossip, "nodes", status->nodes,
-                             "pods", status->pods);
+    json_t *json =
+        json_pack("{s:O, s:O, s:O, s:O}", "gossip", status->gossip, "nodes", status->nodes, "pods",
+                  status->pods, "quarantines", status->quarantines);
     (void)json_object_update(json, status->workloads);
     char *text = json_dumps(json, JSON_INDENT(2) | JSON_SORT_KEYS);
     if (text != NULL)
@@ -416,6 +423,7 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
         client_get(client, "/shoal/v1/gossip", &status.gossip, &error) < 0 ||
         resource_list(client, spec_kind_info(SPEC_KIND_NODE), NULL, &status.nodes, &error) < 0 ||
+        quarantine_read(client, &status.quarantines, &error) < 0 ||
         read_workloads(client, &status, &error) < 0 ||
         resource_list(client, spec_kind_info(SPEC_KIND_POD), NULL, &status.pods, &error) < 0 ||
         resource_list(client, spec_kind_info(SPEC_KIND_INGRESS), NULL, &status.ingresses, &error) <
@@ -430,6 +438,7 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
     json_decref(status.workloads);
     json_decref(status.pods);
     json_decref(status.ingresses);
+    json_decref(status.quarantines);
     troubles_fini(&status.troubles);
     troubles_fini(&status.warnings);
     return code;

@@ -1,0 +1,14 @@
+/* Quarantined objects, as `shoal status` shows them. */
+#ifndef SHOAL_CLI_QUARANTINE_H
+#define SHOAL_CLI_QUARANTINE_H
+
+#include "client.h"
+#include "troubles.h"
+
+/* Returns a new reference to the array of quarantine records. It is empty if the agent is too old
+ * to have any. ERROR_* as client_get. */
+int quarantine_read(struct client *client, json_t **ret_items, struct error *error);
+/* Adds each quarantined object and each blocked namespace. */
+void quarantine_add_problems(const json_t *items, struct troubles *troubles);
+
+#endif
