@@ -12,4 +12,5 @@ if fs.exists('fuzz/meson.build')
   subdir('fuzz')
 endif
 subdir('load')
+subdir('planted')
 subdir('bench')

@@ -1,0 +1,85 @@
+/* Faults that an object triggers by a word in its body, each in another part of the agent. */
+#include <string.h>
+
+#include "agent_internal.h"
+#include "api_internal.h"
+#include "base/assert.h"
+#include "control_internal.h"
+#include "podspec.h"
+#include "spec/network_policy.h"
+#include "spec/workload.h"
+
+#define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
+WRAP(route);
+WRAP(workload_evaluate);
+WRAP(spec_workload_decode);
+WRAP(spec_network_policy_decode);
+WRAP(podspec_new);
+WRAP(usage_open);
+
+/* An object that crashes the node that takes it is never stored. The faults below wait until the
+ * request is over, so that their objects reach all nodes. */
+static bool in_request;
+
+static bool contains(struct bytes body, const char *word)
+{
+    return body.size_bytes > 0 && memmem(body.data, body.size_bytes, word, strlen(word)) != NULL;
+}
+
+static bool has(struct bytes body, const char *word)
+{
+    return !in_request && contains(body, word);
+}
+
+void __wrap_route(struct api_connection *connection)
+{
+    in_request = true;
+    __real_route(connection);
+    in_request = false;
+}
+
+static void fail_in_core(struct bytes body)
+{
+    static int *volatile nowhere;
+    if (has(body, "planted-segfault"))
+        *nowhere = 1;
+    for (volatile bool hangs = has(body, "planted-hang"); hangs;)
+        continue;
+}
+
+int __wrap_spec_workload_decode(struct bytes body, struct spec_workload *ret, struct error *error)
+{
+    ASSERT(!contains(body, "planted-in-request"));
+    fail_in_core(body);
+    return __real_spec_workload_decode(body, ret, error);
+}
+
+/* The node that took the write has decoded it during the request, and meets it again here. */
+void __wrap_workload_evaluate(const struct scene *scene, struct control_workload *workload)
+{
+    const struct store_object *object = store_object(scene->view->store, workload->key);
+    if (object != NULL)
+        fail_in_core(object->body);
+    __real_workload_evaluate(scene, workload);
+}
+
+int __wrap_spec_network_policy_decode(struct bytes body, struct spec_network_policy *ret,
+                                      struct error *error)
+{
+    ASSERT(!has(body, "planted-assertion"));
+    return __real_spec_network_policy_decode(body, ret, error);
+}
+
+struct podspec *__wrap_podspec_new(struct bytes body, struct error *error)
+{
+    ASSERT(!has(body, "planted-at-start"));
+    return __real_podspec_new(body, error);
+}
+
+/* A crash that is attributed to no object, so that only safe mode helps. */
+void __wrap_usage_open(struct agent *agent)
+{
+    struct brain_object object;
+    ASSERT(!brain_object(agent->brain, "configmaps/default/planted-unattributed", &object));
+    __real_usage_open(agent);
+}

@@ -1,0 +1,9 @@
+# The agent with faults that objects can trigger, for tests/cluster/42-quarantine.sh. The linker puts them in, so the
+# product has no hook for them.
+planted_args = static_exe ? ['-static-pie'] : []
+foreach symbol : ['route', 'workload_evaluate', 'spec_workload_decode', 'spec_network_policy_decode', 'podspec_new', 'usage_open']
+  planted_args += '-Wl,--wrap=' + symbol
+endforeach
+executable('shoal-planted', 'faults.c', files('../../src/cmd/main.c'), include_directories: include_directories('../../src/loop', '../../src/api', '../../src/control'),
+  dependencies: [cmd_dep, api_dep, control_dep, place_dep, store_dep, disk_dep, image_dep, podnet_dep, spec_dep, wire_dep],
+  c_args: cmd_args, link_args: planted_args, build_by_default: false)
