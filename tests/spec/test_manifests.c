@@ -64,6 +64,70 @@ START_TEST(invalid_manifests_say_where_and_what_would_be_right)
 }
 END_TEST
 
+/* Removes the value at a path such as "spec.ports[0].name". If there is none, removes the innermost
+ * list item on the way. Returns false if nothing was removed. */
+static bool remove_at(json_t *json, const char *path)
+{
+    bool bracket = *path == '[';
+    path += bracket || *path == '.';
+    size_t length = strcspn(path, bracket ? "]" : ".["), index = strtoul(path, NULL, 10);
+    const char *rest = path + length + bracket;
+    if (json_is_array(json))
+        return (*rest != '\0' && remove_at(json_array_get(json, index), rest)) ||
+               json_array_remove(json, index) == 0;
+    json_t *child = json_object_getn(json, path, length);
+    if (child == NULL)
+        return false;
+    return *rest != '\0' ? remove_at(child, rest) : json_object_deln(json, path, length) == 0;
+}
+
+/* Removes what is reported, again and again, and describes the errors that show up only then. */
+static void describe_later_rounds(json_t *document, struct buf *description)
+{
+    json_t *seen = json_object();
+    for (bool first = true, removed = true; removed; first = false) {
+        struct spec_object object;
+        struct spec_issues issues;
+        if (spec_load_json(document, NULL, &object, &issues) == 0)
+            spec_object_fini(&object);
+        removed = false;
+        for (size_t i = issues.count; i-- > 0;) { /* backward, so that indexes stay right */
+            const struct spec_issue *issue = &issues.items[i];
+            bool is_known = first || issue->warning ||
+                            json_object_get(seen, issue->message) != NULL ||
+                            strcmp(issue->message, "is required") == 0 ||
+                            strcmp(issue->message, "must not be empty") == 0;
+            if (!is_known)
+                buf_printf(description, "%s: %s\n", issue->path, issue->message);
+            json_object_set(seen, issue->message, json_true());
+            removed = (!issue->warning && remove_at(document, issue->path)) || removed;
+        }
+        spec_issues_fini(&issues);
+    }
+    json_decref(seen);
+}
+
+/* Checks between fields run only when the fields are valid, so one error hides others. */
+START_TEST(fixing_the_reported_errors_reveals_the_others)
+{
+    size_t count, size_bytes;
+    struct buf description = BUF_INIT;
+    char **paths = list_files(MANIFESTS "/invalid", ".yaml", &count);
+    for (size_t i = 0; i < count; i++) {
+        struct spec_documents documents = {.count = 0};
+        char *text = read_file(paths[i], &size_bytes);
+        (void)spec_documents_parse(text, size_bytes, &SPEC_LIMITS_DEFAULT, &documents, &ERROR_INIT);
+        for (size_t k = 0; k < documents.count; k++)
+            describe_later_rounds(documents.items[k].json, &description);
+        spec_documents_fini(&documents);
+        mem_free(text);
+    }
+    compare_or_write(MANIFESTS "/revealed.yaml", &description);
+    free_names(paths, count);
+    buf_fini(&description);
+}
+END_TEST
+
 START_TEST(the_examples_load_without_a_warning)
 {
     size_t count;
@@ -284,6 +348,7 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, valid_manifests_load_and_say_what_is_ignored);
     tcase_add_test(tcase, invalid_manifests_say_where_and_what_would_be_right);
+    tcase_add_test(tcase, fixing_the_reported_errors_reveals_the_others);
     tcase_add_test(tcase, the_examples_load_without_a_warning);
     tcase_add_test(tcase, a_file_too_large_is_refused_by_its_size_alone);
     tcase_add_test(tcase, limits_are_limits);
