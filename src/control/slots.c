@@ -26,6 +26,10 @@ static void stop_unwanted(const struct scene *scene, const struct control_worklo
 /* What became of several pods of a Job is written down together, unless it is the end of the Job:
  * the next step of a pipeline waits for that. */
 #define PROGRESS_DELAY_MS 200
+/* Visiting a slot takes about as long as decoding this many bytes. */
+#define SLOT_BYTES 16
+/* Matching the rules of a workload costs this share of trying one of its pods. */
+#define RULES_SHARE 2
 
 /* ---- one slot */
 
@@ -318,6 +322,18 @@ static void evaluate_slots(const struct scene *scene, struct control_workload *w
     mem_free(all_wishes);
 }
 
+/* Returns what one evaluation counts for in RUN_BYTES_MAX. It visits every slot, and may compare
+ * the workload with the required affinity rules of all others. */
+static size_t evaluation_bytes(const struct control *control,
+                               const struct control_workload *workload)
+{
+    const struct control_workload *other = NULL;
+    size_t bytes = (size_t)workload->slots_count * SLOT_BYTES;
+    TAILQ_FOREACH (other, &control->ruled, ruled)
+        bytes += other->attempt_bytes / RULES_SHARE;
+    return bytes;
+}
+
 void workload_evaluate(const struct scene *scene, struct control_workload *workload)
 {
     workload->settled = false;
@@ -329,6 +345,7 @@ void workload_evaluate(const struct scene *scene, struct control_workload *workl
     failed_retire(scene, workload);
     if (!workload->deleted && workload->spec_valid)
         evaluate_slots(scene, workload);
+    scene->control->run_bytes += evaluation_bytes(scene->control, workload);
     leases_tend(scene, workload);
     workload_rest(scene->control, workload);
 }
