@@ -407,6 +407,8 @@ void recorder_tick(struct api *api)
         struct followed *followed = &recorder->followed[i];
         if (followed->due_boot_ms > now_boot_ms)
             continue;
+        if (!work_goes_on(api))
+            break;
         if (!tell_pending(api, followed->key)) {
             drop_followed(recorder, i--);
             continue;
