@@ -6,6 +6,8 @@
 #include "claim_template.h"
 #include "json.h"
 #include "names.h"
+#include "spec/bounds.h"
+#include "spec/field.h"
 #include "spec/pod.h"
 
 static const char *const container_lists[] = {"initContainers", "containers"};
@@ -140,6 +142,28 @@ static void check_claims(struct spec_checker *checker, const json_t *spec,
         spec_check_report(checker, SPEC_PATH_KEY(path, "volumes"), SPEC_REASON_TOO_MANY,
                           "a pod has at most %d PersistentVolumeClaims, not %zu", CLAIMS_MAX,
                           count);
+}
+
+/* JSON values in the rules about other pods, which are matched against every workload. A typical
+ * rule has about ten. */
+#define RULE_VALUES_MAX 1024
+
+static void check_rules(struct spec_checker *checker, const json_t *spec,
+                        const struct spec_path *path)
+{
+    static const char *const places[] = {"affinity.podAffinity", "affinity.podAntiAffinity",
+                                         "topologySpreadConstraints"};
+    size_t count = 0;
+    for (size_t i = 0; i < SPEC_COUNT(places); i++) {
+        if (spec_measure(field_at(spec, places[i]), 0, RULE_VALUES_MAX, &count, &ERROR_INIT) == 0)
+            continue;
+        spec_check_report(
+            checker, path, SPEC_REASON_TOO_MANY,
+            "pod affinity, anti-affinity and topology spread have more than %d values "
+            "together; select the pods by a common label",
+            RULE_VALUES_MAX);
+        return;
+    }
 }
 
 /* --- host ports --- */
@@ -332,6 +356,7 @@ void spec_check_pod_spec(struct spec_checker *checker, json_t *object, const str
                           "a pod has at most %d containers, init containers included",
                           POD_CONTAINERS_MAX);
     check_claims(checker, object, path);
+    check_rules(checker, object, path);
     check_host_ports(checker, object, path);
     check_namespaces(checker, object, path);
     spec_check_users(checker, object, path);

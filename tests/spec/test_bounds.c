@@ -118,6 +118,24 @@ START_TEST(lists_within_their_limits_can_make_too_large_an_object)
 }
 END_TEST
 
+START_TEST(rules_about_other_pods_are_limited_together)
+{
+    json_t *document = job(), *values = json_array();
+    for (int i = 0; i < 600; i++)
+        json_array_append_new(values, json_string("a"));
+    json_t *rules = json_pack("{s:[{s:s, s:{s:[{s:s, s:s, s:o}]}}]}",
+                              "requiredDuringSchedulingIgnoredDuringExecution", "topologyKey", "a",
+                              "labelSelector", "matchExpressions", "key", "a", "operator", "In",
+                              "values", values);
+    json_object_set_new(field_at(document, "spec.template.spec"), "affinity",
+                        json_pack("{s:O}", "podAffinity", rules));
+    expect(json_incref(document), true, NULL);
+    json_object_set_new(field_at(document, "spec.template.spec.affinity"), "podAntiAffinity",
+                        rules);
+    expect(document, false, "more than 1024 values together");
+}
+END_TEST
+
 START_TEST(checks_between_fields_wait_until_the_fields_are_valid)
 {
     json_t *document = job();
@@ -257,6 +275,7 @@ int main(void)
     tcase_add_test(tcase, values_and_depth_are_counted_before_parsing);
     tcase_add_test(tcase, a_field_without_a_limit_has_the_default);
     tcase_add_test(tcase, lists_within_their_limits_can_make_too_large_an_object);
+    tcase_add_test(tcase, rules_about_other_pods_are_limited_together);
     tcase_add_test(tcase, checks_between_fields_wait_until_the_fields_are_valid);
     tcase_add_loop_test(tcase, annotations_are_validated_in_objects_and_templates, 0,
                         sizeof(annotations) / sizeof(annotations[0]));
