@@ -121,6 +121,38 @@ START_TEST(an_eviction_ends_a_pod)
 }
 END_TEST
 
+/* An older version may have stored what is rejected today, so the rest of this write is not
+ * validated. */
+START_TEST(the_last_finalizer_comes_off_whatever_else_is_wrong)
+{
+    static const char wrong[] =
+        "{\"metadata\":{\"name\":\"c\",\"annotations\":{\"shoal.dev/files\":\"7\"}}}";
+    again("POST", CONFIGMAPS, "{\"metadata\":{\"name\":\"c\",\"finalizers\":[\"a.example/b\"]}}",
+          201);
+    again("PUT", CONFIGMAPS "/c", wrong, 422);
+    again("DELETE", CONFIGMAPS "/c", NULL, 200);
+    ck_assert_uint_eq(count(CONFIGMAPS), 1);
+    again("PUT", CONFIGMAPS "/c", wrong, 200);
+    ck_assert_uint_eq(count(CONFIGMAPS), 0);
+}
+END_TEST
+
+START_TEST(an_object_that_owns_itself_does_not_wait_for_itself)
+{
+    char body[400];
+    again("POST", CONFIGMAPS, CONFIGMAP("c", "a"), 201);
+    (void)snprintf(
+        body, sizeof(body),
+        "{\"metadata\":{\"name\":\"c\",\"ownerReferences\":[{\"apiVersion\":\"v1\","
+        "\"kind\":\"ConfigMap\",\"name\":\"c\",\"uid\":\"%s\"}]}}",
+        json_string_value(json_object_get(json_object_get(answer.json, "metadata"), "uid")));
+    again("PUT", CONFIGMAPS "/c", body, 200);
+    again("DELETE", CONFIGMAPS "/c?propagationPolicy=Foreground", NULL, 200);
+    rig_turn(&rig, 5000);
+    ck_assert_uint_eq(count(CONFIGMAPS), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api: delete");
@@ -130,6 +162,8 @@ int main(void)
     tcase_add_test(tcase, a_pod_has_as_long_to_end_as_the_client_says);
     tcase_add_test(tcase, wrong_options_are_refused);
     tcase_add_test(tcase, an_eviction_ends_a_pod);
+    tcase_add_test(tcase, the_last_finalizer_comes_off_whatever_else_is_wrong);
+    tcase_add_test(tcase, an_object_that_owns_itself_does_not_wait_for_itself);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
