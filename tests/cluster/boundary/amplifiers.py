@@ -71,7 +71,7 @@ def creations():
     grid = '[{"name": "p", "values": ["%s"]}]' % ("x" * 200000)
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
     term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchExpressions": [
-        {"key": "app", "operator": "NotIn", "values": [f"x{i}" for i in range(900)]}]}}
+        {"key": "app", "operator": "NotIn", "values": [f"x{i}" for i in range(22)]}]}}
     yield "unclosed references", DEPLOYMENTS, workload(1, {"args": ["$(" * 65000] * 7})
     yield "a large variable many times", DEPLOYMENTS, workload(1, {"env": doubling, "args": ["$(v10)" * 20000] * 7})
     yield "a repeated prefix", DEPLOYMENTS, workload(1, {"securityContext": {"capabilities": {"add": ["CAP_" * 1000] * 64}}})
@@ -98,7 +98,16 @@ def creations():
     yield "variables in many steps", RUNS, {"spec": {"steps": steps(100, {"env": doubling, "args": ["$(v10)"] * 7})}}
 
 
-def run(cluster, pause_s):
+def crowds():
+    """Objects that are cheap alone. A change of nodes or pods makes the agents reconsider all of them at once."""
+    term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchExpressions": [
+        {"key": "app", "operator": "NotIn", "values": [f"x{i}" for i in range(22)]}]}}
+    yield "many workloads with many replicas", workload(100000, nodeName="nowhere")
+    yield "many workloads with long rules", workload(
+        1, affinity={"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term] * 32}})
+
+
+def run(cluster, pause_s, crowd_size):
     target = DEPLOYMENTS + "/amplifier"
     cluster.call("POST", DEPLOYMENTS, {"metadata": {"name": "amplifier"}, **workload(0, {"env": variables(1500)})})
     for cluster.doing, kind, body in patches():
@@ -114,4 +123,12 @@ def run(cluster, pause_s):
             cluster.call("GET", "/api/v1/namespaces/default/pods")
             cluster.call("GET", f"{url}/{name}")
             cluster.call("DELETE", f"{url}/{name}")
+        cluster.check()
+    for cluster.doing, body in crowds():
+        for number in range(crowd_size):
+            cluster.call("POST", DEPLOYMENTS, {"metadata": {"name": f"crowd-{number}", "labels": LABELS}, **body})
+        for value in ("true", None):
+            cluster.patch("/api/v1/nodes/" + cluster.agents[0].name, "merge-patch+json", {"metadata": {"labels": {"a": value}}})
+            time.sleep(pause_s)
+        cluster.call("DELETE", DEPLOYMENTS + "?labelSelector=app%3Damplifier")
         cluster.check()

@@ -3,7 +3,7 @@
 Every field of every kind is written with the wrong type, empty, at its limit and beyond it. What is accepted is stored,
 updated, listed and deleted, so that controllers, builders and pod starts see it. The test fails if an agent crashes, or
 if one iteration of its event loop takes more than 200 ms of CPU time. The short form visits each field of a type only
-in the first kind that has it.
+in the first kind that has it. There the full form also tries more wrong types, and waits longer for pods to start.
 """
 import argparse
 import json
@@ -58,6 +58,9 @@ class Test:
             self.cluster.patch(url, "merge-patch+json", {"metadata": {"finalizers": None}})
 
     def briefly(self, site, document, label):
+        """Stores the object and deletes it at once. Its pods would not get far, so they are kept from starting."""
+        for spec in objects.pod_specs(document):
+            spec.setdefault("nodeName", "nowhere")
         url, _ = self.create(site, document, label)
         if url:
             self.delete(url)
@@ -84,10 +87,17 @@ class Test:
         self.cluster.patch(url, "strategic-merge-patch+json", document)
         self.cluster.patch(url + "?fieldManager=test&force=true", "apply-patch+yaml", document)
 
-    def visit(self, site):
+    def keep(self, site, document, label):
+        url, _ = self.create(site, document, label)
+        if url:
+            self.batch.append((url, self.cluster.doing))
+
+    def visit(self, site, thorough):
         field = site.route[-1][1]
-        for value in wrong_values(field) + empty_values(field):
+        for value in wrong_values(field)[:None if thorough else 1]:
             self.briefly(site, objects.with_value(site, value), json.dumps(value))
+        for value in empty_values(field):
+            (self.keep if thorough else self.briefly)(site, objects.with_value(site, value), json.dumps(value))
         if field.get("x-shoal-not-stored"):
             return
         count, length = field.get("maxItems") or field.get("maxProperties"), objects.longest(field)
@@ -102,9 +112,7 @@ class Test:
         if length:
             self.at_most(site, 1, length, "longest")
         for number in (field["minimum"], field["maximum"]) if "maximum" in field else ():
-            url, _ = self.create(site, objects.with_number(site, number), number)
-            if url:
-                self.batch.append((url, self.cluster.doing))
+            self.keep(site, objects.with_number(site, number), number)
 
     def starting(self):
         rows = json.loads(self.cluster.call("GET", PODS + "?includeObject=None", headers=TABLE)[1])["rows"]
@@ -145,18 +153,20 @@ def main():
         wait_s = 0
         for site in objects.sites_of(kind):
             is_new = (site.route[-1][2], site.route[-1][0]) not in seen
+            seen.add((site.route[-1][2], site.route[-1][0]))
             if not (full or is_new) or not re.search(options.only, path_of(site)):
                 continue
-            seen.add((site.route[-1][2], site.route[-1][0]))
-            test.visit(site)
-            if is_new or kind.name == "Pod":
+            test.visit(site, full and is_new)
+            if is_new:
                 wait_s = 2 if full else 0.3
             if len(test.batch) >= BATCH_SIZE:
                 test.settle(kind, wait_s)
                 wait_s = 0
         test.settle(kind, wait_s)
+        if full and not options.only:
+            print(f"{kind.name}: {test.written} objects so far", flush=True)
     if re.search(options.only, "amplifiers"):
-        amplifiers.run(cluster, 3 if full else 0.3)
+        amplifiers.run(cluster, pause_s=3 if full else 0.3, crowd_size=80 if full else 5)
     cluster.doing = "at the end"
     cluster.check()
     if len(test.never_stored) > test.collections * (1 - STORED_SHARE_MIN):
