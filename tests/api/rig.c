@@ -640,6 +640,11 @@ void rig_fini(struct rig *rig)
     effects_fini(&rig->effects);
 }
 
+void rig_event(struct rig *rig, const struct event *event)
+{
+    step(rig, event);
+}
+
 void rig_datagram(struct rig *rig, uint64_t from_node, struct bytes payload)
 {
     const struct event event = {.kind = EVENT_DATAGRAM,

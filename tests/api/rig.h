@@ -88,6 +88,8 @@ bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t finge
 /* Writes an object past the API. */
 void rig_store(struct rig *rig, const char *key, const char *body);
 
+void rig_event(struct rig *rig, const struct event *event);
+
 /* From another node. */
 void rig_datagram(struct rig *rig, uint64_t from_node, struct bytes payload);
 

@@ -136,6 +136,7 @@ static void write_object(const json_t *step, const char *headers)
     count_write(&target, status);
 }
 
+/* The body is the step's key "patch" if it has one, and otherwise the step itself. */
 static void patch_object(const json_t *step, const char *headers)
 {
     struct target target;
@@ -144,7 +145,8 @@ static void patch_object(const json_t *step, const char *headers)
         return;
     (void)snprintf(url, sizeof(url), "%s?fieldManager=fuzz%s", target.object,
                    strstr(headers, "apply") != NULL ? "&force=true" : "");
-    count_write(&target, request("PATCH", url, headers, step));
+    const json_t *patch = json_object_get(step, "patch");
+    count_write(&target, request("PATCH", url, headers, json_is_array(patch) ? patch : step));
 }
 
 static void delete_object(const json_t *step, const char *policy)
@@ -188,6 +190,14 @@ static void wait_seconds(const json_t *step, const char *unused)
     pass_time((uint64_t)field_number(step, "seconds", 1) % WAIT_S_MAX * 1000);
 }
 
+static void report_usage(const json_t *step, const char *unused)
+{
+    (void)unused;
+    node_report_usage((uint32_t)field_number(step, "cpu", 500),
+                      (uint32_t)field_number(step, "memory", 1024));
+    pass_time(15000);
+}
+
 static void end_pods(const json_t *step, const char *reason)
 {
     node_end_pods(strcmp(reason, "Completed") == 0, field_text(step, "message"));
@@ -200,6 +210,8 @@ static const struct {
     const char *argument;
 } actions[] = {
     {"", write_object, JSON_TYPE},
+    {"tenant", write_object, JSON_TYPE "Impersonate-User: tenant\r\n"},
+    {"json", patch_object, PATCH_TYPE("json-patch+json")},
     {"apply", patch_object, PATCH_TYPE("apply-patch+yaml")},
     {"merge", patch_object, PATCH_TYPE("merge-patch+json")},
     {"strategic", patch_object, PATCH_TYPE("strategic-merge-patch+json")},
@@ -208,6 +220,7 @@ static const struct {
     {"orphan", delete_object, "Orphan"},
     {"evict", evict_pod, JSON_TYPE},
     {"wait", wait_seconds, ""},
+    {"usage", report_usage, ""},
     {"succeed", end_pods, "Completed"},
     {"fail", end_pods, "Error"},
 };

@@ -41,6 +41,8 @@ void node_close(void);
 void node_sync(void);
 /* Ends every running pod. `message` is the termination message of its containers. */
 void node_end_pods(bool succeeded, const char *message);
+/* Reports that each running pod uses this much CPU and memory. */
+void node_report_usage(uint32_t cpu_milli, uint32_t memory_kib);
 /* Returns "namespace/name" of some running pod, or NULL. */
 const char *node_any_pod(void);
 

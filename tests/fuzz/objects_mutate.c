@@ -318,7 +318,8 @@ static json_t *mutated_once(struct mutation *mutation, const json_t *step)
 static json_t *mutated_step(struct mutation *mutation, const json_t *step)
 {
     const struct spec_kind_info *kind = step_kind(step);
-    int tries = kind != NULL && kind->schema != NULL && chance(mutation, 95) ? TRIES_MAX : 1;
+    bool is_whole = kind != NULL && kind->schema != NULL && json_object_get(step, "patch") == NULL;
+    int tries = is_whole && chance(mutation, 95) ? TRIES_MAX : 1;
     json_t *changed = mutated_once(mutation, step);
     while (--tries > 0 && (json_equal(changed, step) || !is_accepted(changed))) {
         json_decref(changed);
@@ -329,7 +330,7 @@ static json_t *mutated_step(struct mutation *mutation, const json_t *step)
 
 static json_t *generate_step(struct mutation *mutation)
 {
-    static const char *const events[] = {"wait", "succeed", "fail", "evict"};
+    static const char *const events[] = {"wait", "succeed", "fail", "evict", "usage"};
     static const int seconds[] = {1, 10, 61, 700, 4000, 90000, 30000000};
     const struct spec_kind_info *kind =
         spec_kind_info((enum spec_kind)below(mutation, SPEC_KINDS_COUNT));

@@ -272,6 +272,20 @@ void node_end_pods(bool succeeded, const char *message)
     json_decref(ending);
 }
 
+void node_report_usage(uint32_t cpu_milli, uint32_t memory_kib)
+{
+    struct wire_usage usage = {
+        .uses = MEM_NEW_ARRAY(struct wire_pod_use, json_object_size(node.running) + 1)};
+    for (void *at = json_object_iter(node.running); at != NULL;
+         at = json_object_iter_next(node.running, at)) {
+        struct wire_pod_use *use = &usage.uses[usage.uses_count++];
+        *use = (struct wire_pod_use){.cpu_milli = cpu_milli, .memory_kib = memory_kib};
+        pod_id_parse(json_object_iter_key(at), use->pod_uid);
+    }
+    rig_event(node.rig, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+    mem_free(usage.uses);
+}
+
 const char *node_any_pod(void)
 {
     return json_string_value(json_object_iter_value(json_object_iter(node.running)));

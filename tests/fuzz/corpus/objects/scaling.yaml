@@ -22,4 +22,8 @@ spec: {minAvailable: 1, selector: {matchLabels: {app: web}}}
 ---
 {fuzz: wait, seconds: 61}
 ---
+{fuzz: usage, cpu: 500, memory: 1024}
+---
+{fuzz: usage, cpu: 10, memory: 1024}
+---
 {fuzz: evict}
