@@ -36,7 +36,7 @@ struct object_writer;
  * and is taken. An unchanged one costs nothing. `never_again`: once deleted it is not made anew. */
 void object_write(const struct object_writer *writer, json_t *document, bool never_again);
 /* Writes an object that nobody owns, so that it may outlive this one; nothing happens if there is
- * one of its name. Its uid follows from its name alone. */
+ * one of its name. Its uid follows from its name alone, unless another object has that uid. */
 void object_write_once(const struct object_writer *writer, json_t *document);
 /* Returns true once the controller has written so many bytes in this call that it should return
  * and ask to be called again. */

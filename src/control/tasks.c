@@ -377,9 +377,15 @@ void object_write_once(const struct object_writer *writer, json_t *document)
     /* Its uid follows from its name alone: made anew by a node that does not know it yet, it is the
      * same object, and keeps its data. */
     struct object_writer nobody = *writer;
+    const struct store *store = writer->scene->view->store;
+    uint8_t uid[16];
     memset(nobody.uid, 0, sizeof(nobody.uid));
-    if (body != NULL && store_object(writer->scene->view->store, key) == NULL)
-        put(&nobody, key, (struct bytes){(const uint8_t *)body, size_bytes}, false);
+    if (body != NULL && store_object(store, key) == NULL) {
+        /* A tenant can choose a key with the hash of another's, but not the writer's UID. */
+        make_uid(&nobody, key, store_last_deletion(store, key), uid);
+        put(store_object_by_uid(store, uid) == NULL ? &nobody : writer, key,
+            (struct bytes){(const uint8_t *)body, size_bytes}, false);
+    }
     mem_free(body);
 }
 

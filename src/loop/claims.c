@@ -70,15 +70,34 @@ static json_t *described_data(const struct agent *agent, const char *name, struc
     return NULL;
 }
 
-json_t *claims_data(const struct agent *agent, const struct spec_binding *binding,
-                    struct error *error)
+/* The UID of a StatefulSet's claim is a hash of its key, which another namespace can match on
+ * purpose. So the volume's name does not prove whose data it is. */
+static bool is_of_another_claim(const struct agent *agent, const char *volume,
+                                const char *claim_key)
+{
+    uint8_t data[VOLUME_ABOUT_BYTES_MAX];
+    const struct bytes text = volume_about(agent->options->data_dir, volume, data);
+    json_t *about = spec_stored_parse(text.data, text.size_bytes);
+    const char *owner = field_text(about, "claim");
+    bool another = owner[0] != '\0' && strcmp(owner, claim_key) != 0;
+    json_decref(about);
+    return another;
+}
+
+json_t *claims_data(const struct agent *agent, const char *claim_key,
+                    const struct spec_binding *binding, struct error *error)
 {
     char own[SPEC_NAME_CHARS_MAX + 1];
     struct buf path = BUF_INIT;
     json_t *text = NULL;
     spec_binding_volume_name(binding->claim_uid, own);
-    /* Its own volume, or one that was retained of an earlier claim. */
-    if (volume_find(agent->options->data_dir, binding->volume, &path)) {
+    if (strcmp(binding->volume, own) == 0 && is_of_another_claim(agent, own, claim_key)) {
+        (void)error_set(error, ERROR_DENIED,
+                        "volume %s holds the data of another claim; delete this claim to get a "
+                        "new volume",
+                        own);
+    } else if (volume_find(agent->options->data_dir, binding->volume, &path)) {
+        /* Its own volume, or one that was retained of an earlier claim. */
         text = json_string(buf_text(&path));
     } else if (strcmp(binding->volume, own) != 0) {
         text = described_data(agent, binding->volume, error);
@@ -169,7 +188,7 @@ static int read_claim(struct agent *agent, const struct spec_pod *spec, const ch
     if (binding.moving_to != 0)
         return error_set(error, ERROR_CONFLICT, "the data of its claim \"%s\" is being moved to %s",
                          name, binding.moving_to_name);
-    json_t *text = claims_data(agent, &binding, error);
+    json_t *text = claims_data(agent, claim_key, &binding, error);
     if (text == NULL && error->code == ERROR_NONE)
         (void)begin_making(agent, claim_key, &binding, error);
     return text != NULL ? json_object_set_new(claims, name, text) : -1;

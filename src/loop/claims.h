@@ -13,9 +13,10 @@
  * again. Others: the claim is gone, or its data is not here. */
 int claims_read(struct agent *agent, struct podspec *podspec, struct error *error);
 /* Where the data of a claim is that is bound to this node: its path; or, on an NFS server,
- * "server", "path" and "options". A new reference. NULL without an error: it is not made yet. */
-json_t *claims_data(const struct agent *agent, const struct spec_binding *binding,
-                    struct error *error);
+ * "server", "path" and "options". A new reference. NULL without an error: it is not made yet.
+ * ERROR_DENIED: the volume was made for another claim with the same UID. */
+json_t *claims_data(const struct agent *agent, const char *claim_key,
+                    const struct spec_binding *binding, struct error *error);
 /* From time to time: gives up the volumes whose claims are deleted, unless they are to be kept. */
 void claims_review(struct agent *agent);
 

@@ -228,7 +228,7 @@ static char *find_source(const struct agent *agent, const struct spec_key *claim
         !spec_binding_read(object.body, &binding) || binding.node != agent->identity.id ||
         binding.moving_to != 0)
         return NULL;
-    json_t *data = claims_data(agent, &binding, error);
+    json_t *data = claims_data(agent, text, &binding, error);
     char *path = json_is_string(data) ? mem_strdup(json_text(data)) : NULL;
     json_decref(data);
     return path;

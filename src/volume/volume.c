@@ -147,6 +147,16 @@ static struct bytes read_about(int volumes_fd, const char *name,
     return about;
 }
 
+struct bytes volume_about(const char *data_dir, const char *name,
+                          uint8_t data[static VOLUME_ABOUT_BYTES_MAX])
+{
+    struct error missing = ERROR_INIT;
+    int fd = is_name(name) ? open_below(data_dir, VOLUMES, false, &missing) : -1;
+    struct bytes about = fd >= 0 ? read_about(fd, name, data) : (struct bytes){.data = data};
+    close_fd(fd);
+    return about;
+}
+
 /* Takes the descriptor over. */
 static DIR *list(int fd, struct error *error)
 {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "cluster.h"
 
 #define SET       "statefulsets.apps/default/db"
@@ -36,21 +37,28 @@ static void delete (size_t peer, const char *key)
 }
 
 /* No machine of this cluster is called "none", so the members have no pods. */
-static void put_set(size_t peer, unsigned replicas, const char *retention)
+static void put_named_set(size_t peer, const char *namespace_name, const char *name,
+                          const char *volume, unsigned replicas, const char *retention)
 {
-    char body[1024];
+    char key[256], body[1024];
+    (void)snprintf(key, sizeof(key), "statefulsets.apps/%s/%s", namespace_name, name);
     (void)snprintf(
         body, sizeof(body),
-        "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"db\","
-        "\"namespace\":\"default\"},\"spec\":{\"persistentVolumeClaimRetentionPolicy\":{%s},"
+        "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"%s\","
+        "\"namespace\":\"%s\"},\"spec\":{\"persistentVolumeClaimRetentionPolicy\":{%s},"
         "\"replicas\":%u,\"selector\":{\"matchLabels\":{\"app\":\"db\"}},\"template\":{"
         "\"metadata\":{\"labels\":{\"app\":\"db\"}},\"spec\":{\"containers\":[{\"image\":\"db\","
         "\"name\":\"main\"}],\"nodeSelector\":{\"kubernetes.io/hostname\":\"none\"}}},"
         "\"volumeClaimTemplates\":[{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\","
-        "\"metadata\":{\"name\":\"data\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+        "\"metadata\":{\"name\":\"%s\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
         "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}]}}",
-        retention, replicas);
-    put(peer, SET, body);
+        name, namespace_name, retention, replicas, volume);
+    put(peer, key, body);
+}
+
+static void put_set(size_t peer, unsigned replicas, const char *retention)
+{
+    put_named_set(peer, "default", "db", "data", replicas, retention);
 }
 
 static bool note(void *context, const struct brain_object *object)
@@ -150,6 +158,27 @@ START_TEST(claims_that_users_bring_stay)
 }
 END_TEST
 
+/* Wagner's generalized birthday attack finds such names in seconds. */
+#define FORGED_VOLUME "aaaakjoaaaauohaaaaaqmcoaaaaomcbaaaarkkpaaaazkfcaaaaraaa"
+#define FORGED_SET    "aaaaaaaaaaaamgeaaaazlgaaaaaoaaaaaaaaaaaaaa"
+
+/* The UID names the volume, so equal UIDs would share their data. */
+START_TEST(keys_with_the_same_hash_get_different_uids)
+{
+    const char *own = CLAIM("db-0");
+    const char *forged = "persistentvolumeclaims/evil/" FORGED_VOLUME "-" FORGED_SET "-0";
+    uint8_t own_uid[16], forged_uid[16];
+    ck_assert_uint_eq(hash64(own, strlen(own), 0), hash64(forged, strlen(forged), 0));
+    put_set(0, 1, "");
+    cluster_run(&c, 6000);
+    put_named_set(0, "evil", FORGED_SET, FORGED_VOLUME, 1, "");
+    cluster_run(&c, 6000);
+    uid_of(own, own_uid);
+    uid_of(forged, forged_uid);
+    ck_assert_mem_ne(own_uid, forged_uid, sizeof(own_uid));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("brain: claim templates");
@@ -160,6 +189,7 @@ int main(void)
     tcase_add_test(tcase, claims_go_with_members_if_users_say_so);
     tcase_add_test(tcase, a_clock_that_was_ahead_delays_no_claims);
     tcase_add_test(tcase, claims_that_users_bring_stay);
+    tcase_add_test(tcase, keys_with_the_same_hash_get_different_uids);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

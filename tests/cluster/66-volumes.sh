@@ -70,6 +70,23 @@ YAML
 diary_waits() { machine_exec "$1" shoal describe deployment diary | grep -q "the data of its claim \"diary\" is on $2, which is down"; }
 no_volumes() { [[ -z $(machine_exec m2 shoal get pv -o name) ]]; }
 
+# Claims of two namespaces can have the same UID, and with it the same name for their volumes.
+case_a_volume_of_another_claim_is_not_mounted() {
+    local volume
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    apply_diary
+    expect_soon 20 "the first pod" diary_says 1
+    volume=$(machine_exec m1 shoal get pvc diary -o json | jq -r .spec.volumeName)
+    machine_exec "$(diary_node)" sed -i s,/default/,/other/, "/var/lib/shoal/volumes/$volume/about"
+    machine_exec m1 shoal delete pod --all
+    expect_soon 20 "its successor is refused" _diary_is_refused
+    machine_exec m1 shoal delete deployment/diary pvc/diary
+    expect_soon 10 "the volume goes with its claim" no_volumes
+    then_clean
+}
+_diary_is_refused() { [[ $(machine_exec m1 shoal get pods -o json) == *"holds the data of another claim"* ]]; }
+
 case_a_retained_volume_is_claimed_again() {
     local volume
     given_cluster

@@ -33,6 +33,9 @@
 
 /* Appends the path of the volume's data. False, and nothing appended: it is not there. Cheap. */
 bool volume_find(const char *data_dir, const char *name, struct buf *path);
+/* Reads the volume's `about` into `data`. It is empty if it cannot be read. Cheap. */
+struct bytes volume_about(const char *data_dir, const char *name,
+                          uint8_t data[static VOLUME_ABOUT_BYTES_MAX]);
 /* Makes the volume unless it is there, durably. Everybody may write into a new one, as into an
  * emptyDir. `about` replaces what was there. ERROR_NOT_FOUND: it was made here, and is missing. */
 int volume_make(const char *data_dir, const char *name, struct bytes about, struct error *error);
