@@ -116,10 +116,11 @@ void spec_disk_fini(struct spec_disk *disk)
 
 static bool is_kept_for(const struct spec_disk *disk, const struct spec_key *key, const char *uid)
 {
-    return disk->claim_name[0] == '\0' ||
-           (strcmp(disk->claim_name, key->name) == 0 &&
-            strcmp(disk->claim_namespace, key->namespace_name) == 0 &&
-            (disk->claim_uid[0] == '\0' || strcmp(disk->claim_uid, uid) == 0));
+    bool same_namespace = strcmp(disk->claim_namespace, key->namespace_name) == 0;
+    if (disk->claim_name[0] == '\0')
+        return same_namespace || disk->claim_namespace[0] == '\0';
+    return same_namespace && strcmp(disk->claim_name, key->name) == 0 &&
+           (disk->claim_uid[0] == '\0' || strcmp(disk->claim_uid, uid) == 0);
 }
 
 bool spec_disk_fits(const struct spec_disk *disk, const struct spec_claim *claim,

@@ -8,11 +8,13 @@
 #define PEERS 3
 
 static struct cluster c;
+static const char *namespace_name; /* of the claims and workloads that are written */
 
 static void setup(void)
 {
     cluster_init(&c, PEERS, 1000);
     c.pods_run = true;
+    namespace_name = "default";
     for (size_t i = 0; i < PEERS; i++)
         cluster_start(&c, i);
     (void)cluster_agree(&c, 10000);
@@ -33,13 +35,13 @@ static void put(const char *key, const char *body)
 static void put_claim(const char *name, bool remote)
 {
     char key[128], body[512];
-    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/%s", name);
+    (void)snprintf(key, sizeof(key), "persistentvolumeclaims/%s/%s", namespace_name, name);
     (void)snprintf(body, sizeof(body),
                    "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{"
-                   "\"name\":\"%s\",\"namespace\":\"default\"},\"spec\":{\"accessModes\":["
+                   "\"name\":\"%s\",\"namespace\":\"%s\"},\"spec\":{\"accessModes\":["
                    "\"ReadWriteMany\"],\"resources\":{\"requests\":{\"storage\":\"1Mi\"}},"
                    "\"storageClassName\":\"shared\"}}",
-                   name);
+                   name, namespace_name);
     if (remote)
         put("persistentvolumes//files",
             "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"files\"}"
@@ -54,11 +56,11 @@ static void put_workload(const char *kind, const char *key, const char *rest)
     char body[1024];
     (void)snprintf(body, sizeof(body),
                    "{\"apiVersion\":\"apps/v1\",\"kind\":\"%s\",\"metadata\":{\"name\":\"w\","
-                   "\"namespace\":\"default\"},\"spec\":{%s\"selector\":{\"matchLabels\":{"
+                   "\"namespace\":\"%s\"},\"spec\":{%s\"selector\":{\"matchLabels\":{"
                    "\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app\":\"w\"}},"
                    "\"spec\":{\"containers\":[{\"image\":\"w\",\"name\":\"main\"}],\"volumes\":[{"
                    "\"name\":\"data\",\"persistentVolumeClaim\":{\"claimName\":\"data-w-0\"}}]}}}}",
-                   kind, rest);
+                   kind, namespace_name, rest);
     put(key, body);
 }
 
@@ -100,6 +102,28 @@ START_TEST(a_lasting_name_needs_a_lease)
 }
 END_TEST
 
+START_TEST(a_used_volume_stays_in_its_namespace)
+{
+    char key[64];
+    bool same = _i == 1;
+    put_claim("data-w-0", true);
+    put_workload("Deployment", "deployments.apps/default/w", "\"replicas\":1,");
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(peers_with_pods(), 1);
+    (void)cluster_write(&c, 0, BRAIN_DELETE, "deployments.apps/default/w", "", BRAIN_ACK_LOCAL, 0);
+    (void)cluster_write(&c, 0, BRAIN_DELETE, "persistentvolumeclaims/default/data-w-0", "",
+                        BRAIN_ACK_LOCAL, 0);
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(peers_with_pods(), 0);
+    namespace_name = same ? "default" : "other";
+    (void)snprintf(key, sizeof(key), "deployments.apps/%s/w", namespace_name);
+    put_claim("data-w-0", false);
+    put_workload("Deployment", key, "\"replicas\":1,");
+    cluster_run(&c, 8000);
+    ck_assert_uint_eq(peers_with_pods(), same);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("volumes on servers");
@@ -107,6 +131,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, pods_run_on_all_machines, 0, 2);
     tcase_add_loop_test(tcase, a_lasting_name_needs_a_lease, 0, 2);
+    tcase_add_loop_test(tcase, a_used_volume_stays_in_its_namespace, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -56,7 +56,8 @@ static json_t *volume_of(const struct store *store, const struct store_object *c
 }
 
 /* A retained volume that another claim has taken names that one, so that it is not free for all
- * once that claim is deleted. */
+ * once that claim is deleted. A volume that a user has described names the claim's namespace,
+ * because its files outlast the claim. */
 static void name_claim(const struct object_view *view, const struct object_writer *writer,
                        const struct store_object *claim, const struct spec_binding *binding)
 {
@@ -72,6 +73,11 @@ static void name_claim(const struct object_view *view, const struct object_write
         (void)json_object_set(json_object_get(volume, "spec"), "claimRef",
                               field_at(made, "spec.claimRef"));
         json_decref(made);
+        object_change(writer, json_incref(volume));
+    } else if (volume != NULL && field_at(volume, "spec.claimRef") == NULL &&
+               spec_key_parse(claim->key, &key)) {
+        (void)json_object_set_new(json_object_get(volume, "spec"), "claimRef",
+                                  json_pack("{s:s}", "namespace", key.namespace_name));
         object_change(writer, json_incref(volume));
     }
     json_decref(volume);
