@@ -86,22 +86,53 @@ static void check_service(struct write_check *check, const char *name)
 
 /* ---- host ports */
 
-/* A pod that has the port before the proxy does would get every Ingress's requests to its node. */
+static bool has_host_port(const struct spec_workload *workload, const struct spec_host_port *port)
+{
+    for (size_t i = 0; i < workload->host_ports_count; i++)
+        if (workload->host_ports[i].port == port->port &&
+            workload->host_ports[i].protocol == port->protocol)
+            return true;
+    return false;
+}
+
+/* On its node, a host port gets the traffic before the ingress proxy and before any Service. Node
+ * ports are chosen without regard to host ports, so their whole range is reserved. */
+static void check_host_port(struct write_check *check, const struct spec_workload *stored,
+                            const struct spec_host_port *port)
+{
+    const struct services *services = brain_services(check->brain);
+    const struct service *holder = services_at_port(services, port->protocol, port->port);
+    if (is_ingress_port(services, port->protocol, port->port))
+        buf_printf(&check->reason,
+                   "hostPort %u is for Ingresses, and only a cluster administrator can take "
+                   "it; use an Ingress or another port",
+                   port->port);
+    else if (port->port >= SPEC_NODE_PORT_MIN && port->port <= SPEC_NODE_PORT_MAX)
+        buf_printf(&check->reason,
+                   "hostPort %u is for node ports, and only a cluster administrator can take it; "
+                   "use a NodePort Service or a port outside of %d to %d",
+                   port->port, SPEC_NODE_PORT_MIN, SPEC_NODE_PORT_MAX);
+    else if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0 &&
+             !has_host_port(stored, port))
+        buf_printf(&check->reason, "hostPort %u belongs to Service %s/%s; use another port",
+                   port->port, holder->namespace_name, holder->name);
+}
+
 static void check_host_ports(struct write_check *check)
 {
-    struct spec_workload workload;
+    struct spec_workload workload, stored = {.host_ports_count = 0};
+    struct brain_object object;
     struct error ignored = ERROR_INIT;
     if (access_is_owner(&check->connection->user) ||
         spec_workload_decode(check->body, &workload, &ignored) < 0)
         return;
-    for (size_t i = 0; i < workload.host_ports_count && check->reason.size_bytes == 0; i++) {
-        const struct spec_host_port *port = &workload.host_ports[i];
-        if (is_ingress_port(brain_services(check->brain), port->protocol, port->port))
-            buf_printf(&check->reason,
-                       "hostPort %u is for Ingresses, and only a cluster administrator can take "
-                       "it; use an Ingress or another port",
-                       port->port);
-    }
+    bool is_stored = workload.host_ports_count > 0 &&
+                     brain_object(check->brain, check->key, &object) &&
+                     spec_workload_decode(object.body, &stored, &ignored) == 0;
+    for (size_t i = 0; i < workload.host_ports_count && check->reason.size_bytes == 0; i++)
+        check_host_port(check, &stored, &workload.host_ports[i]);
+    if (is_stored)
+        spec_workload_fini(&stored);
     spec_workload_fini(&workload);
 }
 

@@ -303,6 +303,39 @@ START_TEST(the_token_of_a_replica_expires_with_it)
 }
 END_TEST
 
+#define HOST_PORT(spec, port)                                                                      \
+    "\"spec\":{" spec "\"containers\":[{\"name\":\"main\",\"image\":\"i\",\"ports\":[{"            \
+    "\"containerPort\":80,\"hostPort\":" #port "}]}]}"
+#define PUBLISHING(name, port) "{\"metadata\":{\"name\":\"" name "\"}," HOST_PORT("", port) "}"
+#define PUBLISHING_SET(replicas, port)                                                             \
+    "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"replicas\":" #replicas ",\"selector\":{"         \
+    "\"matchLabels\":{\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}}"         \
+    "," HOST_PORT("", port) "}}}"
+#define BALANCER(name, port)                                                                       \
+    "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"type\":\"LoadBalancer\",\"ports\":[{"       \
+    "\"port\":" #port "}]}}"
+
+START_TEST(a_host_port_does_not_take_the_port_of_a_service)
+{
+    ck_assert_int_eq(as(tenant, "POST", DEPLOYMENTS, PUBLISHING_SET(1, 6379)), 201);
+    again("POST", "/api/v1/namespaces/kube-system/services", BALANCER("db", 5432), 201);
+    again("POST", "/api/v1/namespaces/kube-system/services", BALANCER("later", 6379), 201);
+    again("POST", "/api/v1/namespaces/default/services", BALANCER("own", 8080), 201);
+    rig_turn(&rig, 1000);
+    ck_assert_int_eq(as(tenant, "POST", PODS, PUBLISHING("a", 5432)), 403);
+    ck_assert_int_eq(as(tenant, "POST", PODS, PUBLISHING("b", 30432)), 403);
+    ck_assert_int_eq(as(tenant, "POST", PODS, PUBLISHING("c", 8080)), 201);
+    ck_assert_int_eq(as(tenant, "POST", "/apis/batch/v1/namespaces/default/cronjobs",
+                        "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"schedule\":\"* * * * *\","
+                        "\"jobTemplate\":{\"spec\":{\"template\":{" HOST_PORT(
+                            "\"restartPolicy\":\"Never\",", 5432) "}}}}}"),
+                     403);
+    again("POST", PODS, PUBLISHING("d", 5432), 201);
+    ck_assert_int_eq(as(tenant, "PUT", DEPLOYMENTS "/web", PUBLISHING_SET(2, 6379)), 200);
+    ck_assert_int_eq(as(tenant, "PUT", DEPLOYMENTS "/web", PUBLISHING_SET(2, 5432)), 403);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api: escalation");
@@ -319,6 +352,7 @@ int main(void)
     tcase_add_test(tcase, patch_does_not_create_and_status_shows_no_secret);
     tcase_add_loop_test(tcase, a_token_and_its_watches_expire_with_the_pod, 0, 2);
     tcase_add_test(tcase, the_token_of_a_replica_expires_with_it);
+    tcase_add_test(tcase, a_host_port_does_not_take_the_port_of_a_service);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
