@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "shoal/quarantine.h"
 #include "spec/field.h"
 #include "spec/stored.h"
 
@@ -152,9 +153,12 @@ void budget_covering(struct api *api, const json_t *pod, struct covering *ret_co
     const char *namespace_name = field_text(pod, "metadata.namespace");
     struct search search = {.pod = pod, .covering = ret_covering};
     *ret_covering = (struct covering){.count = 0};
-    brain_each_object(api->host.brain(api->host.context),
+    struct brain *brain = api->host.brain(api->host.context);
+    uint64_t hidden_count = brain_hidden_count(brain);
+    brain_each_object(brain,
                       spec_key_prefix(&spec_kind_poddisruptionbudget, namespace_name, prefix),
                       match_budget, &search);
+    ret_covering->is_incomplete = brain_hidden_count(brain) != hidden_count;
     if (ret_covering->count > 0)
         ret_covering->state = state_of(api, namespace_name, &ret_covering->budget);
 }

@@ -7,7 +7,8 @@
 
 /* The budget that is about a pod. */
 struct covering {
-    size_t count; /* of such budgets; the rest is about the first, and empty without */
+    size_t count;       /* of such budgets; the rest is about the first, and empty without */
+    bool is_incomplete; /* a budget of the namespace is quarantined, and may be about the pod */
     char name[SPEC_NAME_CHARS_MAX + 1];
     uint8_t uid[16];
     struct spec_budget budget;

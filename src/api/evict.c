@@ -122,7 +122,11 @@ static bool budgets_allow(struct api_connection *connection, const struct resour
     bool allowed = true;
     if (pod != NULL && !is_free(pod)) {
         budget_covering(connection->api, pod, &covering);
-        allowed = covering.count == 0 || ask_budget(connection, pod, &covering, dry_run);
+        if (covering.is_incomplete)
+            put_off(connection, "a PodDisruptionBudget of this namespace is quarantined; replace "
+                                "or delete it");
+        allowed = !covering.is_incomplete &&
+                  (covering.count == 0 || ask_budget(connection, pod, &covering, dry_run));
         budget_covering_fini(&covering);
     }
     json_decref(pod);

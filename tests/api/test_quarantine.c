@@ -6,10 +6,12 @@
 
 #include "client.h"
 #include "shoal/quarantine.h"
+#include "spec/field.h"
 
 #define CONFIGMAPS  "/api/v1/namespaces/default/configmaps"
 #define QUOTAS      "/api/v1/namespaces/default/resourcequotas"
 #define BINDINGS    "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings"
+#define BUDGETS     "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 #define QUARANTINES "/shoal/v1/quarantines"
 #define CONFIGMAP   "{\"metadata\":{\"name\":\"c\"},\"data\":{\"kept\":\"yes\"}}"
 
@@ -140,6 +142,25 @@ START_TEST(a_blocked_namespace_accepts_only_deletions)
 }
 END_TEST
 
+START_TEST(a_disruption_budget_fails_closed)
+{
+    static const char eviction[] = "{\"apiVersion\":\"policy/v1\",\"kind\":\"Eviction\"}";
+    char url[256];
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
+    again("POST", BUDGETS,
+          "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"minAvailable\":1,\"selector\":{}}}", 201);
+    rig_turn(&rig, 5000);
+    (void)quarantine("poddisruptionbudgets.policy/default/b");
+    again("GET", PODS, NULL, 200);
+    (void)snprintf(
+        url, sizeof(url), PODS "/%s/eviction",
+        field_text(json_array_get(json_object_get(answer.json, "items"), 0), "metadata.name"));
+    again("POST", url, eviction, 429);
+    again("DELETE", BUDGETS "/b", NULL, 200);
+    again("POST", url, eviction, 200);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("quarantine");
@@ -150,6 +171,7 @@ int main(void)
     tcase_add_test(tcase, a_binding_grants_nothing);
     tcase_add_test(tcase, a_quota_fails_closed);
     tcase_add_test(tcase, a_blocked_namespace_accepts_only_deletions);
+    tcase_add_test(tcase, a_disruption_budget_fails_closed);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
