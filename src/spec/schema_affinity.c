@@ -42,21 +42,9 @@ static void check_requirement(struct spec_checker *checker, json_t *object,
 }
 
 static const struct spec_schema_field node_requirement[] = {
-    {.name = "key",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_QUALIFIED,
-     .required = true},
-    {.name = "operator",
-     .number = 2,
-     .type = SPEC_TYPE_STRING,
-     .values = node_operators,
-     .required = true},
-    {.name = "values",
-     .number = 3,
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_LIST,
-     .items_max = 100},
+    {.name = "key", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED, .required = true},
+    {.name = "operator", .type = SPEC_TYPE_STRING, .values = node_operators, .required = true},
+    {.name = "values", .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST, .items_max = 100},
 };
 
 static const struct spec_schema_object schema_node_requirement = {
@@ -64,13 +52,11 @@ static const struct spec_schema_object schema_node_requirement = {
 
 static const struct spec_schema_field node_term[] = {
     {.name = "matchExpressions",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_node_requirement,
      .items_max = 100},
     {.name = "matchFields",
-     .number = 2,
      .shape = SPEC_SHAPE_LIST,
      .support = SPEC_REFUSED,
      .reason = "nodes are chosen by their labels; kubernetes.io/hostname is a node's name"},
@@ -81,7 +67,6 @@ static const struct spec_schema_object schema_node_term = {"NodeSelectorTerm", n
 
 static const struct spec_schema_field node_selector[] = {
     {.name = "nodeSelectorTerms",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_node_term,
@@ -93,9 +78,8 @@ const struct spec_schema_object spec_schema_node_selector = {"NodeSelector", nod
                                                              SPEC_COUNT(node_selector), NULL};
 
 static const struct spec_schema_field node_preference[] = {
-    {.name = "weight", .number = 1, .type = SPEC_TYPE_INT, .min = 1, .max = 100, .required = true},
+    {.name = "weight", .type = SPEC_TYPE_INT, .min = 1, .max = 100, .required = true},
     {.name = "preference",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_node_term,
      .required = true,
@@ -107,11 +91,9 @@ static const struct spec_schema_object schema_node_preference = {
 
 static const struct spec_schema_field node_affinity[] = {
     {.name = "requiredDuringSchedulingIgnoredDuringExecution",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_node_selector},
     {.name = "preferredDuringSchedulingIgnoredDuringExecution",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_node_preference,
@@ -139,43 +121,40 @@ static void check_term(struct spec_checker *checker, json_t *object, const struc
     check_keys(checker, object, "mismatchLabelKeys", path);
 }
 
-#define FIELD_LABEL_KEYS(field_name, field_number)                                                 \
+#define FIELD_LABEL_KEYS(field_name)                                                               \
     {                                                                                              \
-        .name = (field_name), .number = (field_number), .type = SPEC_TYPE_STRING,                  \
-        .shape = SPEC_SHAPE_LIST, .format = SPEC_FORMAT_QUALIFIED, .items_max = RULES_MAX          \
+        .name = (field_name), .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST,                  \
+        .format = SPEC_FORMAT_QUALIFIED, .items_max = RULES_MAX                                    \
     }
 /* Empty it selects everything, which is not what none does. */
-#define FIELD_SELECTOR(field_name, field_number)                                                   \
+#define FIELD_SELECTOR(field_name)                                                                 \
     {                                                                                              \
-        .name = (field_name), .number = (field_number), .type = SPEC_TYPE_OBJECT,                  \
-        .object = &spec_schema_label_selector, .keep_zero = true                                   \
+        .name = (field_name), .type = SPEC_TYPE_OBJECT, .object = &spec_schema_label_selector,     \
+        .keep_zero = true                                                                          \
     }
 
 static const struct spec_schema_field pod_term[] = {
-    FIELD_SELECTOR("labelSelector", 1),
+    FIELD_SELECTOR("labelSelector"),
     {.name = "namespaces",
-     .number = 2,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .format = SPEC_FORMAT_LABEL_NAME,
      .items_max = 100},
     {.name = "topologyKey",
-     .number = 3,
      .type = SPEC_TYPE_STRING,
      .format = SPEC_FORMAT_QUALIFIED,
      .required = true},
-    FIELD_SELECTOR("namespaceSelector", 4),
-    FIELD_LABEL_KEYS("matchLabelKeys", 5),
-    FIELD_LABEL_KEYS("mismatchLabelKeys", 6),
+    FIELD_SELECTOR("namespaceSelector"),
+    FIELD_LABEL_KEYS("matchLabelKeys"),
+    FIELD_LABEL_KEYS("mismatchLabelKeys"),
 };
 
 static const struct spec_schema_object schema_pod_term = {"PodAffinityTerm", pod_term,
                                                           SPEC_COUNT(pod_term), check_term};
 
 static const struct spec_schema_field pod_preference[] = {
-    {.name = "weight", .number = 1, .type = SPEC_TYPE_INT, .min = 1, .max = 100, .required = true},
+    {.name = "weight", .type = SPEC_TYPE_INT, .min = 1, .max = 100, .required = true},
     {.name = "podAffinityTerm",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_pod_term,
      .required = true},
@@ -186,13 +165,11 @@ static const struct spec_schema_object schema_pod_preference = {
 
 static const struct spec_schema_field pod_affinity[] = {
     {.name = "requiredDuringSchedulingIgnoredDuringExecution",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_pod_term,
      .items_max = RULES_MAX},
     {.name = "preferredDuringSchedulingIgnoredDuringExecution",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_pod_preference,
@@ -205,15 +182,9 @@ static const struct spec_schema_object schema_pod_anti_affinity = {"PodAntiAffin
                                                                    SPEC_COUNT(pod_affinity), NULL};
 
 static const struct spec_schema_field affinity[] = {
-    {.name = "nodeAffinity",
-     .number = 1,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_node_affinity},
-    {.name = "podAffinity", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_pod_affinity},
-    {.name = "podAntiAffinity",
-     .number = 3,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_pod_anti_affinity},
+    {.name = "nodeAffinity", .type = SPEC_TYPE_OBJECT, .object = &schema_node_affinity},
+    {.name = "podAffinity", .type = SPEC_TYPE_OBJECT, .object = &schema_pod_affinity},
+    {.name = "podAntiAffinity", .type = SPEC_TYPE_OBJECT, .object = &schema_pod_anti_affinity},
 };
 
 const struct spec_schema_object spec_schema_affinity = {"Affinity", affinity, SPEC_COUNT(affinity),
@@ -235,27 +206,20 @@ static void check_spread(struct spec_checker *checker, json_t *object, const str
 }
 
 static const struct spec_schema_field spread[] = {
-    {.name = "maxSkew",
-     .number = 1,
-     .type = SPEC_TYPE_INT,
-     .min = 1,
-     .max = INT32_MAX,
-     .required = true},
+    {.name = "maxSkew", .type = SPEC_TYPE_INT, .min = 1, .max = INT32_MAX, .required = true},
     {.name = "topologyKey",
-     .number = 2,
      .type = SPEC_TYPE_STRING,
      .format = SPEC_FORMAT_QUALIFIED,
      .required = true},
     {.name = "whenUnsatisfiable",
-     .number = 3,
      .type = SPEC_TYPE_STRING,
      .values = unsatisfiable,
      .required = true},
-    FIELD_SELECTOR("labelSelector", 4),
-    {.name = "minDomains", .number = 5, .type = SPEC_TYPE_INT, .min = 1, .max = INT32_MAX},
-    {.name = "nodeAffinityPolicy", .number = 6, .type = SPEC_TYPE_STRING, .values = policies},
-    {.name = "nodeTaintsPolicy", .number = 7, .type = SPEC_TYPE_STRING, .values = policies},
-    FIELD_LABEL_KEYS("matchLabelKeys", 8),
+    FIELD_SELECTOR("labelSelector"),
+    {.name = "minDomains", .type = SPEC_TYPE_INT, .min = 1, .max = INT32_MAX},
+    {.name = "nodeAffinityPolicy", .type = SPEC_TYPE_STRING, .values = policies},
+    {.name = "nodeTaintsPolicy", .type = SPEC_TYPE_STRING, .values = policies},
+    FIELD_LABEL_KEYS("matchLabelKeys"),
 };
 
 const struct spec_schema_object spec_schema_spread = {"TopologySpreadConstraint", spread,

@@ -48,12 +48,11 @@ void spec_check_storage(struct spec_checker *checker, const json_t *map,
 
 static const struct spec_schema_field resources[] = {
     {.name = "limits",
-     .number = 1,
      .type = SPEC_TYPE_QUANTITY,
      .shape = SPEC_SHAPE_MAP,
      .support = SPEC_IGNORED,
      .reason = "a volume is as large as its request says"},
-    {.name = "requests", .number = 2, .type = SPEC_TYPE_QUANTITY, .shape = SPEC_SHAPE_MAP},
+    {.name = "requests", .type = SPEC_TYPE_QUANTITY, .shape = SPEC_SHAPE_MAP},
 };
 static const struct spec_schema_object schema_resources = {"VolumeResourceRequirements", resources,
                                                            SPEC_COUNT(resources), NULL};
@@ -78,13 +77,12 @@ static void check_source(struct spec_checker *checker, json_t *object, const str
 
 #define SOURCE_FIELDS                                                                              \
     {.name = "apiGroup",                                                                           \
-     .number = 1,                                                                                  \
      .type = SPEC_TYPE_STRING,                                                                     \
      .support = SPEC_REFUSED,                                                                      \
      .reason = "only PersistentVolumeClaims are copied, which have none"},                         \
-        {.name = "kind", .number = 2, .type = SPEC_TYPE_STRING, .required = true},                 \
+        {.name = "kind", .type = SPEC_TYPE_STRING, .required = true},                              \
     {                                                                                              \
-        .name = "name", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN,    \
+        .name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN,                 \
         .required = true                                                                           \
     }
 static const struct spec_schema_field source[] = {SOURCE_FIELDS};
@@ -93,7 +91,6 @@ static const struct spec_schema_object schema_source = {"TypedLocalObjectReferen
 static const struct spec_schema_field source_ref[] = {
     SOURCE_FIELDS,
     {.name = "namespace",
-     .number = 4,
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
      .reason = "a claim copies the data of one in its own namespace"},
@@ -142,27 +139,21 @@ void spec_check_claim(struct spec_checker *checker, json_t *object, const struct
 
 static const struct spec_schema_field claim_spec[] = {
     {.name = "accessModes",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .values = spec_access_modes,
      .items_max = 4},
-    {.name = "resources", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_resources},
-    {.name = "volumeName", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
-    {.name = "selector",
-     .number = 4,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_label_selector},
-    {.name = "storageClassName", .number = 5, .type = SPEC_TYPE_STRING, .keep_zero = true},
+    {.name = "resources", .type = SPEC_TYPE_OBJECT, .object = &schema_resources},
+    {.name = "volumeName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+    {.name = "selector", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_label_selector},
+    {.name = "storageClassName", .type = SPEC_TYPE_STRING, .keep_zero = true},
     {.name = "volumeMode",
-     .number = 6,
      .type = SPEC_TYPE_STRING,
      .values = spec_volume_modes,
      .fallback = "Filesystem"},
-    {.name = "dataSource", .number = 7, .type = SPEC_TYPE_OBJECT, .object = &schema_source},
-    {.name = "dataSourceRef", .number = 8, .type = SPEC_TYPE_OBJECT, .object = &schema_source_ref},
+    {.name = "dataSource", .type = SPEC_TYPE_OBJECT, .object = &schema_source},
+    {.name = "dataSourceRef", .type = SPEC_TYPE_OBJECT, .object = &schema_source_ref},
     {.name = "volumeAttributesClassName",
-     .number = 9,
      .type = SPEC_TYPE_STRING,
      .support = SPEC_IGNORED,
      .reason = "a machine's disk has no attributes to choose"},

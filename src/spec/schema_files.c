@@ -5,40 +5,37 @@
 
 #define FIELD_OBJECT_NAME                                                                          \
     {                                                                                              \
-        .name = "name", .number = 1, .inline_number = 1, .type = SPEC_TYPE_STRING,                 \
-        .format = SPEC_FORMAT_SUBDOMAIN, .required = true                                          \
+        .name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN,                 \
+        .required = true                                                                           \
     }
-#define FIELD_OPTIONAL(number_)                                                                    \
+#define FIELD_OPTIONAL                                                                             \
     {                                                                                              \
-        .name = "optional", .number = (number_), .type = SPEC_TYPE_BOOL                            \
+        .name = "optional", .type = SPEC_TYPE_BOOL                                                 \
     }
-#define FIELD_MODE(name_, number_, fallback_)                                                      \
+#define FIELD_MODE(name_, fallback_)                                                               \
     {                                                                                              \
-        .name = (name_), .number = (number_), .type = SPEC_TYPE_INT, .keep_zero = true, .min = 0,  \
-        .max = 0777, .fallback = (fallback_)                                                       \
+        .name = (name_), .type = SPEC_TYPE_INT, .keep_zero = true, .min = 0, .max = 0777,          \
+        .fallback = (fallback_)                                                                    \
     }
-#define FIELD_USER(name_, number_)                                                                 \
+#define FIELD_USER(name_)                                                                          \
     {                                                                                              \
-        .name = (name_), .number = (number_), .support = SPEC_REFUSED, .reason = FILES_ARE_ROOTS   \
+        .name = (name_), .support = SPEC_REFUSED, .reason = FILES_ARE_ROOTS                        \
     }
 
 /* --- values --- */
 
 static const struct spec_schema_field field_ref[] = {
-    {.name = "apiVersion", .number = 1, .type = SPEC_TYPE_STRING, .fallback = "v1"},
-    {.name = "fieldPath", .number = 2, .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "apiVersion", .type = SPEC_TYPE_STRING, .fallback = "v1"},
+    {.name = "fieldPath", .type = SPEC_TYPE_STRING, .required = true},
 };
 
 const struct spec_schema_object spec_schema_field_ref = {"ObjectFieldSelector", field_ref,
                                                          SPEC_COUNT(field_ref), NULL};
 
 static const struct spec_schema_field amount_ref[] = {
-    {.name = "containerName",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_LABEL_NAME},
-    {.name = "resource", .number = 2, .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "divisor", .number = 3, .type = SPEC_TYPE_QUANTITY, .milli = true},
+    {.name = "containerName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "resource", .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "divisor", .type = SPEC_TYPE_QUANTITY, .milli = true},
 };
 
 const struct spec_schema_object spec_schema_amount_ref = {
@@ -46,12 +43,8 @@ const struct spec_schema_object spec_schema_amount_ref = {
 
 static const struct spec_schema_field key_ref[] = {
     FIELD_OBJECT_NAME,
-    {.name = "key",
-     .number = 2,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_CONFIG_KEY,
-     .required = true},
-    FIELD_OPTIONAL(3),
+    {.name = "key", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_CONFIG_KEY, .required = true},
+    FIELD_OPTIONAL,
 };
 
 const struct spec_schema_object spec_schema_config_key_ref = {"ConfigMapKeySelector", key_ref,
@@ -59,7 +52,7 @@ const struct spec_schema_object spec_schema_config_key_ref = {"ConfigMapKeySelec
 const struct spec_schema_object spec_schema_secret_key_ref = {"SecretKeySelector", key_ref,
                                                               SPEC_COUNT(key_ref), NULL};
 
-static const struct spec_schema_field all_ref[] = {FIELD_OBJECT_NAME, FIELD_OPTIONAL(2)};
+static const struct spec_schema_field all_ref[] = {FIELD_OBJECT_NAME, FIELD_OPTIONAL};
 
 const struct spec_schema_object spec_schema_config_ref = {"ConfigMapEnvSource", all_ref,
                                                           SPEC_COUNT(all_ref), NULL};
@@ -69,50 +62,35 @@ const struct spec_schema_object spec_schema_secret_ref = {"SecretEnvSource", all
 /* --- files --- */
 
 static const struct spec_schema_field key_to_path[] = {
-    {.name = "key",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_CONFIG_KEY,
-     .required = true},
-    {.name = "path",
-     .number = 2,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_FILE_PATH,
-     .required = true},
-    FIELD_MODE("mode", 3, NULL),
-    FIELD_USER("user", 4),
+    {.name = "key", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_CONFIG_KEY, .required = true},
+    {.name = "path", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_FILE_PATH, .required = true},
+    FIELD_MODE("mode", NULL),
+    FIELD_USER("user"),
 };
 
 static const struct spec_schema_object schema_key_to_path = {"KeyToPath", key_to_path,
                                                              SPEC_COUNT(key_to_path), NULL};
 
 static const struct spec_schema_field fact_to_path[] = {
-    {.name = "path",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_FILE_PATH,
-     .required = true},
-    {.name = "fieldRef", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &spec_schema_field_ref},
-    {.name = "resourceFieldRef",
-     .number = 3,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_amount_ref},
-    FIELD_MODE("mode", 4, NULL),
-    FIELD_USER("user", 5),
+    {.name = "path", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_FILE_PATH, .required = true},
+    {.name = "fieldRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_field_ref},
+    {.name = "resourceFieldRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_amount_ref},
+    FIELD_MODE("mode", NULL),
+    FIELD_USER("user"),
 };
 
 static const struct spec_schema_object schema_fact_to_path = {
     "DownwardAPIVolumeFile", fact_to_path, SPEC_COUNT(fact_to_path), spec_check_fact_file};
 
-#define FIELD_ITEMS(number_, object_)                                                              \
+#define FIELD_ITEMS(object_)                                                                       \
     {                                                                                              \
-        .name = "items", .number = (number_), .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,  \
-        .object = (object_), .items_max = 1000                                                     \
+        .name = "items", .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST, .object = (object_),  \
+        .items_max = 1000                                                                          \
     }
 
 static const struct spec_schema_field config_map[] = {
-    FIELD_OBJECT_NAME, FIELD_ITEMS(2, &schema_key_to_path), FIELD_MODE("defaultMode", 3, "420"),
-    FIELD_OPTIONAL(4), FIELD_USER("defaultUser", 5),
+    FIELD_OBJECT_NAME, FIELD_ITEMS(&schema_key_to_path), FIELD_MODE("defaultMode", "420"),
+    FIELD_OPTIONAL,    FIELD_USER("defaultUser"),
 };
 
 const struct spec_schema_object spec_schema_config_volume = {"ConfigMapVolumeSource", config_map,
@@ -120,23 +98,22 @@ const struct spec_schema_object spec_schema_config_volume = {"ConfigMapVolumeSou
 
 static const struct spec_schema_field secret[] = {
     {.name = "secretName",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .format = SPEC_FORMAT_SUBDOMAIN,
      .required = true},
-    FIELD_ITEMS(2, &schema_key_to_path),
-    FIELD_MODE("defaultMode", 3, "420"),
-    FIELD_OPTIONAL(4),
-    FIELD_USER("defaultUser", 5),
+    FIELD_ITEMS(&schema_key_to_path),
+    FIELD_MODE("defaultMode", "420"),
+    FIELD_OPTIONAL,
+    FIELD_USER("defaultUser"),
 };
 
 const struct spec_schema_object spec_schema_secret_volume = {"SecretVolumeSource", secret,
                                                              SPEC_COUNT(secret), NULL};
 
 static const struct spec_schema_field downward[] = {
-    FIELD_ITEMS(1, &schema_fact_to_path),
-    FIELD_MODE("defaultMode", 2, "420"),
-    FIELD_USER("defaultUser", 3),
+    FIELD_ITEMS(&schema_fact_to_path),
+    FIELD_MODE("defaultMode", "420"),
+    FIELD_USER("defaultUser"),
 };
 
 const struct spec_schema_object spec_schema_downward_volume = {"DownwardAPIVolumeSource", downward,
@@ -146,8 +123,8 @@ const struct spec_schema_object spec_schema_downward_volume = {"DownwardAPIVolum
 
 static const struct spec_schema_field projected_object[] = {
     FIELD_OBJECT_NAME,
-    FIELD_ITEMS(2, &schema_key_to_path),
-    FIELD_OPTIONAL(4),
+    FIELD_ITEMS(&schema_key_to_path),
+    FIELD_OPTIONAL,
 };
 
 static const struct spec_schema_object schema_secret_projection = {
@@ -155,52 +132,38 @@ static const struct spec_schema_object schema_secret_projection = {
 static const struct spec_schema_object schema_config_projection = {
     "ConfigMapProjection", projected_object, SPEC_COUNT(projected_object), NULL};
 
-static const struct spec_schema_field projected_downward[] = {FIELD_ITEMS(1, &schema_fact_to_path)};
+static const struct spec_schema_field projected_downward[] = {FIELD_ITEMS(&schema_fact_to_path)};
 
 static const struct spec_schema_object schema_downward_projection = {
     "DownwardAPIProjection", projected_downward, SPEC_COUNT(projected_downward), NULL};
 
 /* At least 600 s, and less than Kubernetes' 2^32. */
 static const struct spec_schema_field projected_token[] = {
-    {.name = "audience", .number = 1, .type = SPEC_TYPE_STRING},
+    {.name = "audience", .type = SPEC_TYPE_STRING},
     {.name = "expirationSeconds",
-     .number = 2,
      .type = SPEC_TYPE_INT,
      .min = 600,
      .max = 4294967295,
      .fallback = "3600"},
-    {.name = "path",
-     .number = 3,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_FILE_PATH,
-     .required = true},
-    FIELD_USER("user", 4),
+    {.name = "path", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_FILE_PATH, .required = true},
+    FIELD_USER("user"),
 };
 
 static const struct spec_schema_object schema_token_projection = {
     "ServiceAccountTokenProjection", projected_token, SPEC_COUNT(projected_token), NULL};
 
 static const struct spec_schema_field projection[] = {
-    {.name = "secret", .number = 1, .type = SPEC_TYPE_OBJECT, .object = &schema_secret_projection},
+    {.name = "secret", .type = SPEC_TYPE_OBJECT, .object = &schema_secret_projection},
     {.name = "downwardAPI",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_downward_projection,
      .keep_zero = true},
-    {.name = "configMap",
-     .number = 3,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_config_projection},
-    {.name = "serviceAccountToken",
-     .number = 4,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_token_projection},
+    {.name = "configMap", .type = SPEC_TYPE_OBJECT, .object = &schema_config_projection},
+    {.name = "serviceAccountToken", .type = SPEC_TYPE_OBJECT, .object = &schema_token_projection},
     {.name = "clusterTrustBundle",
-     .number = 5,
      .support = SPEC_REFUSED,
      .reason = "there are no trust bundles; keep the certificates in a ConfigMap"},
     {.name = "podCertificate",
-     .number = 6,
      .support = SPEC_REFUSED,
      .reason = "pods get no certificates; keep one in a Secret"},
 };
@@ -210,13 +173,12 @@ static const struct spec_schema_object schema_projection = {
 
 static const struct spec_schema_field projected[] = {
     {.name = "sources",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_projection,
      .items_max = 100},
-    FIELD_MODE("defaultMode", 2, "420"),
-    FIELD_USER("defaultUser", 3),
+    FIELD_MODE("defaultMode", "420"),
+    FIELD_USER("defaultUser"),
 };
 
 const struct spec_schema_object spec_schema_projected_volume = {"ProjectedVolumeSource", projected,

@@ -16,62 +16,53 @@ static void check_owner(struct spec_checker *checker, json_t *object, const stru
 }
 
 static const struct spec_schema_field owner_reference[] = {
-    {.name = "kind", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "name",
-     .number = 3,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_SUBDOMAIN,
-     .required = true},
-    {.name = "uid", .number = 4, .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "apiVersion", .number = 5, .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "controller", .number = 6, .type = SPEC_TYPE_BOOL},
-    {.name = "blockOwnerDeletion", .number = 7, .type = SPEC_TYPE_BOOL},
+    {.name = "kind", .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN, .required = true},
+    {.name = "uid", .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "apiVersion", .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "controller", .type = SPEC_TYPE_BOOL},
+    {.name = "blockOwnerDeletion", .type = SPEC_TYPE_BOOL},
 };
 
 static const struct spec_schema_object schema_owner_reference = {
     "OwnerReference", owner_reference, SPEC_COUNT(owner_reference), check_owner};
 
 static const struct spec_schema_field object_meta[] = {
-    {.name = "name", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "name", .type = SPEC_TYPE_STRING, .required = true},
     {.name = "generateName",
-     .number = 2,
      .type = SPEC_TYPE_STRING,
      .support = SPEC_SERVER}, /* the API made a name of it */
-    {.name = "namespace", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
-    {.name = "selfLink", .number = 4, .support = SPEC_SERVER},
-    {.name = "uid", .number = 5, .type = SPEC_TYPE_STRING, .support = SPEC_SERVER},
-    {.name = "resourceVersion", .number = 6, .type = SPEC_TYPE_STRING, .support = SPEC_SERVER},
-    {.name = "generation", .number = 7, .support = SPEC_SERVER},
-    {.name = "creationTimestamp", .number = 8, .support = SPEC_SERVER},
-    {.name = "deletionTimestamp", .number = 9, .support = SPEC_SERVER},
-    {.name = "deletionGracePeriodSeconds", .number = 10, .support = SPEC_SERVER},
+    {.name = "namespace", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "selfLink", .support = SPEC_SERVER},
+    {.name = "uid", .type = SPEC_TYPE_STRING, .support = SPEC_SERVER},
+    {.name = "resourceVersion", .type = SPEC_TYPE_STRING, .support = SPEC_SERVER},
+    {.name = "generation", .support = SPEC_SERVER},
+    {.name = "creationTimestamp", .support = SPEC_SERVER},
+    {.name = "deletionTimestamp", .support = SPEC_SERVER},
+    {.name = "deletionGracePeriodSeconds", .support = SPEC_SERVER},
     {.name = "labels",
-     .number = 11,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_QUALIFIED,
      .format = SPEC_FORMAT_LABEL_VALUE},
     {.name = "annotations",
-     .number = 12,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
      .bytes_max = SPEC_ANNOTATIONS_BYTES_MAX,
      .key_format = SPEC_FORMAT_ANNOTATION},
     {.name = "ownerReferences",
-     .number = 13,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_owner_reference,
      .items_max = SPEC_OWNERS_MAX,
      .merge_key = "uid"},
     {.name = "finalizers",
-     .number = 14,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .format = SPEC_FORMAT_QUALIFIED,
      .items_max = 32,
      .merge_key = ""},
-    {.name = "managedFields", .number = 17, .support = SPEC_SERVER},
+    {.name = "managedFields", .support = SPEC_SERVER},
 };
 
 const struct spec_schema_object spec_schema_object_meta = {
@@ -83,65 +74,51 @@ const struct spec_schema_object spec_schema_object_meta = {
 /* clang-format off */
 #define TEMPLATE_META_REST                                                                         \
     {.name = "generateName",                                                                       \
-     .number = 2,                                                                                  \
      .type = SPEC_TYPE_STRING,                                                                     \
      .support = SPEC_IGNORED,                                                                      \
      .reason = NAMED_BY_OWNER},                                                                    \
     {.name = "namespace",                                                                          \
-     .number = 3,                                                                                  \
      .type = SPEC_TYPE_STRING,                                                                     \
      .support = SPEC_IGNORED,                                                                      \
      .reason = "the pods live in the namespace of the object that makes them"},                    \
-    {.name = "selfLink", .number = 4, .support = SPEC_SERVER},                                     \
-    {.name = "uid", .number = 5, .support = SPEC_SERVER},                                          \
-    {.name = "resourceVersion", .number = 6, .support = SPEC_SERVER},                              \
-    {.name = "generation", .number = 7, .support = SPEC_SERVER},                                   \
-    {.name = "creationTimestamp", .number = 8, .support = SPEC_SERVER},                            \
-    {.name = "deletionTimestamp", .number = 9, .support = SPEC_SERVER},                            \
-    {.name = "deletionGracePeriodSeconds", .number = 10, .support = SPEC_SERVER},                  \
+    {.name = "selfLink", .support = SPEC_SERVER},                                                  \
+    {.name = "uid", .support = SPEC_SERVER},                                                       \
+    {.name = "resourceVersion", .support = SPEC_SERVER},                                           \
+    {.name = "generation", .support = SPEC_SERVER},                                                \
+    {.name = "creationTimestamp", .support = SPEC_SERVER},                                         \
+    {.name = "deletionTimestamp", .support = SPEC_SERVER},                                         \
+    {.name = "deletionGracePeriodSeconds", .support = SPEC_SERVER},                                \
     {.name = "labels",                                                                             \
-     .number = 11,                                                                                 \
      .type = SPEC_TYPE_STRING,                                                                     \
      .shape = SPEC_SHAPE_MAP,                                                                      \
      .key_format = SPEC_FORMAT_QUALIFIED,                                                          \
      .format = SPEC_FORMAT_LABEL_VALUE},                                                           \
     {.name = "annotations",                                                                        \
-     .number = 12,                                                                                 \
      .type = SPEC_TYPE_STRING,                                                                     \
      .shape = SPEC_SHAPE_MAP,                                                                      \
      .bytes_max = SPEC_ANNOTATIONS_BYTES_MAX,                                                      \
      .key_format = SPEC_FORMAT_ANNOTATION},                                                        \
     {.name = "ownerReferences",                                                                    \
-     .number = 13,                                                                                 \
      .shape = SPEC_SHAPE_LIST,                                                                     \
      .support = SPEC_REFUSED,                                                                      \
      .merge_key = "uid",                                                                           \
      .reason = "a template has no owner"},                                                         \
     {.name = "finalizers",                                                                         \
-     .number = 14,                                                                                 \
      .type = SPEC_TYPE_STRING,                                                                     \
      .shape = SPEC_SHAPE_LIST,                                                                     \
      .support = SPEC_REFUSED,                                                                      \
      .reason = "what is made from a template has none; its owner may"},                            \
-    {.name = "managedFields", .number = 17, .support = SPEC_SERVER}
+    {.name = "managedFields", .support = SPEC_SERVER}
 /* clang-format on */
 
 static const struct spec_schema_field template_meta[] = {
-    {.name = "name",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .support = SPEC_IGNORED,
-     .reason = NAMED_BY_OWNER},
+    {.name = "name", .type = SPEC_TYPE_STRING, .support = SPEC_IGNORED, .reason = NAMED_BY_OWNER},
     TEMPLATE_META_REST,
 };
 
 /* Of a claim's template: volumes go by its name. */
 static const struct spec_schema_field claim_template_meta[] = {
-    {.name = "name",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_LABEL_NAME,
-     .required = true},
+    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME, .required = true},
     TEMPLATE_META_REST,
 };
 
@@ -153,18 +130,9 @@ const struct spec_schema_object spec_schema_claim_template_meta = {
 static const char *const selector_operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
 
 static const struct spec_schema_field selector_requirement[] = {
-    {.name = "key",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_QUALIFIED,
-     .required = true},
-    {.name = "operator",
-     .number = 2,
-     .type = SPEC_TYPE_STRING,
-     .values = selector_operators,
-     .required = true},
+    {.name = "key", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED, .required = true},
+    {.name = "operator", .type = SPEC_TYPE_STRING, .values = selector_operators, .required = true},
     {.name = "values",
-     .number = 3,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .format = SPEC_FORMAT_LABEL_VALUE},
@@ -176,14 +144,12 @@ static const struct spec_schema_object schema_selector_requirement = {
 
 static const struct spec_schema_field label_selector[] = {
     {.name = "matchLabels",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_QUALIFIED,
      .format = SPEC_FORMAT_LABEL_VALUE,
      .atomic = true},
     {.name = "matchExpressions",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_selector_requirement,

@@ -25,13 +25,9 @@ static void check_nfs(struct spec_checker *checker, json_t *object, const struct
 }
 
 static const struct spec_schema_field nfs[] = {
-    {.name = "server", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "path",
-     .number = 2,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_PATH,
-     .required = true},
-    {.name = "readOnly", .number = 3, .type = SPEC_TYPE_BOOL},
+    {.name = "server", .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "path", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_PATH, .required = true},
+    {.name = "readOnly", .type = SPEC_TYPE_BOOL},
 };
 const struct spec_schema_object spec_schema_nfs = {"NFSVolumeSource", nfs, SPEC_COUNT(nfs),
                                                    check_nfs};

@@ -8,7 +8,6 @@ static const char *const schemes[] = {"HTTP", "HTTPS", NULL};
 
 static const struct spec_schema_field exec_action[] = {
     {.name = "command",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .items_max = POD_ARGUMENTS_MAX,
@@ -20,38 +19,24 @@ static const struct spec_schema_object schema_exec = {"ExecAction", exec_action,
                                                       SPEC_COUNT(exec_action), spec_check_exec};
 
 static const struct spec_schema_field http_header[] = {
-    {.name = "name",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_HEADER_NAME,
-     .required = true},
-    {.name = "value", .number = 2, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_HEADER_VALUE},
+    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_HEADER_NAME, .required = true},
+    {.name = "value", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_HEADER_VALUE},
 };
 
 static const struct spec_schema_object schema_http_header = {"HTTPHeader", http_header,
                                                              SPEC_COUNT(http_header), NULL};
 
 static const struct spec_schema_field http_get[] = {
-    {.name = "path", .number = 1, .type = SPEC_TYPE_STRING, .fallback = "/"},
-    {.name = "port",
-     .number = 2,
-     .type = SPEC_TYPE_INT_OR_STRING,
-     .format = SPEC_FORMAT_PORT,
-     .required = true},
-    {.name = "host", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_IP},
-    {.name = "scheme",
-     .number = 4,
-     .type = SPEC_TYPE_STRING,
-     .values = schemes,
-     .fallback = "HTTP"},
+    {.name = "path", .type = SPEC_TYPE_STRING, .fallback = "/"},
+    {.name = "port", .type = SPEC_TYPE_INT_OR_STRING, .format = SPEC_FORMAT_PORT, .required = true},
+    {.name = "host", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_IP},
+    {.name = "scheme", .type = SPEC_TYPE_STRING, .values = schemes, .fallback = "HTTP"},
     {.name = "httpHeaders",
-     .number = 5,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_http_header,
      .items_max = POD_HEADERS_MAX},
     {.name = "protocol",
-     .number = 6,
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
      .reason = "probes speak HTTP/1.1"},
@@ -61,22 +46,17 @@ static const struct spec_schema_object schema_http_get = {"HTTPGetAction", http_
                                                           SPEC_COUNT(http_get), NULL};
 
 static const struct spec_schema_field tcp_socket[] = {
-    {.name = "port",
-     .number = 1,
-     .type = SPEC_TYPE_INT_OR_STRING,
-     .format = SPEC_FORMAT_PORT,
-     .required = true},
-    {.name = "host", .number = 2, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_IP},
+    {.name = "port", .type = SPEC_TYPE_INT_OR_STRING, .format = SPEC_FORMAT_PORT, .required = true},
+    {.name = "host", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_IP},
 };
 
 static const struct spec_schema_object schema_tcp_socket = {"TCPSocketAction", tcp_socket,
                                                             SPEC_COUNT(tcp_socket), NULL};
 
 static const struct spec_schema_field grpc[] = {
-    {.name = "port", .number = 1, .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
-    {.name = "service", .number = 2, .type = SPEC_TYPE_STRING},
+    {.name = "port", .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "service", .type = SPEC_TYPE_STRING},
     {.name = "mode",
-     .number = 3,
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
      .reason = "probes speak gRPC without TLS"},
@@ -86,56 +66,24 @@ static const struct spec_schema_object schema_grpc = {"GRPCAction", grpc, SPEC_C
                                                       spec_check_grpc};
 
 static const struct spec_schema_field probe[] = {
-    {.name = "exec",
-     .number = 1,
-     .inline_number = 1,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_exec},
-    {.name = "httpGet",
-     .number = 2,
-     .inline_number = 1,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_http_get},
-    {.name = "tcpSocket",
-     .number = 3,
-     .inline_number = 1,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_tcp_socket},
-    {.name = "grpc",
-     .number = 4,
-     .inline_number = 1,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_grpc},
-    {.name = "initialDelaySeconds", .number = 2, .type = SPEC_TYPE_INT, .min = 0, .max = INT32_TOP},
-    {.name = "timeoutSeconds",
-     .number = 3,
-     .type = SPEC_TYPE_INT,
-     .min = 0,
-     .max = INT32_TOP,
-     .fallback = "1"},
-    {.name = "periodSeconds",
-     .number = 4,
-     .type = SPEC_TYPE_INT,
-     .min = 0,
-     .max = INT32_TOP,
-     .fallback = "10"},
+    {.name = "exec", .type = SPEC_TYPE_OBJECT, .object = &schema_exec},
+    {.name = "httpGet", .type = SPEC_TYPE_OBJECT, .object = &schema_http_get},
+    {.name = "tcpSocket", .type = SPEC_TYPE_OBJECT, .object = &schema_tcp_socket},
+    {.name = "grpc", .type = SPEC_TYPE_OBJECT, .object = &schema_grpc},
+    {.name = "initialDelaySeconds", .type = SPEC_TYPE_INT, .min = 0, .max = INT32_TOP},
+    {.name = "timeoutSeconds", .type = SPEC_TYPE_INT, .min = 0, .max = INT32_TOP, .fallback = "1"},
+    {.name = "periodSeconds", .type = SPEC_TYPE_INT, .min = 0, .max = INT32_TOP, .fallback = "10"},
     {.name = "successThreshold",
-     .number = 5,
      .type = SPEC_TYPE_INT,
      .min = 0,
      .max = INT32_TOP,
      .fallback = "1"},
     {.name = "failureThreshold",
-     .number = 6,
      .type = SPEC_TYPE_INT,
      .min = 0,
      .max = INT32_TOP,
      .fallback = "3"},
-    {.name = "terminationGracePeriodSeconds",
-     .number = 7,
-     .type = SPEC_TYPE_INT,
-     .min = 1,
-     .max = INT32_TOP},
+    {.name = "terminationGracePeriodSeconds", .type = SPEC_TYPE_INT, .min = 1, .max = INT32_TOP},
 };
 
 const struct spec_schema_object spec_schema_probe = {"Probe", probe, SPEC_COUNT(probe),
@@ -147,7 +95,6 @@ const struct spec_schema_object spec_schema_liveness_probe = {"Probe", probe, SP
 
 static const struct spec_schema_field sleep_action[] = {
     {.name = "seconds",
-     .number = 1,
      .type = SPEC_TYPE_INT,
      .keep_zero = true,
      .min = 0,
@@ -159,13 +106,12 @@ static const struct spec_schema_object schema_sleep = {"SleepAction", sleep_acti
                                                        SPEC_COUNT(sleep_action), NULL};
 
 static const struct spec_schema_field hook[] = {
-    {.name = "exec", .number = 1, .type = SPEC_TYPE_OBJECT, .object = &schema_exec},
-    {.name = "httpGet", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_http_get},
+    {.name = "exec", .type = SPEC_TYPE_OBJECT, .object = &schema_exec},
+    {.name = "httpGet", .type = SPEC_TYPE_OBJECT, .object = &schema_http_get},
     {.name = "tcpSocket",
-     .number = 3,
      .support = SPEC_REFUSED,
      .reason = "a connection alone tells a container nothing; Kubernetes has no such hooks either"},
-    {.name = "sleep", .number = 4, .type = SPEC_TYPE_OBJECT, .object = &schema_sleep},
+    {.name = "sleep", .type = SPEC_TYPE_OBJECT, .object = &schema_sleep},
 };
 
 static const struct spec_schema_object schema_hook = {"LifecycleHandler", hook, SPEC_COUNT(hook),
@@ -177,9 +123,9 @@ static const char *const stop_signals[] = {"SIGTERM", "SIGINT",  "SIGQUIT",    "
                                            "SIGABRT", "SIGPWR",  "SIGRTMIN+3", NULL};
 
 static const struct spec_schema_field lifecycle[] = {
-    {.name = "postStart", .number = 1, .type = SPEC_TYPE_OBJECT, .object = &schema_hook},
-    {.name = "preStop", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_hook},
-    {.name = "stopSignal", .number = 3, .type = SPEC_TYPE_STRING, .values = stop_signals},
+    {.name = "postStart", .type = SPEC_TYPE_OBJECT, .object = &schema_hook},
+    {.name = "preStop", .type = SPEC_TYPE_OBJECT, .object = &schema_hook},
+    {.name = "stopSignal", .type = SPEC_TYPE_STRING, .values = stop_signals},
 };
 
 const struct spec_schema_object spec_schema_lifecycle = {"Lifecycle", lifecycle,

@@ -3,8 +3,7 @@ spec_test_dep = declare_dependency(link_with: spec_test_lib, dependencies: [spec
   compile_args: gnu_source + [
     '-DMANIFESTS="' + meson.current_source_dir() / 'manifests' + '"',
     '-DTABLE="' + meson.project_source_root() / 'src' / 'spec' / 'fields.md' + '"',
-    '-DEXAMPLES="' + meson.project_source_root() / 'examples' + '"',
-    '-DFIELDS="' + meson.current_source_dir() / 'kubernetes-fields.tsv' + '"'])
+    '-DEXAMPLES="' + meson.project_source_root() / 'examples' + '"'])
 foreach name, suite : {
     'bounds': 'unit',
     'budget': 'unit',

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../../src/spec/protobuf_schema.h"
 #include "base/memory.h"
 #include "spec/schema.h"
 #include "support.h"
@@ -68,46 +69,75 @@ START_TEST(every_row_makes_sense)
 }
 END_TEST
 
-/* Each table of that type (a type may have several, for its several uses) has the field. */
-static void expect_field(const char *type, const char *name, int number, int inline_number)
+/* --- against proto/kubernetes.schema --- */
+
+static void compare_object(const struct spec_schema_object *object,
+                           const struct protobuf_message *message);
+
+static void compare_field(const struct spec_schema_object *object,
+                          const struct protobuf_field *wire)
 {
-    size_t found = 0;
-    for (size_t i = 0; i < objects_count; i++) {
-        if (strcmp(objects[i]->name, type) != 0)
-            continue;
-        const struct spec_schema_field *field = spec_schema_find(objects[i], name);
-        ck_assert_msg(field != NULL, "%s has no %s", type, name);
-        ck_assert_msg(field->number == number && field->inline_number == inline_number,
-                      "%s.%s has number %d, %d, not %d, %d", type, name, field->number,
-                      field->inline_number, number, inline_number);
-        found++;
+    static const enum spec_type types[] = {[PROTOBUF_STRING] = SPEC_TYPE_STRING,
+                                           [PROTOBUF_BYTES] = SPEC_TYPE_STRING,
+                                           [PROTOBUF_BOOL] = SPEC_TYPE_BOOL,
+                                           [PROTOBUF_INT32] = SPEC_TYPE_INT,
+                                           [PROTOBUF_INT64] = SPEC_TYPE_INT,
+                                           [PROTOBUF_QUANTITY] = SPEC_TYPE_QUANTITY,
+                                           [PROTOBUF_INT_OR_STRING] = SPEC_TYPE_INT_OR_STRING,
+                                           [PROTOBUF_TIME] = SPEC_TYPE_STRING,
+                                           [PROTOBUF_MICRO_TIME] = SPEC_TYPE_STRING,
+                                           [PROTOBUF_MESSAGE] = SPEC_TYPE_OBJECT};
+    const struct spec_schema_field *field = spec_schema_find(object, wire->name);
+    ck_assert_msg(field != NULL, "%s has no %s", object->name, wire->name);
+    if (field->type == SPEC_TYPE_ANY)
+        return;
+    enum spec_shape shape = wire->form == PROTOBUF_LIST  ? SPEC_SHAPE_LIST
+                            : wire->form == PROTOBUF_MAP ? SPEC_SHAPE_MAP
+                                                         : SPEC_SHAPE_SINGLE;
+    ck_assert_msg(field->type == types[wire->type] && field->shape == shape,
+                  "%s.%s has another type in Kubernetes", object->name, wire->name);
+    if (field->object != NULL)
+        compare_object(field->object, &spec_protobuf_messages[wire->message_index]);
+}
+
+/* Returns the number of fields that the message has in JSON. */
+static size_t compare_fields(const struct spec_schema_object *object,
+                             const struct protobuf_message *message)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < message->fields_count; i++) {
+        const struct protobuf_field *wire = &spec_protobuf_fields[message->first_field_index + i];
+        if (wire->form == PROTOBUF_INLINE) {
+            count += compare_fields(object, &spec_protobuf_messages[wire->message_index]);
+        } else {
+            compare_field(object, wire);
+            count++;
+        }
     }
-    ck_assert_msg(found > 0, "no table for %s", type);
+    return count;
+}
+
+static void compare_object(const struct spec_schema_object *object,
+                           const struct protobuf_message *message)
+{
+    /* Protobuf keeps the apiVersion and kind of an object in the envelope. */
+    bool has_type = message->api_version[0] != '\0' && spec_schema_find(object, "kind") != NULL;
+    ck_assert_msg(compare_fields(object, message) + (has_type ? 2 : 0) == object->fields_count,
+                  "%s has a field that Kubernetes lacks", object->name);
 }
 
 START_TEST(every_field_of_kubernetes_is_in_a_class)
 {
-    gather_all();
-    size_t size_bytes, listed_count = 0, rows_count = 0;
-    char *text = read_file(FIELDS, &size_bytes);
-    for (char *line = strtok(text, "\n"); line != NULL; line = strtok(NULL, "\n")) {
-        char type[64], name[64];
-        int number, inline_number;
-        if (line[0] == '#')
+    size_t compared_count = 0;
+    for (size_t i = 0; i < spec_protobuf_messages_count; i++) {
+        const struct protobuf_message *message = &spec_protobuf_messages[i];
+        const struct spec_kind_info *kind = spec_kind_find_api(message->api_version, message->name);
+        if (kind == NULL || kind->schema == NULL)
             continue;
-        ck_assert_int_eq(sscanf(line, "%63s %63s %d %d", type, name, &number, &inline_number), 4);
-        expect_field(type, name, number, inline_number);
-        listed_count++;
+        compare_object(kind->schema, message);
+        compared_count++;
     }
-    mem_free(text);
-    /* And the tables have nothing else, but for apiVersion and kind, which protobuf keeps
-     * elsewhere, and the further tables of ObjectMeta (templates, of pods and of claims),
-     * PersistentVolumeClaim (templates), Probe (liveness), MetricTarget and
-     * CrossVersionObjectReference (of requests), and the metadata of Shoal's own two kinds. */
-    for (size_t i = 0; i < objects_count; i++)
-        for (size_t j = 0; j < objects[i]->fields_count; j++)
-            rows_count += objects[i]->fields[j].number > 0;
-    ck_assert_uint_eq(rows_count, listed_count + 2 * 15 + 3 + 10 + 7 + 2);
+    ck_assert_uint_gt(compared_count, 25);
 }
 END_TEST
 

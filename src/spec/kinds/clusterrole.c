@@ -5,13 +5,11 @@
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "rules",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &spec_schema_policy_rule,
      .items_max = 1000},
     {.name = "aggregationRule",
-     .number = 3,
      .support = SPEC_REFUSED,
      .reason = "roles are not put together from others; write the rules out"},
 };

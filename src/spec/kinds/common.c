@@ -12,13 +12,13 @@
 /* ---- fields */
 
 static const struct spec_schema_field reference[] = {
-    {.name = "kind", .number = 1, .type = SPEC_TYPE_STRING},
-    {.name = "namespace", .number = 2, .type = SPEC_TYPE_STRING},
-    {.name = "name", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
-    {.name = "uid", .number = 4, .type = SPEC_TYPE_STRING},
-    {.name = "apiVersion", .number = 5, .type = SPEC_TYPE_STRING},
-    {.name = "resourceVersion", .number = 6, .type = SPEC_TYPE_STRING},
-    {.name = "fieldPath", .number = 7, .type = SPEC_TYPE_STRING},
+    {.name = "kind", .type = SPEC_TYPE_STRING},
+    {.name = "namespace", .type = SPEC_TYPE_STRING},
+    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+    {.name = "uid", .type = SPEC_TYPE_STRING},
+    {.name = "apiVersion", .type = SPEC_TYPE_STRING},
+    {.name = "resourceVersion", .type = SPEC_TYPE_STRING},
+    {.name = "fieldPath", .type = SPEC_TYPE_STRING},
 };
 
 const struct spec_schema_object spec_schema_object_reference = {"ObjectReference", reference,

@@ -15,12 +15,12 @@
     {.name = "apiVersion", .type = SPEC_TYPE_STRING, .required = true},                            \
         {.name = "kind", .type = SPEC_TYPE_STRING, .required = true},                              \
     {                                                                                              \
-        .name = "metadata", .number = 1, .type = SPEC_TYPE_OBJECT,                                 \
-        .object = &spec_schema_object_meta, .fallback = "{}"                                       \
+        .name = "metadata", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_object_meta,          \
+        .fallback = "{}"                                                                           \
     }
-#define SPEC_FIELD_STATUS(number_)                                                                 \
+#define SPEC_FIELD_STATUS                                                                          \
     {                                                                                              \
-        .name = "status", .number = (number_), .support = SPEC_SERVER                              \
+        .name = "status", .support = SPEC_SERVER                                                   \
     }
 
 /* metadata and spec of the pods that a workload makes. */

@@ -23,21 +23,19 @@ static void check_update(struct spec_checker *checker, json_t *before, json_t *a
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "data",
-     .number = 2,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_CONFIG_KEY,
      .items_max = SPEC_DATA_KEYS_MAX,
      .bytes_max = SPEC_OBJECT_BYTES_MAX},
     {.name = "binaryData",
-     .number = 3,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_CONFIG_KEY,
      .format = SPEC_FORMAT_BASE64,
      .items_max = SPEC_DATA_KEYS_MAX,
      .bytes_max = SPEC_OBJECT_BYTES_MAX},
-    {.name = "immutable", .number = 4, .type = SPEC_TYPE_BOOL},
+    {.name = "immutable", .type = SPEC_TYPE_BOOL},
 };
 
 static const struct spec_schema_object schema = {"ConfigMap", fields, SPEC_COUNT(fields), check};

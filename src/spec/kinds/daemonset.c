@@ -162,13 +162,11 @@ static const char *const strategy_types[] = {"RollingUpdate", "OnDelete", NULL};
 
 static const struct spec_schema_field rolling_update[] = {
     {.name = "maxUnavailable",
-     .number = 1,
      .type = SPEC_TYPE_INT_OR_STRING,
      .format = SPEC_FORMAT_PERCENT,
      .keep_zero = true,
      .fallback = "1"},
     {.name = "maxSurge",
-     .number = 2,
      .type = SPEC_TYPE_INT_OR_STRING,
      .format = SPEC_FORMAT_PERCENT,
      .fallback = "0"},
@@ -179,14 +177,10 @@ static const struct spec_schema_object schema_rolling_update = {
 
 static const struct spec_schema_field strategy[] = {
     {.name = "type",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .values = strategy_types,
      .fallback = "RollingUpdate"},
-    {.name = "rollingUpdate",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_rolling_update},
+    {.name = "rollingUpdate", .type = SPEC_TYPE_OBJECT, .object = &schema_rolling_update},
 };
 
 static const struct spec_schema_object schema_strategy = {"DaemonSetUpdateStrategy", strategy,
@@ -194,27 +188,19 @@ static const struct spec_schema_object schema_strategy = {"DaemonSetUpdateStrate
 
 static const struct spec_schema_field daemonset_spec[] = {
     {.name = "selector",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_label_selector,
      .required = true},
     {.name = "template",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_pod_template,
      .required = true},
     {.name = "updateStrategy",
-     .number = 3,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_strategy,
      .fallback = "{}"},
-    {.name = "minReadySeconds",
-     .number = 4,
-     .type = SPEC_TYPE_INT,
-     .min = 0,
-     .max = SPEC_SECONDS_MAX},
+    {.name = "minReadySeconds", .type = SPEC_TYPE_INT, .min = 0, .max = SPEC_SECONDS_MAX},
     {.name = "revisionHistoryLimit",
-     .number = 6,
      .type = SPEC_TYPE_INT,
      .keep_zero = true,
      .min = 0,
@@ -227,12 +213,8 @@ static const struct spec_schema_object schema_daemonset_spec = {
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_daemonset_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_daemonset_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 
 static const struct spec_schema_object schema = {"DaemonSet", fields, SPEC_COUNT(fields), NULL};

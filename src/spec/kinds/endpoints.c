@@ -12,44 +12,35 @@ static void check_address(struct spec_checker *checker, json_t *object,
 }
 
 static const struct spec_schema_field address_fields[] = {
-    {.name = "ip",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_IP,
-     .required = true},
-    {.name = "targetRef",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_object_reference},
-    {.name = "hostname", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
-    {.name = "nodeName", .number = 4, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+    {.name = "ip", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_IP, .required = true},
+    {.name = "targetRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_object_reference},
+    {.name = "hostname", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "nodeName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
 };
 static const struct spec_schema_object schema_address = {"EndpointAddress", address_fields,
                                                          SPEC_COUNT(address_fields), check_address};
 
 static const struct spec_schema_field port[] = {
-    {.name = "name", .number = 1, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
-    {.name = "port", .number = 2, .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "port", .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
     {.name = "protocol",
-     .number = 3,
      .type = SPEC_TYPE_STRING,
      .values = spec_protocol_names,
      .fallback = "TCP"},
-    {.name = "appProtocol", .number = 4, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
+    {.name = "appProtocol", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
 };
 static const struct spec_schema_object schema_port = {"EndpointPort", port, SPEC_COUNT(port), NULL};
 
-#define ADDRESSES(name_, number_)                                                                  \
+#define ADDRESSES(name_)                                                                           \
     {                                                                                              \
-        .name = (name_), .number = (number_), .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,  \
+        .name = (name_), .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,                       \
         .object = &schema_address, .items_max = SPEC_ENDPOINTS_MAX                                 \
     }
 
 static const struct spec_schema_field subset_fields[] = {
-    ADDRESSES("addresses", 1),
-    ADDRESSES("notReadyAddresses", 2),
+    ADDRESSES("addresses"),
+    ADDRESSES("notReadyAddresses"),
     {.name = "ports",
-     .number = 3,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_port,
@@ -61,7 +52,6 @@ static const struct spec_schema_object schema_subset = {"EndpointSubset", subset
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "subsets",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_subset,

@@ -8,9 +8,9 @@
 /* ---- schema */
 
 static const struct spec_schema_field conditions[] = {
-    {.name = "ready", .number = 1, .type = SPEC_TYPE_BOOL, .keep_zero = true},
-    {.name = "serving", .number = 2, .type = SPEC_TYPE_BOOL, .keep_zero = true},
-    {.name = "terminating", .number = 3, .type = SPEC_TYPE_BOOL},
+    {.name = "ready", .type = SPEC_TYPE_BOOL, .keep_zero = true},
+    {.name = "serving", .type = SPEC_TYPE_BOOL, .keep_zero = true},
+    {.name = "terminating", .type = SPEC_TYPE_BOOL},
 };
 static const struct spec_schema_object schema_conditions = {"EndpointConditions", conditions,
                                                             SPEC_COUNT(conditions), NULL};
@@ -27,41 +27,32 @@ static void check_endpoint(struct spec_checker *checker, json_t *object,
 static const struct spec_schema_field endpoint[] = {
     /* More have no meaning, and kube-proxy leaves them out. */
     {.name = "addresses",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .format = SPEC_FORMAT_IP,
      .items_max = 1,
      .required = true},
-    {.name = "conditions", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_conditions},
-    {.name = "hostname", .number = 3, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
-    {.name = "targetRef",
-     .number = 4,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_object_reference},
+    {.name = "conditions", .type = SPEC_TYPE_OBJECT, .object = &schema_conditions},
+    {.name = "hostname", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "targetRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_object_reference},
     {.name = "deprecatedTopology",
-     .number = 5,
      .support = SPEC_IGNORED,
      .reason = "nodeName has taken its place"},
-    {.name = "nodeName", .number = 6, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
-    {.name = "zone", .number = 7, .type = SPEC_TYPE_STRING},
-    {.name = "hints",
-     .number = 8,
-     .support = SPEC_IGNORED,
-     .reason = "clients of all zones use all addresses"},
+    {.name = "nodeName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+    {.name = "zone", .type = SPEC_TYPE_STRING},
+    {.name = "hints", .support = SPEC_IGNORED, .reason = "clients of all zones use all addresses"},
 };
 static const struct spec_schema_object schema_endpoint = {"Endpoint", endpoint,
                                                           SPEC_COUNT(endpoint), check_endpoint};
 
 static const struct spec_schema_field port[] = {
-    {.name = "name", .number = 1, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
     {.name = "protocol",
-     .number = 2,
      .type = SPEC_TYPE_STRING,
      .values = spec_protocol_names,
      .fallback = "TCP"},
-    {.name = "port", .number = 3, .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
-    {.name = "appProtocol", .number = 4, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
+    {.name = "port", .type = SPEC_TYPE_INT, .min = 1, .max = 65535, .required = true},
+    {.name = "appProtocol", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_QUALIFIED},
 };
 /* Kubernetes calls it EndpointPort, as another one of core/v1. */
 static const struct spec_schema_object schema_port = {"EndpointSlicePort", port, SPEC_COUNT(port),
@@ -87,22 +78,16 @@ static const char *const types[] = {"IPv4", "IPv6", "FQDN", NULL};
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "endpoints",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_endpoint,
      .items_max = SPEC_ENDPOINTS_MAX},
     {.name = "ports",
-     .number = 3,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_port,
      .items_max = SPEC_SERVICE_PORTS_MAX},
-    {.name = "addressType",
-     .number = 4,
-     .type = SPEC_TYPE_STRING,
-     .values = types,
-     .required = true},
+    {.name = "addressType", .type = SPEC_TYPE_STRING, .values = types, .required = true},
 };
 static const struct spec_schema_object schema = {"EndpointSlice", fields, SPEC_COUNT(fields),
                                                  check_slice};

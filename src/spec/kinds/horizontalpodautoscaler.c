@@ -219,41 +219,28 @@ static const char *const policy_types[] = {"Pods", "Percent", NULL};
 static const char *const choices[] = {"Max", "Min", "Disabled", NULL};
 
 static const struct spec_schema_field reference[] = {
-    {.name = "kind", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "name",
-     .number = 2,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_SUBDOMAIN,
-     .required = true},
-    {.name = "apiVersion", .number = 3, .type = SPEC_TYPE_STRING},
+    {.name = "kind", .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN, .required = true},
+    {.name = "apiVersion", .type = SPEC_TYPE_STRING},
 };
 static const struct spec_schema_object schema_reference = {
     "CrossVersionObjectReference", reference, SPEC_COUNT(reference), check_target_kind};
 
 static const struct spec_schema_field target[] = {
-    {.name = "type",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .values = target_types,
-     .required = true},
+    {.name = "type", .type = SPEC_TYPE_STRING, .values = target_types, .required = true},
     {.name = "value",
-     .number = 2,
      .type = SPEC_TYPE_QUANTITY,
      .support = SPEC_REFUSED,
      .reason = "what all pods use together says nothing of one; use averageValue"},
-    {.name = "averageValue", .number = 3, .type = SPEC_TYPE_QUANTITY, .milli = true},
-    {.name = "averageUtilization", .number = 4, .type = SPEC_TYPE_INT, .min = 1, .max = 1000000},
+    {.name = "averageValue", .type = SPEC_TYPE_QUANTITY, .milli = true},
+    {.name = "averageUtilization", .type = SPEC_TYPE_INT, .min = 1, .max = 1000000},
 };
 static const struct spec_schema_object schema_target = {"MetricTarget", target, SPEC_COUNT(target),
                                                         check_target};
 
 static const struct spec_schema_field resource[] = {
-    {.name = "name", .number = 1, .type = SPEC_TYPE_STRING, .values = resources, .required = true},
-    {.name = "target",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_target,
-     .required = true},
+    {.name = "name", .type = SPEC_TYPE_STRING, .values = resources, .required = true},
+    {.name = "target", .type = SPEC_TYPE_OBJECT, .object = &schema_target, .required = true},
 };
 static const struct spec_schema_object schema_resource = {"ResourceMetricSource", resource,
                                                           SPEC_COUNT(resource), NULL};
@@ -262,15 +249,10 @@ static const struct spec_schema_object schema_described = {"CrossVersionObjectRe
                                                            SPEC_COUNT(reference), check_described};
 
 static const struct spec_schema_field requests_target[] = {
-    {.name = "type",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .values = requests_target_types,
-     .required = true},
-    {.name = "value", .number = 2, .type = SPEC_TYPE_QUANTITY, .milli = true},
-    {.name = "averageValue", .number = 3, .type = SPEC_TYPE_QUANTITY, .milli = true},
+    {.name = "type", .type = SPEC_TYPE_STRING, .values = requests_target_types, .required = true},
+    {.name = "value", .type = SPEC_TYPE_QUANTITY, .milli = true},
+    {.name = "averageValue", .type = SPEC_TYPE_QUANTITY, .milli = true},
     {.name = "averageUtilization",
-     .number = 4,
      .support = SPEC_REFUSED,
      .reason = "requests are no share of something; use averageValue"},
 };
@@ -278,13 +260,8 @@ static const struct spec_schema_object schema_requests_target = {
     "MetricTarget", requests_target, SPEC_COUNT(requests_target), check_requests_target};
 
 static const struct spec_schema_field identifier[] = {
-    {.name = "name",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .values = metric_names,
-     .required = true},
+    {.name = "name", .type = SPEC_TYPE_STRING, .values = metric_names, .required = true},
     {.name = "selector",
-     .number = 2,
      .support = SPEC_REFUSED,
      .reason = "an Ingress or a Service has one number of requests"},
 };
@@ -293,36 +270,25 @@ static const struct spec_schema_object schema_identifier = {"MetricIdentifier", 
 
 static const struct spec_schema_field requests[] = {
     {.name = "describedObject",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_described,
      .required = true},
     {.name = "target",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_requests_target,
      .required = true},
-    {.name = "metric",
-     .number = 3,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_identifier,
-     .required = true},
+    {.name = "metric", .type = SPEC_TYPE_OBJECT, .object = &schema_identifier, .required = true},
 };
 static const struct spec_schema_object schema_requests = {"ObjectMetricSource", requests,
                                                           SPEC_COUNT(requests), NULL};
 
 static const struct spec_schema_field metric[] = {
-    {.name = "type",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .values = metric_types,
-     .required = true},
-    {.name = "object", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_requests},
-    {.name = "pods", .number = 3, .support = SPEC_REFUSED, .reason = NOT_METERED},
-    {.name = "resource", .number = 4, .type = SPEC_TYPE_OBJECT, .object = &schema_resource},
-    {.name = "external", .number = 5, .support = SPEC_REFUSED, .reason = NOT_METERED},
+    {.name = "type", .type = SPEC_TYPE_STRING, .values = metric_types, .required = true},
+    {.name = "object", .type = SPEC_TYPE_OBJECT, .object = &schema_requests},
+    {.name = "pods", .support = SPEC_REFUSED, .reason = NOT_METERED},
+    {.name = "resource", .type = SPEC_TYPE_OBJECT, .object = &schema_resource},
+    {.name = "external", .support = SPEC_REFUSED, .reason = NOT_METERED},
     {.name = "containerResource",
-     .number = 7,
      .support = SPEC_REFUSED,
      .reason = "pods are metered as a whole here; use resource"},
 };
@@ -330,96 +296,68 @@ static const struct spec_schema_object schema_metric = {"MetricSpec", metric, SP
                                                         check_metric};
 
 static const struct spec_schema_field policy[] = {
-    {.name = "type",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .values = policy_types,
-     .required = true},
-    {.name = "value",
-     .number = 2,
-     .type = SPEC_TYPE_INT,
-     .min = 1,
-     .max = SPEC_SECONDS_MAX,
-     .required = true},
-    {.name = "periodSeconds",
-     .number = 3,
-     .type = SPEC_TYPE_INT,
-     .min = 1,
-     .max = 1800,
-     .required = true},
+    {.name = "type", .type = SPEC_TYPE_STRING, .values = policy_types, .required = true},
+    {.name = "value", .type = SPEC_TYPE_INT, .min = 1, .max = SPEC_SECONDS_MAX, .required = true},
+    {.name = "periodSeconds", .type = SPEC_TYPE_INT, .min = 1, .max = 1800, .required = true},
 };
 static const struct spec_schema_object schema_policy = {"HPAScalingPolicy", policy,
                                                         SPEC_COUNT(policy), NULL};
 
 static const struct spec_schema_field rules[] = {
-    {.name = "selectPolicy",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .values = choices,
-     .fallback = "Max"},
+    {.name = "selectPolicy", .type = SPEC_TYPE_STRING, .values = choices, .fallback = "Max"},
     {.name = "policies",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_policy,
      .items_max = 8},
     {.name = "stabilizationWindowSeconds",
-     .number = 3,
      .type = SPEC_TYPE_INT,
      .keep_zero = true,
      .min = 0,
      .max = 3600},
-    {.name = "tolerance", .number = 4, .type = SPEC_TYPE_QUANTITY, .milli = true},
+    {.name = "tolerance", .type = SPEC_TYPE_QUANTITY, .milli = true},
 };
 static const struct spec_schema_object schema_rules = {"HPAScalingRules", rules, SPEC_COUNT(rules),
                                                        check_rules};
 
 static const struct spec_schema_field behavior[] = {
-    {.name = "scaleUp", .number = 1, .type = SPEC_TYPE_OBJECT, .object = &schema_rules},
-    {.name = "scaleDown", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_rules},
+    {.name = "scaleUp", .type = SPEC_TYPE_OBJECT, .object = &schema_rules},
+    {.name = "scaleDown", .type = SPEC_TYPE_OBJECT, .object = &schema_rules},
 };
 static const struct spec_schema_object schema_behavior = {"HorizontalPodAutoscalerBehavior",
                                                           behavior, SPEC_COUNT(behavior), NULL};
 
 static const struct spec_schema_field autoscaler_spec[] = {
     {.name = "scaleTargetRef",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_reference,
      .required = true},
     {.name = "minReplicas",
-     .number = 2,
      .type = SPEC_TYPE_INT,
      .min = 1,
      .max = SPEC_REPLICAS_MAX,
      .fallback = "1"},
     {.name = "maxReplicas",
-     .number = 3,
      .type = SPEC_TYPE_INT,
      .min = 1,
      .max = SPEC_REPLICAS_MAX,
      .required = true},
     {.name = "metrics",
-     .number = 4,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_metric,
      .items_max = 8,
      .fallback = "[{\"type\":\"Resource\",\"resource\":{\"name\":\"cpu\",\"target\":{\"type\":"
                  "\"Utilization\",\"averageUtilization\":80}}}]"},
-    {.name = "behavior", .number = 5, .type = SPEC_TYPE_OBJECT, .object = &schema_behavior},
+    {.name = "behavior", .type = SPEC_TYPE_OBJECT, .object = &schema_behavior},
 };
 static const struct spec_schema_object schema_spec = {
     "HorizontalPodAutoscalerSpec", autoscaler_spec, SPEC_COUNT(autoscaler_spec), check_spec};
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 
 static const struct spec_schema_object schema = {"HorizontalPodAutoscaler", fields,
@@ -427,28 +365,10 @@ static const struct spec_schema_object schema = {"HorizontalPodAutoscaler", fiel
 
 /* ---- the older version */
 
-static const struct spec_schema_field former_spec[] = {
-    {.name = "scaleTargetRef", .number = 1, .type = SPEC_TYPE_OBJECT, .object = &schema_reference},
-    {.name = "minReplicas", .number = 2, .type = SPEC_TYPE_INT},
-    {.name = "maxReplicas", .number = 3, .type = SPEC_TYPE_INT},
-    {.name = "targetCPUUtilizationPercentage", .number = 4, .type = SPEC_TYPE_INT},
-};
-static const struct spec_schema_object schema_former_spec = {
-    "HorizontalPodAutoscalerSpec", former_spec, SPEC_COUNT(former_spec), NULL};
-
-static const struct spec_schema_field former_fields[] = {
-    SPEC_FIELDS_BEGIN,
-    {.name = "spec", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_former_spec},
-    SPEC_FIELD_STATUS(3),
-};
-static const struct spec_schema_object schema_former = {"HorizontalPodAutoscaler", former_fields,
-                                                        SPEC_COUNT(former_fields), NULL};
-
 static const struct spec_former former = {.version = "v1",
                                           .api_version = "autoscaling/v1",
                                           .to_current = to_current,
-                                          .from_current = from_current,
-                                          .schema = &schema_former};
+                                          .from_current = from_current};
 
 /* ---- columns */
 

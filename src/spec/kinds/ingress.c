@@ -294,56 +294,36 @@ static void check(struct spec_checker *checker, json_t *object, const struct spe
 static const char *const path_types[] = {"Exact", "Prefix", "ImplementationSpecific", NULL};
 
 static const struct spec_schema_field port[] = {
-    {.name = "name", .number = 1, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
-    {.name = "number", .number = 2, .type = SPEC_TYPE_INT, .min = 1, .max = 65535},
+    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "number", .type = SPEC_TYPE_INT, .min = 1, .max = 65535},
 };
 static const struct spec_schema_object schema_port = {"ServiceBackendPort", port, SPEC_COUNT(port),
                                                       check_port};
 
 static const struct spec_schema_field service[] = {
-    {.name = "name",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_LABEL_NAME,
-     .required = true},
-    {.name = "port",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_port,
-     .required = true},
+    {.name = "name", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME, .required = true},
+    {.name = "port", .type = SPEC_TYPE_OBJECT, .object = &schema_port, .required = true},
 };
 static const struct spec_schema_object schema_service = {"IngressServiceBackend", service,
                                                          SPEC_COUNT(service), NULL};
 
 static const struct spec_schema_field backend[] = {
-    {.name = "resource",
-     .number = 3,
-     .support = SPEC_REFUSED,
-     .reason = "requests go to Services only"},
-    {.name = "service", .number = 4, .type = SPEC_TYPE_OBJECT, .object = &schema_service},
+    {.name = "resource", .support = SPEC_REFUSED, .reason = "requests go to Services only"},
+    {.name = "service", .type = SPEC_TYPE_OBJECT, .object = &schema_service},
 };
 static const struct spec_schema_object schema_backend = {"IngressBackend", backend,
                                                          SPEC_COUNT(backend), check_backend};
 
 static const struct spec_schema_field path_fields[] = {
-    {.name = "path", .number = 1, .type = SPEC_TYPE_STRING},
-    {.name = "backend",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_backend,
-     .required = true},
-    {.name = "pathType",
-     .number = 3,
-     .type = SPEC_TYPE_STRING,
-     .values = path_types,
-     .required = true},
+    {.name = "path", .type = SPEC_TYPE_STRING},
+    {.name = "backend", .type = SPEC_TYPE_OBJECT, .object = &schema_backend, .required = true},
+    {.name = "pathType", .type = SPEC_TYPE_STRING, .values = path_types, .required = true},
 };
 static const struct spec_schema_object schema_path = {"HTTPIngressPath", path_fields,
                                                       SPEC_COUNT(path_fields), check_path};
 
 static const struct spec_schema_field http[] = {
     {.name = "paths",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_path,
@@ -354,56 +334,42 @@ static const struct spec_schema_object schema_http = {"HTTPIngressRuleValue", ht
                                                       SPEC_COUNT(http), NULL};
 
 static const struct spec_schema_field rule[] = {
-    {.name = "host", .number = 1, .type = SPEC_TYPE_STRING},
-    {.name = "http",
-     .number = 1,
-     .inline_number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_http},
+    {.name = "host", .type = SPEC_TYPE_STRING},
+    {.name = "http", .type = SPEC_TYPE_OBJECT, .object = &schema_http},
 };
 static const struct spec_schema_object schema_rule = {"IngressRule", rule, SPEC_COUNT(rule),
                                                       check_rule};
 
 static const struct spec_schema_field tls[] = {
     {.name = "hosts",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .items_max = SPEC_INGRESS_RULES_MAX},
-    {.name = "secretName", .number = 2, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
+    {.name = "secretName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
 };
 static const struct spec_schema_object schema_tls = {"IngressTLS", tls, SPEC_COUNT(tls), check_tls};
 
 static const struct spec_schema_field ingress_spec[] = {
-    {.name = "defaultBackend", .number = 1, .type = SPEC_TYPE_OBJECT, .object = &schema_backend},
+    {.name = "defaultBackend", .type = SPEC_TYPE_OBJECT, .object = &schema_backend},
     {.name = "tls",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_tls,
      .items_max = SPEC_INGRESS_RULES_MAX},
     {.name = "rules",
-     .number = 3,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_rule,
      .items_max = SPEC_INGRESS_RULES_MAX},
-    {.name = "ingressClassName",
-     .number = 4,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_SUBDOMAIN},
+    {.name = "ingressClassName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_SUBDOMAIN},
 };
 static const struct spec_schema_object schema_spec = {"IngressSpec", ingress_spec,
                                                       SPEC_COUNT(ingress_spec), NULL};
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 static const struct spec_schema_object schema = {"Ingress", fields, SPEC_COUNT(fields), check};
 

@@ -4,12 +4,10 @@
 
 static const struct spec_schema_field class_spec[] = {
     {.name = "controller",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .format = SPEC_FORMAT_ANNOTATION,
      .fallback = SPEC_INGRESS_CONTROLLER},
     {.name = "parameters",
-     .number = 2,
      .support = SPEC_IGNORED,
      .reason = "Ingresses are set up by their own annotations"},
 };
@@ -18,11 +16,7 @@ static const struct spec_schema_object schema_spec = {"IngressClassSpec", class_
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_spec,
-     .fallback = "{}"},
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .fallback = "{}"},
 };
 static const struct spec_schema_object schema = {"IngressClass", fields, SPEC_COUNT(fields), NULL};
 

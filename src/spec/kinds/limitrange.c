@@ -70,20 +70,19 @@ static void check_item(struct spec_checker *checker, json_t *object, const struc
         check_order(checker, object, path, orders[i][0], orders[i][1]);
 }
 
-#define AMOUNTS(name_, number_)                                                                    \
+#define AMOUNTS(name_)                                                                             \
     {                                                                                              \
-        .name = (name_), .number = (number_), .type = SPEC_TYPE_QUANTITY, .shape = SPEC_SHAPE_MAP, \
+        .name = (name_), .type = SPEC_TYPE_QUANTITY, .shape = SPEC_SHAPE_MAP,                      \
         .key_format = SPEC_FORMAT_AMOUNT, .keep_zero = true                                        \
     }
 
 static const struct spec_schema_field item_fields[] = {
-    {.name = "type", .number = 1, .type = SPEC_TYPE_STRING, .values = types, .required = true},
-    AMOUNTS("max", 2),
-    AMOUNTS("min", 3),
-    AMOUNTS("default", 4),
-    AMOUNTS("defaultRequest", 5),
+    {.name = "type", .type = SPEC_TYPE_STRING, .values = types, .required = true},
+    AMOUNTS("max"),
+    AMOUNTS("min"),
+    AMOUNTS("default"),
+    AMOUNTS("defaultRequest"),
     {.name = "maxLimitRequestRatio",
-     .number = 6,
      .type = SPEC_TYPE_QUANTITY,
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_AMOUNT,
@@ -94,7 +93,6 @@ static const struct spec_schema_object schema_item = {"LimitRangeItem", item_fie
 
 static const struct spec_schema_field spec_fields[] = {
     {.name = "limits",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_item,
@@ -106,11 +104,7 @@ static const struct spec_schema_object schema_spec = {"LimitRangeSpec", spec_fie
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_spec,
-     .required = true},
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
 };
 static const struct spec_schema_object schema = {"LimitRange", fields, SPEC_COUNT(fields), NULL};
 

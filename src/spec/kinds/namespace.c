@@ -20,7 +20,7 @@ static void check_labels(struct spec_checker *checker, json_t *object, const str
 }
 
 static const struct spec_schema_field spec_fields[] = {
-    {.name = "finalizers", .number = 1, .shape = SPEC_SHAPE_LIST, .support = SPEC_SERVER},
+    {.name = "finalizers", .shape = SPEC_SHAPE_LIST, .support = SPEC_SERVER},
 };
 
 static const struct spec_schema_object schema_spec = {"NamespaceSpec", spec_fields,
@@ -28,8 +28,8 @@ static const struct spec_schema_object schema_spec = {"NamespaceSpec", spec_fiel
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec", .number = 2, .type = SPEC_TYPE_OBJECT, .object = &schema_spec},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec},
+    SPEC_FIELD_STATUS,
 };
 
 static const struct spec_schema_object schema = {"Namespace", fields, SPEC_COUNT(fields),

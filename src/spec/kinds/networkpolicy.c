@@ -40,12 +40,8 @@ static void check_block(struct spec_checker *checker, json_t *object, const stru
 }
 
 static const struct spec_schema_field block_fields[] = {
-    {.name = "cidr", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "except",
-     .number = 2,
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_LIST,
-     .items_max = PEERS_MAX},
+    {.name = "cidr", .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "except", .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST, .items_max = PEERS_MAX},
 };
 static const struct spec_schema_object schema_block = {"IPBlock", block_fields,
                                                        SPEC_COUNT(block_fields), check_block};
@@ -67,16 +63,14 @@ static void check_peer(struct spec_checker *checker, json_t *object, const struc
 
 static const struct spec_schema_field peer_fields[] = {
     {.name = "podSelector",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_label_selector,
      .keep_zero = true},
     {.name = "namespaceSelector",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_label_selector,
      .keep_zero = true},
-    {.name = "ipBlock", .number = 3, .type = SPEC_TYPE_OBJECT, .object = &schema_block},
+    {.name = "ipBlock", .type = SPEC_TYPE_OBJECT, .object = &schema_block},
 };
 static const struct spec_schema_object schema_peer = {"NetworkPolicyPeer", peer_fields,
                                                       SPEC_COUNT(peer_fields), check_peer};
@@ -96,12 +90,11 @@ static void check_port(struct spec_checker *checker, json_t *object, const struc
 
 static const struct spec_schema_field port_fields[] = {
     {.name = "protocol",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .values = spec_protocol_names,
      .fallback = "TCP"},
-    {.name = "port", .number = 2, .type = SPEC_TYPE_INT_OR_STRING, .format = SPEC_FORMAT_PORT},
-    {.name = "endPort", .number = 3, .type = SPEC_TYPE_INT, .min = 1, .max = 65535},
+    {.name = "port", .type = SPEC_TYPE_INT_OR_STRING, .format = SPEC_FORMAT_PORT},
+    {.name = "endPort", .type = SPEC_TYPE_INT, .min = 1, .max = 65535},
 };
 static const struct spec_schema_object schema_port = {"NetworkPolicyPort", port_fields,
                                                       SPEC_COUNT(port_fields), check_port};
@@ -110,12 +103,12 @@ static const struct spec_schema_object schema_port = {"NetworkPolicyPort", port_
 
 #define PORTS                                                                                      \
     {                                                                                              \
-        .name = "ports", .number = 1, .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,          \
+        .name = "ports", .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,                       \
         .object = &schema_port, .items_max = PORTS_MAX                                             \
     }
 #define PEERS(name_)                                                                               \
     {                                                                                              \
-        .name = (name_), .number = 2, .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,          \
+        .name = (name_), .type = SPEC_TYPE_OBJECT, .shape = SPEC_SHAPE_LIST,                       \
         .object = &schema_peer, .items_max = PEERS_MAX                                             \
     }
 static const struct spec_schema_field ingress_fields[] = {PORTS, PEERS("from")};
@@ -140,25 +133,21 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
 
 static const struct spec_schema_field spec_fields[] = {
     {.name = "podSelector",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_label_selector,
      .keep_zero = true,
      .fallback = "{}"},
     {.name = "ingress",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_ingress,
      .items_max = RULES_MAX},
     {.name = "egress",
-     .number = 3,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_egress,
      .items_max = RULES_MAX},
     {.name = "policyTypes",
-     .number = 4,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .values = types,
@@ -169,11 +158,7 @@ static const struct spec_schema_object schema_spec = {"NetworkPolicySpec", spec_
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_spec,
-     .fallback = "{}"},
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .fallback = "{}"},
 };
 static const struct spec_schema_object schema = {"NetworkPolicy", fields, SPEC_COUNT(fields), NULL};
 

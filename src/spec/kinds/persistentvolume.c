@@ -8,13 +8,8 @@
 /* ---- schema */
 
 static const struct spec_schema_field local[] = {
-    {.name = "path",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_PATH,
-     .required = true},
+    {.name = "path", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_PATH, .required = true},
     {.name = "fsType",
-     .number = 2,
      .type = SPEC_TYPE_STRING,
      .support = SPEC_REFUSED,
      .reason = "devices are not mounted; mount it on the machine and name the folder"},
@@ -33,31 +28,27 @@ static void check_driver(struct spec_checker *checker, json_t *object, const str
         spec_check_report(checker, path, SPEC_REASON_NOT_SUPPORTED, NO_NETWORK);
 }
 
-#define DRIVER_IGNORED(name_, number_)                                                             \
+#define DRIVER_IGNORED(name_)                                                                      \
     {                                                                                              \
-        .name = (name_), .number = (number_), .support = SPEC_IGNORED,                             \
-        .reason = "a folder of a machine needs none"                                               \
+        .name = (name_), .support = SPEC_IGNORED, .reason = "a folder of a machine needs none"     \
     }
 static const struct spec_schema_field driver[] = {
-    {.name = "driver", .number = 1, .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "volumeHandle", .number = 2, .type = SPEC_TYPE_STRING, .required = true},
-    DRIVER_IGNORED("readOnly", 3),
-    DRIVER_IGNORED("fsType", 4),
-    DRIVER_IGNORED("volumeAttributes", 5),
-    DRIVER_IGNORED("controllerPublishSecretRef", 6),
-    DRIVER_IGNORED("nodeStageSecretRef", 7),
-    DRIVER_IGNORED("nodePublishSecretRef", 8),
-    DRIVER_IGNORED("controllerExpandSecretRef", 9),
-    DRIVER_IGNORED("nodeExpandSecretRef", 10),
+    {.name = "driver", .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "volumeHandle", .type = SPEC_TYPE_STRING, .required = true},
+    DRIVER_IGNORED("readOnly"),
+    DRIVER_IGNORED("fsType"),
+    DRIVER_IGNORED("volumeAttributes"),
+    DRIVER_IGNORED("controllerPublishSecretRef"),
+    DRIVER_IGNORED("nodeStageSecretRef"),
+    DRIVER_IGNORED("nodePublishSecretRef"),
+    DRIVER_IGNORED("controllerExpandSecretRef"),
+    DRIVER_IGNORED("nodeExpandSecretRef"),
 };
 static const struct spec_schema_object schema_driver = {"CSIPersistentVolumeSource", driver,
                                                         SPEC_COUNT(driver), check_driver};
 
 static const struct spec_schema_field affinity[] = {
-    {.name = "required",
-     .number = 1,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_node_selector},
+    {.name = "required", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_node_selector},
 };
 static const struct spec_schema_object schema_affinity = {"VolumeNodeAffinity", affinity,
                                                           SPEC_COUNT(affinity), NULL};
@@ -87,83 +78,55 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
                         "ignored: a folder of a machine is not mounted anew");
 }
 
-#define SOURCE_REFUSED(name_, number_)                                                             \
+#define SOURCE_REFUSED(name_)                                                                      \
     {                                                                                              \
-        .name = (name_), .number = (number_), .inline_number = 2, .support = SPEC_REFUSED,         \
-        .reason = NO_NETWORK                                                                       \
+        .name = (name_), .support = SPEC_REFUSED, .reason = NO_NETWORK                             \
     }
 
 static const char *const policies[] = {"Retain", "Delete", "Recycle", NULL};
 
 static const struct spec_schema_field spec_fields[] = {
-    {.name = "capacity", .number = 1, .type = SPEC_TYPE_QUANTITY, .shape = SPEC_SHAPE_MAP},
-    SOURCE_REFUSED("gcePersistentDisk", 1),
-    SOURCE_REFUSED("awsElasticBlockStore", 2),
-    {.name = "hostPath",
-     .number = 3,
-     .inline_number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_host_path},
-    SOURCE_REFUSED("glusterfs", 4),
-    {.name = "nfs",
-     .number = 5,
-     .inline_number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_nfs},
-    SOURCE_REFUSED("rbd", 6),
-    SOURCE_REFUSED("iscsi", 7),
-    SOURCE_REFUSED("cinder", 8),
-    SOURCE_REFUSED("cephfs", 9),
-    SOURCE_REFUSED("fc", 10),
-    SOURCE_REFUSED("flocker", 11),
-    SOURCE_REFUSED("flexVolume", 12),
-    SOURCE_REFUSED("azureFile", 13),
-    SOURCE_REFUSED("vsphereVolume", 14),
-    SOURCE_REFUSED("quobyte", 15),
-    SOURCE_REFUSED("azureDisk", 16),
-    SOURCE_REFUSED("photonPersistentDisk", 17),
-    SOURCE_REFUSED("portworxVolume", 18),
-    SOURCE_REFUSED("scaleIO", 19),
-    {.name = "local",
-     .number = 20,
-     .inline_number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_local},
-    SOURCE_REFUSED("storageos", 21),
-    {.name = "csi",
-     .number = 22,
-     .inline_number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_driver},
+    {.name = "capacity", .type = SPEC_TYPE_QUANTITY, .shape = SPEC_SHAPE_MAP},
+    SOURCE_REFUSED("gcePersistentDisk"),
+    SOURCE_REFUSED("awsElasticBlockStore"),
+    {.name = "hostPath", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_host_path},
+    SOURCE_REFUSED("glusterfs"),
+    {.name = "nfs", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_nfs},
+    SOURCE_REFUSED("rbd"),
+    SOURCE_REFUSED("iscsi"),
+    SOURCE_REFUSED("cinder"),
+    SOURCE_REFUSED("cephfs"),
+    SOURCE_REFUSED("fc"),
+    SOURCE_REFUSED("flocker"),
+    SOURCE_REFUSED("flexVolume"),
+    SOURCE_REFUSED("azureFile"),
+    SOURCE_REFUSED("vsphereVolume"),
+    SOURCE_REFUSED("quobyte"),
+    SOURCE_REFUSED("azureDisk"),
+    SOURCE_REFUSED("photonPersistentDisk"),
+    SOURCE_REFUSED("portworxVolume"),
+    SOURCE_REFUSED("scaleIO"),
+    {.name = "local", .type = SPEC_TYPE_OBJECT, .object = &schema_local},
+    SOURCE_REFUSED("storageos"),
+    {.name = "csi", .type = SPEC_TYPE_OBJECT, .object = &schema_driver},
     {.name = "accessModes",
-     .number = 3,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .values = spec_access_modes,
      .items_max = 4},
-    {.name = "claimRef",
-     .number = 4,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_object_reference},
+    {.name = "claimRef", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_object_reference},
     {.name = "persistentVolumeReclaimPolicy",
-     .number = 5,
      .type = SPEC_TYPE_STRING,
      .values = policies,
      .fallback = "Retain"},
-    {.name = "storageClassName", .number = 6, .type = SPEC_TYPE_STRING},
-    {.name = "mountOptions",
-     .number = 7,
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_LIST,
-     .items_max = 32},
+    {.name = "storageClassName", .type = SPEC_TYPE_STRING},
+    {.name = "mountOptions", .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST, .items_max = 32},
     {.name = "volumeMode",
-     .number = 8,
      .type = SPEC_TYPE_STRING,
      .values = spec_volume_modes,
      .fallback = "Filesystem"},
-    {.name = "nodeAffinity", .number = 9, .type = SPEC_TYPE_OBJECT, .object = &schema_affinity},
+    {.name = "nodeAffinity", .type = SPEC_TYPE_OBJECT, .object = &schema_affinity},
     {.name = "volumeAttributesClassName",
-     .number = 10,
      .type = SPEC_TYPE_STRING,
      .support = SPEC_IGNORED,
      .reason = "a machine's disk has no attributes to choose"},
@@ -173,12 +136,8 @@ static const struct spec_schema_object schema_spec = {"PersistentVolumeSpec", sp
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 static const struct spec_schema_object schema = {"PersistentVolume", fields, SPEC_COUNT(fields),
                                                  NULL};

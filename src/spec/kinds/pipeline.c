@@ -77,7 +77,7 @@ static const struct spec_schema_object schema_spec = {"PipelineSpec", spec_field
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
-    SPEC_FIELD_STATUS(0),
+    SPEC_FIELD_STATUS,
 };
 static const struct spec_schema_object schema = {"Pipeline", fields, SPEC_COUNT(fields),
                                                  check_pipeline};

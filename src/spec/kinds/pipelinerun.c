@@ -43,7 +43,7 @@ static const struct spec_schema_object schema_spec = {"PipelineRunSpec", spec_fi
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
-    SPEC_FIELD_STATUS(0),
+    SPEC_FIELD_STATUS,
 };
 static const struct spec_schema_object schema = {"PipelineRun", fields, SPEC_COUNT(fields),
                                                  check_run};

@@ -92,12 +92,8 @@ static void check_update(struct spec_checker *checker, json_t *before, json_t *a
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_pod_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_pod_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 
 static const struct spec_schema_object schema = {"Pod", fields, SPEC_COUNT(fields), spec_check_pod};

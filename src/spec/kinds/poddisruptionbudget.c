@@ -29,36 +29,26 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
 
 static const struct spec_schema_field spec_fields[] = {
     {.name = "minAvailable",
-     .number = 1,
      .type = SPEC_TYPE_INT_OR_STRING,
      .format = SPEC_FORMAT_PERCENT,
      .keep_zero = true},
     {.name = "selector",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_label_selector,
      .keep_zero = true},
     {.name = "maxUnavailable",
-     .number = 3,
      .type = SPEC_TYPE_INT_OR_STRING,
      .format = SPEC_FORMAT_PERCENT,
      .keep_zero = true},
-    {.name = "unhealthyPodEvictionPolicy",
-     .number = 4,
-     .type = SPEC_TYPE_STRING,
-     .values = policies},
+    {.name = "unhealthyPodEvictionPolicy", .type = SPEC_TYPE_STRING, .values = policies},
 };
 static const struct spec_schema_object schema_spec = {"PodDisruptionBudgetSpec", spec_fields,
                                                       SPEC_COUNT(spec_fields), check_spec};
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 static const struct spec_schema_object schema = {"PodDisruptionBudget", fields, SPEC_COUNT(fields),
                                                  NULL};

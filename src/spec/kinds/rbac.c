@@ -32,15 +32,15 @@ static void check_rule(struct spec_checker *checker, json_t *object, const struc
     }
 }
 
-#define FIELD_TEXTS(name_, number_)                                                                \
+#define FIELD_TEXTS(name_)                                                                         \
     {                                                                                              \
-        .name = (name_), .number = (number_), .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST,  \
+        .name = (name_), .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST,                       \
         .items_max = RULES_TEXTS_MAX                                                               \
     }
 
 static const struct spec_schema_field policy_rule[] = {
-    FIELD_TEXTS("verbs", 1),         FIELD_TEXTS("apiGroups", 2),       FIELD_TEXTS("resources", 3),
-    FIELD_TEXTS("resourceNames", 4), FIELD_TEXTS("nonResourceURLs", 5),
+    FIELD_TEXTS("verbs"),         FIELD_TEXTS("apiGroups"),       FIELD_TEXTS("resources"),
+    FIELD_TEXTS("resourceNames"), FIELD_TEXTS("nonResourceURLs"),
 };
 
 const struct spec_schema_object spec_schema_policy_rule = {"PolicyRule", policy_rule,
@@ -51,14 +51,10 @@ const struct spec_schema_object spec_schema_policy_rule = {"PolicyRule", policy_
 static const char *const subject_kinds[] = {"ServiceAccount", "User", "Group", NULL};
 
 static const struct spec_schema_field subject[] = {
-    {.name = "kind",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .values = subject_kinds,
-     .required = true},
-    {.name = "apiGroup", .number = 2, .type = SPEC_TYPE_STRING},
-    {.name = "name", .number = 3, .type = SPEC_TYPE_STRING, .required = true},
-    {.name = "namespace", .number = 4, .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "kind", .type = SPEC_TYPE_STRING, .values = subject_kinds, .required = true},
+    {.name = "apiGroup", .type = SPEC_TYPE_STRING},
+    {.name = "name", .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "namespace", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
 };
 
 const struct spec_schema_object spec_schema_subject = {"Subject", subject, SPEC_COUNT(subject),
@@ -110,9 +106,9 @@ static void check_role_ref(struct spec_checker *checker, json_t *object,
 }
 
 static const struct spec_schema_field role_ref[] = {
-    {.name = "apiGroup", .number = 1, .type = SPEC_TYPE_STRING, .fallback = SPEC_RBAC_GROUP},
-    {.name = "kind", .number = 2, .type = SPEC_TYPE_STRING, .values = role_kinds, .required = true},
-    {.name = "name", .number = 3, .type = SPEC_TYPE_STRING, .required = true},
+    {.name = "apiGroup", .type = SPEC_TYPE_STRING, .fallback = SPEC_RBAC_GROUP},
+    {.name = "kind", .type = SPEC_TYPE_STRING, .values = role_kinds, .required = true},
+    {.name = "name", .type = SPEC_TYPE_STRING, .required = true},
 };
 
 const struct spec_schema_object spec_schema_role_ref = {"RoleRef", role_ref, SPEC_COUNT(role_ref),

@@ -28,13 +28,11 @@ void spec_rbac_fill_accounts(const json_t *object, wall_ms_t now_wall_ms, struct
     {"Created At", "date", false, NULL, "metadata.creationTimestamp"}
 #define SPEC_RBAC_BINDING_FIELDS                                                                   \
     {.name = "subjects",                                                                           \
-     .number = 2,                                                                                  \
      .type = SPEC_TYPE_OBJECT,                                                                     \
      .shape = SPEC_SHAPE_LIST,                                                                     \
      .object = &spec_schema_subject,                                                               \
      .items_max = 1000},                                                                           \
     {.name = "roleRef",                                                                            \
-     .number = 3,                                                                                  \
      .type = SPEC_TYPE_OBJECT,                                                                     \
      .object = &spec_schema_role_ref,                                                              \
      .required = true}

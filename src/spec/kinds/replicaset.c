@@ -90,20 +90,19 @@ static void decode_controller(struct spec_decoder *decoder, const json_t *spec,
 
 /* clang-format off */
 #define FIELD_REPLICAS                                                                             \
-    {.name = "replicas", .number = 1, .type = SPEC_TYPE_INT, .keep_zero = true, .min = 0,          \
+    {.name = "replicas", .type = SPEC_TYPE_INT, .keep_zero = true, .min = 0,          \
      .max = SPEC_REPLICAS_MAX, .fallback = "1"}
 #define FIELD_TEMPLATE                                                                             \
-    {.name = "template", .number = 3, .type = SPEC_TYPE_OBJECT,                                    \
+    {.name = "template", .type = SPEC_TYPE_OBJECT,                                    \
      .object = &spec_schema_pod_template, .required = true}
 #define FIELD_READY                                                                                \
-    {.name = "minReadySeconds", .number = 4, .type = SPEC_TYPE_INT, .min = 0,                      \
+    {.name = "minReadySeconds", .type = SPEC_TYPE_INT, .min = 0,                      \
      .max = SPEC_SECONDS_MAX}
 /* clang-format on */
 
 static const struct spec_schema_field set_spec[] = {
     FIELD_REPLICAS,
     {.name = "selector",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_label_selector,
      .required = true},
@@ -114,7 +113,6 @@ static const struct spec_schema_field set_spec[] = {
 static const struct spec_schema_field controller_spec[] = {
     FIELD_REPLICAS,
     {.name = "selector",
-     .number = 2,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_QUALIFIED,
@@ -131,21 +129,13 @@ static const struct spec_schema_object schema_controller_spec = {
 
 static const struct spec_schema_field set_fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_set_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_set_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 static const struct spec_schema_field controller_fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_controller_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_controller_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 
 static const struct spec_schema_object schema_set = {"ReplicaSet", set_fields,

@@ -25,28 +25,15 @@ static void check_expression(struct spec_checker *checker, json_t *object,
 }
 
 static const struct spec_schema_field expression[] = {
-    {.name = "scopeName",
-     .number = 1,
-     .type = SPEC_TYPE_STRING,
-     .values = scopes,
-     .required = true},
-    {.name = "operator",
-     .number = 2,
-     .type = SPEC_TYPE_STRING,
-     .values = operators,
-     .required = true},
-    {.name = "values",
-     .number = 3,
-     .type = SPEC_TYPE_STRING,
-     .shape = SPEC_SHAPE_LIST,
-     .items_max = 100},
+    {.name = "scopeName", .type = SPEC_TYPE_STRING, .values = scopes, .required = true},
+    {.name = "operator", .type = SPEC_TYPE_STRING, .values = operators, .required = true},
+    {.name = "values", .type = SPEC_TYPE_STRING, .shape = SPEC_SHAPE_LIST, .items_max = 100},
 };
 static const struct spec_schema_object schema_expression = {
     "ScopedResourceSelectorRequirement", expression, SPEC_COUNT(expression), check_expression};
 
 static const struct spec_schema_field selector[] = {
     {.name = "matchExpressions",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_expression,
@@ -71,30 +58,24 @@ static void check_spec(struct spec_checker *checker, json_t *object, const struc
 
 static const struct spec_schema_field spec_fields[] = {
     {.name = "hard",
-     .number = 1,
      .type = SPEC_TYPE_QUANTITY,
      .shape = SPEC_SHAPE_MAP,
      .keep_zero = true,
      .items_max = 256},
     {.name = "scopes",
-     .number = 2,
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_LIST,
      .values = scopes,
      .items_max = 20},
-    {.name = "scopeSelector", .number = 3, .type = SPEC_TYPE_OBJECT, .object = &schema_selector},
+    {.name = "scopeSelector", .type = SPEC_TYPE_OBJECT, .object = &schema_selector},
 };
 static const struct spec_schema_object schema_spec = {"ResourceQuotaSpec", spec_fields,
                                                       SPEC_COUNT(spec_fields), check_spec};
 
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 static const struct spec_schema_object schema = {"ResourceQuota", fields, SPEC_COUNT(fields), NULL};
 

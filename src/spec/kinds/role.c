@@ -4,7 +4,6 @@
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "rules",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &spec_schema_policy_rule,

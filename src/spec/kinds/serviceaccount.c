@@ -5,21 +5,16 @@
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "secrets",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &spec_schema_object_reference,
      .merge_key = "name"},
     {.name = "imagePullSecrets",
-     .number = 3,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &spec_schema_local_reference,
      .items_max = POD_PULL_SECRETS_MAX},
-    {.name = "automountServiceAccountToken",
-     .number = 4,
-     .type = SPEC_TYPE_BOOL,
-     .keep_zero = true},
+    {.name = "automountServiceAccountToken", .type = SPEC_TYPE_BOOL, .keep_zero = true},
 };
 
 static const struct spec_schema_object schema = {"ServiceAccount", fields, SPEC_COUNT(fields),

@@ -152,14 +152,12 @@ static const char *const management_policies[] = {"OrderedReady", "Parallel", NU
 
 static const struct spec_schema_field rolling_update[] = {
     {.name = "partition",
-     .number = 1,
      .type = SPEC_TYPE_INT,
      .keep_zero = true,
      .min = 0,
      .max = SPEC_SECONDS_MAX,
      .fallback = "0"},
     {.name = "maxUnavailable",
-     .number = 2,
      .type = SPEC_TYPE_INT_OR_STRING,
      .format = SPEC_FORMAT_PERCENT,
      .keep_zero = true},
@@ -171,21 +169,17 @@ static const struct spec_schema_object schema_rolling_update = {
 
 static const struct spec_schema_field strategy[] = {
     {.name = "type",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .values = strategy_types,
      .fallback = "RollingUpdate"},
-    {.name = "rollingUpdate",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &schema_rolling_update},
+    {.name = "rollingUpdate", .type = SPEC_TYPE_OBJECT, .object = &schema_rolling_update},
 };
 
 static const struct spec_schema_object schema_strategy = {"StatefulSetUpdateStrategy", strategy,
                                                           SPEC_COUNT(strategy), check_strategy};
 
 static const struct spec_schema_field ordinals[] = {
-    {.name = "start", .number = 1, .type = SPEC_TYPE_INT, .min = 0, .max = INDEX_MAX},
+    {.name = "start", .type = SPEC_TYPE_INT, .min = 0, .max = INDEX_MAX},
 };
 
 static const struct spec_schema_object schema_ordinals = {"StatefulSetOrdinals", ordinals,
@@ -202,16 +196,11 @@ static const struct spec_schema_field claim_template[] = {
      .values = claim_kinds,
      .fallback = "PersistentVolumeClaim"},
     {.name = "metadata",
-     .number = 1,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_claim_template_meta,
      .required = true},
-    {.name = "spec",
-     .number = 2,
-     .type = SPEC_TYPE_OBJECT,
-     .object = &spec_schema_claim_spec,
-     .required = true},
-    SPEC_FIELD_STATUS(3),
+    {.name = "spec", .type = SPEC_TYPE_OBJECT, .object = &spec_schema_claim_spec, .required = true},
+    SPEC_FIELD_STATUS,
 };
 
 static const struct spec_schema_object schema_claim_template = {
@@ -221,12 +210,10 @@ static const char *const retention_policies[] = {"Retain", "Delete", NULL};
 
 static const struct spec_schema_field retention[] = {
     {.name = "whenDeleted",
-     .number = 1,
      .type = SPEC_TYPE_STRING,
      .values = retention_policies,
      .fallback = "Retain"},
     {.name = "whenScaled",
-     .number = 2,
      .type = SPEC_TYPE_STRING,
      .values = retention_policies,
      .fallback = "Retain"},
@@ -237,59 +224,44 @@ static const struct spec_schema_object schema_retention = {
 
 static const struct spec_schema_field statefulset_spec[] = {
     {.name = "replicas",
-     .number = 1,
      .type = SPEC_TYPE_INT,
      .keep_zero = true,
      .min = 0,
      .max = SPEC_REPLICAS_MAX,
      .fallback = "1"},
     {.name = "selector",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_label_selector,
      .required = true},
     {.name = "template",
-     .number = 3,
      .type = SPEC_TYPE_OBJECT,
      .object = &spec_schema_pod_template,
      .required = true},
     {.name = "volumeClaimTemplates",
-     .number = 4,
      .type = SPEC_TYPE_OBJECT,
      .shape = SPEC_SHAPE_LIST,
      .object = &schema_claim_template,
      .items_max = SPEC_CLAIM_TEMPLATES_MAX},
-    {.name = "serviceName",
-     .number = 5,
-     .type = SPEC_TYPE_STRING,
-     .format = SPEC_FORMAT_LABEL_NAME},
+    {.name = "serviceName", .type = SPEC_TYPE_STRING, .format = SPEC_FORMAT_LABEL_NAME},
     {.name = "podManagementPolicy",
-     .number = 6,
      .type = SPEC_TYPE_STRING,
      .values = management_policies,
      .fallback = "OrderedReady"},
     {.name = "updateStrategy",
-     .number = 7,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_strategy,
      .fallback = "{}"},
     {.name = "revisionHistoryLimit",
-     .number = 8,
      .type = SPEC_TYPE_INT,
      .keep_zero = true,
      .min = 0,
      .max = SPEC_SECONDS_MAX,
      .fallback = "10"},
-    {.name = "minReadySeconds",
-     .number = 9,
-     .type = SPEC_TYPE_INT,
-     .min = 0,
-     .max = SPEC_SECONDS_MAX},
+    {.name = "minReadySeconds", .type = SPEC_TYPE_INT, .min = 0, .max = SPEC_SECONDS_MAX},
     {.name = "persistentVolumeClaimRetentionPolicy",
-     .number = 10,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_retention},
-    {.name = "ordinals", .number = 11, .type = SPEC_TYPE_OBJECT, .object = &schema_ordinals},
+    {.name = "ordinals", .type = SPEC_TYPE_OBJECT, .object = &schema_ordinals},
 };
 
 static const struct spec_schema_object schema_statefulset_spec = {
@@ -298,11 +270,10 @@ static const struct spec_schema_object schema_statefulset_spec = {
 static const struct spec_schema_field fields[] = {
     SPEC_FIELDS_BEGIN,
     {.name = "spec",
-     .number = 2,
      .type = SPEC_TYPE_OBJECT,
      .object = &schema_statefulset_spec,
      .required = true},
-    SPEC_FIELD_STATUS(3),
+    SPEC_FIELD_STATUS,
 };
 
 static const struct spec_schema_object schema = {"StatefulSet", fields, SPEC_COUNT(fields),

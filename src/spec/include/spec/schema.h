@@ -1,8 +1,7 @@
 /*
- * The one authored description of the documents that Shoal reads. Validation and defaults are
- * driven by it today; it also carries what else is said about a field in one place: the protobuf
- * number and the merge key of Kubernetes' own schema. Every field that Kubernetes has for these
- * kinds is listed in one class, so "unknown" always means a mistake.
+ * The one authored description of the documents that Shoal reads. It drives validation, defaults
+ * and merging. Every field that Kubernetes has for these kinds is listed in one class, so "unknown"
+ * always means a mistake; a test compares the tables with proto/kubernetes.schema.
  */
 #ifndef SHOAL_SPEC_SCHEMA_H
 #define SHOAL_SPEC_SCHEMA_H
@@ -71,9 +70,6 @@ struct spec_schema_object;
 
 struct spec_schema_field {
     const char *name;
-    uint16_t number;        /* protobuf; 0: not in protobuf */
-    uint16_t inline_number; /* of the protobuf message that JSON does not show but that holds it; 0:
-                               none */
     enum spec_type type;
     enum spec_shape shape;
     enum spec_support support;
