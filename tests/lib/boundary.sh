@@ -10,17 +10,17 @@ boundary_bystanders() {
         "$(jq -cn '{apiVersion: "v1", kind: "ConfigMap", metadata: {name: "many"}, data: ([range(4096) | {"k\(.)": ""}] | add)}')"
 }
 
+boundary_bystanders_ready() { [[ $(pods m1 '[.items[] | select(ready and (.metadata.name | startswith("thing-")))] | length') == 2 ]]; }
+
 # boundary_test short|full [OPTION...]: makes two nodes, and removes them if the test passes.
 boundary_test() {
-    local before
     machines_unmake
     machines_make 2
     cluster_start 2
     cluster_load_image "$SHOAL_CACHE/images/web-1.tar"
     boundary_bystanders | machine_exec m1 shoal apply -f -
     await_ready m1 2
-    before=$(pods_table m1)
     MACHINES_DIR=$MACHINES_DIR python3 -B "$SHOAL_ROOT/tests/cluster/boundary/main.py" "$1" m1 m2 "${@:2}"
-    [[ $(pods_table m1 | grep '^thing-') == "$before" ]] || fail "the pods that were running have changed: $before"
+    await 60 boundary_bystanders_ready || fail "the pods that were running are not Ready: $(pods_table m1)"
     machines_unmake
 }

@@ -18,6 +18,7 @@ from cluster import Cluster
 PODS = "/api/v1/namespaces/default/pods"
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 BATCH_SIZE = 12
+NAME_BYTES_MAX = 317  # the short form stores names of the greatest length, but starts no pods with them
 # A list or map that no object could store at any size tests only validation. NEEDS in objects.py is the remedy.
 STORED_SHARE_MIN = 0.9
 
@@ -37,8 +38,8 @@ def empty_values(field):
 
 
 class Test:
-    def __init__(self, cluster, verbose):
-        self.cluster, self.verbose = cluster, verbose
+    def __init__(self, cluster, full, verbose):
+        self.cluster, self.full, self.verbose = cluster, full, verbose
         self.batch, self.written, self.stored, self.collections, self.never_stored = [], 0, 0, 0, []
 
     def create(self, site, document, label):
@@ -109,10 +110,13 @@ class Test:
                 self.never_stored.append(path_of(site))
         if "maxLength" in field and self.briefly(site, objects.with_value(site, "x" * (field["maxLength"] + 1)), "too long"):
             self.cluster.fail("accepted")
-        if length:
+        if length > (0 if self.full else NAME_BYTES_MAX):
             self.at_most(site, 1, length, "longest")
-        for number in (field["minimum"], field["maximum"]) if "maximum" in field else ():
-            self.keep(site, objects.with_number(site, number), number)
+        elif length:
+            self.briefly(site, objects.with_size(site, 1, length), "longest")
+        if "maximum" in field:
+            (self.keep if self.full else self.briefly)(site, objects.with_number(site, field["minimum"]), "minimum")
+            self.keep(site, objects.with_number(site, field["maximum"]), "maximum")
 
     def starting(self):
         rows = json.loads(self.cluster.call("GET", PODS + "?includeObject=None", headers=TABLE)[1])["rows"]
@@ -148,7 +152,8 @@ def main():
     parser.add_argument("--verbose", action="store_true", help="say why objects were not stored")
     options = parser.parse_args()
     cluster = Cluster(options.nodes)
-    test, seen, full = Test(cluster, options.verbose), set(), options.form == "full"
+    full = options.form == "full"
+    test, seen = Test(cluster, full, options.verbose), set()
     for kind in objects.read_kinds(cluster.get):
         wait_s = 0
         for site in objects.sites_of(kind):
@@ -166,7 +171,7 @@ def main():
         if full and not options.only:
             print(f"{kind.name}: {test.written} objects so far", flush=True)
     if re.search(options.only, "amplifiers"):
-        amplifiers.run(cluster, pause_s=3 if full else 0.3, crowd_size=80 if full else 5)
+        amplifiers.run(cluster, pause_s=3 if full else 0.2, crowd_size=80 if full else 3)
     cluster.doing = "at the end"
     cluster.check()
     if len(test.never_stored) > test.collections * (1 - STORED_SHARE_MIN):

@@ -1,0 +1,8 @@
+# shellcheck shell=bash
+# No object at the boundaries of the schema crashes or stalls an agent. tests/nightly/boundary is the full form.
+source "$SHOAL_ROOT/tests/lib/boundary.sh"
+
+case_no_field_at_its_boundary_crashes_or_stalls_an_agent() {
+    rm -f -- "$MACHINES_DIR/well" # it replaces the shared cluster
+    boundary_test short
+}
