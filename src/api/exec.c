@@ -6,6 +6,7 @@
 
 #include "access.h"
 #include "base/memory.h"
+#include "kinds.h"
 #include "upgrade.h"
 
 #define SIZE_BYTES_MAX 128
@@ -38,8 +39,10 @@ static json_t *status_of(int exit_code, const struct error *error)
     char code[16];
     (void)snprintf(code, sizeof(code), "%d", exit_code);
     if (error != NULL)
-        return json_pack("{s:{}, s:s, s:s, s:s, s:i}", "metadata", "status", "Failure", "message",
-                         error->message, "reason", "InternalError", "code", 500);
+        return json_pack(
+            "{s:{}, s:s, s:o, s:s, s:i}", "metadata", "status", "Failure", "message",
+            present_text((struct bytes){(const uint8_t *)error->message, strlen(error->message)}),
+            "reason", "InternalError", "code", 500);
     if (exit_code == 0)
         return json_pack("{s:{}, s:s}", "metadata", "status", "Success");
     return json_pack("{s:{}, s:s, s:s+, s:s, s:{s:[{s:s, s:s}]}}", "metadata", "status", "Failure",
