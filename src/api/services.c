@@ -142,10 +142,10 @@ json_t *service_status(struct api *api, const struct brain_object *object)
 
 struct writing {
     const struct services *services;
-    const struct service *current; /* NULL: there is none of this name */
+    const struct service *current; /* NULL: none of this name is in the table, as in safe mode */
     const char *namespace_name, *name;
     json_t *spec;         /* as it will be written */
-    const json_t *stored; /* NULL as `current` */
+    const json_t *stored; /* NULL: there is none of this name */
 };
 
 static enum spec_protocol protocol_of(const json_t *port)
@@ -212,7 +212,8 @@ static void complete_port(const struct writing *writing, json_t *port, size_t in
             : json_object_get(json_array_get(field_at(writing->stored, "ports"), (size_t)place),
                               "nodePort");
     int64_t given = field_number(port, "nodePort", 0);
-    bool shown = place >= 0 && (size_t)place < writing->current->spec->ports_count &&
+    bool shown = place >= 0 && writing->current != NULL &&
+                 (size_t)place < writing->current->spec->ports_count &&
                  given == writing->current->node_ports[place];
     if (given != 0 && !shown)
         return;

@@ -488,7 +488,7 @@ static struct usage usage_machine(void *context)
 
 /* ---- life */
 
-static struct brain *new_brain(const struct rig *rig)
+static struct brain *new_brain(const struct rig *rig, bool safe_mode)
 {
     const struct brain_config config = {
         .self = {.node = RIG_NODE,
@@ -500,6 +500,7 @@ static struct brain *new_brain(const struct rig *rig)
                               .ephemeral_bytes = (uint64_t)8 << 30,
                               .pods = 100}},
         .seed = 7,
+        .safe_mode = safe_mode,
     };
     return brain_new(&config, rig->now);
 }
@@ -520,13 +521,13 @@ void rig_store(struct rig *rig, const char *key, const char *body)
     rig_turn(rig, 10);
 }
 
-void rig_init(struct rig *rig)
+static void init(struct rig *rig, bool safe_mode)
 {
     *rig = (struct rig){.now = {.boot_ms = RIG_BOOT_0, .wall_ms = RIG_WALL_0},
                         .log_stop_at = RIG_LINES,
                         .data_key = 1};
     effects_init(&rig->effects);
-    rig->brain = new_brain(rig);
+    rig->brain = new_brain(rig, safe_mode);
     give_key(rig);
     step(rig, &(struct event){.kind = EVENT_START});
     step(rig, &(struct event){.kind = EVENT_ADOPTION_DONE});
@@ -576,6 +577,16 @@ void rig_init(struct rig *rig)
     };
     rig->api = api_new(&host);
     rig_turn(rig, 20);
+}
+
+void rig_init(struct rig *rig)
+{
+    init(rig, false);
+}
+
+void rig_init_in_safe_mode(struct rig *rig)
+{
+    init(rig, true);
 }
 
 static void tell_load(struct rig *rig)

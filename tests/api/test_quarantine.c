@@ -12,6 +12,7 @@
 #define QUOTAS      "/api/v1/namespaces/default/resourcequotas"
 #define BINDINGS    "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings"
 #define BUDGETS     "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
+#define SERVICES    "/api/v1/namespaces/default/services"
 #define QUARANTINES "/shoal/v1/quarantines"
 #define CONFIGMAP   "{\"metadata\":{\"name\":\"c\"},\"data\":{\"kept\":\"yes\"}}"
 
@@ -161,6 +162,20 @@ START_TEST(a_disruption_budget_fails_closed)
 }
 END_TEST
 
+START_TEST(a_service_can_be_edited_in_safe_mode)
+{
+    static const char service[] = "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"type\":\"NodePort\","
+                                  "\"ports\":[{\"port\":80}]}}";
+    rig_fini(&rig);
+    rig_init_in_safe_mode(&rig);
+    again("POST", SERVICES, service, 201);
+    json_t *spec = json_incref(json_object_get(answer.json, "spec"));
+    again("PUT", SERVICES "/s", service, 200);
+    ck_assert(json_equal(spec, json_object_get(answer.json, "spec")));
+    json_decref(spec);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("quarantine");
@@ -172,6 +187,7 @@ int main(void)
     tcase_add_test(tcase, a_quota_fails_closed);
     tcase_add_test(tcase, a_blocked_namespace_accepts_only_deletions);
     tcase_add_test(tcase, a_disruption_budget_fails_closed);
+    tcase_add_test(tcase, a_service_can_be_edited_in_safe_mode);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
