@@ -361,6 +361,61 @@ static bool check_ports(struct api_connection *connection, const struct writing 
     return true;
 }
 
+/* ---- the budget of node ports */
+
+#define NODE_PORTS_COUNT (SPEC_NODE_PORT_MAX - SPEC_NODE_PORT_MIN + 1)
+/* A namespace may have this many times the node ports that stay free, as in store/budgets.c. */
+#define SHARE_FACTOR 4
+
+/* Returns how many numbers of the node port range one port of a Service takes. */
+static int64_t numbers_taken(bool balancer, int64_t port)
+{
+    return balancer && port >= SPEC_NODE_PORT_MIN && port <= SPEC_NODE_PORT_MAX ? 2 : 1;
+}
+
+struct tally {
+    const struct writing *writing;
+    int64_t current_count, own_count, all_count; /* the last two without the written Service */
+};
+
+static bool tally_service(void *context, const struct service *service)
+{
+    struct tally *tally = context;
+    const struct spec_service *spec = service->spec;
+    bool balancer = spec->type == SPEC_SERVICE_LOAD_BALANCER;
+    int64_t count = 0;
+    for (size_t i = 0; i < spec->ports_count && (balancer || spec->type == SPEC_SERVICE_NODE_PORT);
+         i++)
+        count += numbers_taken(balancer, spec->ports[i].port);
+    if (service == tally->writing->current) {
+        tally->current_count = count;
+        return true;
+    }
+    tally->all_count += count;
+    if (count > 0 && strcmp(service->namespace_name, tally->writing->namespace_name) == 0)
+        tally->own_count += count;
+    return true;
+}
+
+static bool check_budget(struct api_connection *connection, const struct writing *writing)
+{
+    const json_t *ports = json_object_get(writing->spec, "ports");
+    bool balancer = strcmp(field_text(writing->spec, "type"), "LoadBalancer") == 0;
+    struct tally tally = {.writing = writing};
+    int64_t count = 0;
+    for (size_t i = 0; i < json_array_size(ports); i++)
+        count += numbers_taken(balancer, field_number(json_array_get(ports, i), "port", 0));
+    services_each(writing->services, NULL, tally_service, &tally);
+    if (count <= tally.current_count ||
+        tally.own_count + count <= SHARE_FACTOR * (NODE_PORTS_COUNT - tally.all_count - count))
+        return true;
+    respond_failure(connection, 403, "Forbidden", NULL,
+                    "namespace %s has used its share of the cluster's node ports; delete some of "
+                    "its NodePort or LoadBalancer Services, or use an Ingress",
+                    writing->namespace_name);
+    return false;
+}
+
 /* ---- the whole */
 
 static json_t *stored_spec(struct api *api, const struct resource_path *path, const char *name)
@@ -407,7 +462,8 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
     for (size_t i = 0; i < json_array_size(ports); i++)
         if (json_is_object(json_array_get(ports, i)))
             complete_port(&writing, json_array_get(ports, i), i, on_nodes);
-    bool free = check_address(connection, &writing) && check_ports(connection, &writing);
+    bool free = check_address(connection, &writing) && check_ports(connection, &writing) &&
+                (!on_nodes || check_budget(connection, &writing));
     json_decref(stored);
     return free;
 }

@@ -1,5 +1,6 @@
 /* LimitRanges and ResourceQuotas, by what clients of one agent see. */
 #include <check.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "client.h"
@@ -181,10 +182,41 @@ START_TEST(quotas_count_objects_and_heed_scopes)
 }
 END_TEST
 
+/* Creates a Service with `ports_count` node ports, and returns the status. */
+static int create_node_ports(const char *namespace_name, int number, int ports_count)
+{
+    char url[64];
+    struct buf body = BUF_INIT;
+    (void)snprintf(url, sizeof(url), "/api/v1/namespaces/%s/services", namespace_name);
+    buf_printf(&body,
+               "{\"metadata\":{\"name\":\"s%d\"},\"spec\":{\"type\":\"NodePort\",\"ports\":[",
+               number);
+    for (int i = 1; i <= ports_count; i++)
+        buf_printf(&body, "{\"name\":\"p%d\",\"port\":%d}%s", i, i, i < ports_count ? "," : "]}}");
+    answer_free(&answer);
+    ask(&rig, "POST", url, NULL, buf_text(&body), &answer);
+    buf_fini(&body);
+    return answer.status;
+}
+
+START_TEST(a_namespace_cannot_use_up_the_node_ports)
+{
+    int count = 0;
+    again("POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"other\"}}", 201);
+    while (count < 28 && create_node_ports("default", count, 100) == 201)
+        count++;
+    ck_assert_int_eq(count, 22);
+    expect_text("node ports");
+    ck_assert_int_eq(create_node_ports("other", 0, 100), 201);
+    expect_text("\"nodePort\"");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api: quotas");
     TCase *c = tcase_create("quotas");
+    tcase_set_timeout(c, 60);
     tcase_add_checked_fixture(c, setup, teardown);
     tcase_add_test(c, containers_get_the_defaults_of_the_namespace);
     tcase_add_test(c, pods_outlive_a_change_of_the_defaults);
@@ -193,6 +225,7 @@ int main(void)
     tcase_add_test(c, a_quota_counts_what_an_autoscaler_may_want);
     tcase_add_test(c, a_quota_counts_claims_that_are_still_to_be_made);
     tcase_add_test(c, quotas_count_objects_and_heed_scopes);
+    tcase_add_test(c, a_namespace_cannot_use_up_the_node_ports);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
