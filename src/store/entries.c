@@ -118,6 +118,7 @@ void entries_fini(struct store *store)
     index_fini(&store->entries_by_version);
     index_fini(&store->tombstones);
     slab_fini(&store->entries);
+    mem_free(store->shares);
 }
 
 /* Whether the struct says all that the record does. */
@@ -288,6 +289,7 @@ uint32_t entry_add(struct store *store, struct version *head)
     head->next = NULL;
     store->versions_count++;
     store->versions_bytes += head->encoded_bytes;
+    budgets_count(store, head->view.key, SHARE_BYTES, head->encoded_bytes);
     entry_attach(store, id);
     return id;
 }
@@ -308,6 +310,8 @@ void entry_attach(struct store *store, uint32_t id)
         store->settled_count++;
     else
         store_digest_add(store, entry->key_hash, entry_high(entry->head), probe.node);
+    if (!entry->settled)
+        budgets_count(store, probe.key, probe.deleted ? SHARE_TOMBSTONES : SHARE_OBJECTS, 1);
 }
 
 void entry_detach(struct store *store, uint32_t id)
@@ -325,6 +329,8 @@ void entry_detach(struct store *store, uint32_t id)
         store->settled_count--;
     else
         store_digest_subtract(store, entry->key_hash, entry_high(entry->head), probe.node);
+    if (!entry->settled)
+        budgets_count(store, probe.key, probe.deleted ? SHARE_TOMBSTONES : SHARE_OBJECTS, -1);
 }
 
 void entry_drop(struct store *store, uint32_t id)
@@ -344,6 +350,7 @@ void entry_link(struct store *store, uint32_t id, struct version *version)
     entry->versions_count++;
     store->versions_count++;
     store->versions_bytes += version->encoded_bytes;
+    budgets_count(store, version->view.key, SHARE_BYTES, version->encoded_bytes);
 }
 
 void entry_cut(struct store *store, uint32_t id, struct version *first_gone)
@@ -358,6 +365,8 @@ void entry_cut(struct store *store, uint32_t id, struct version *first_gone)
         entry->versions_count--;
         store->versions_count--;
         store->versions_bytes -= first_gone->encoded_bytes;
+        budgets_count(store, first_gone->view.key, SHARE_BYTES,
+                      -(int64_t)first_gone->encoded_bytes);
         persist_let_go(store, first_gone);
         first_gone = next;
     }

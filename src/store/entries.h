@@ -61,6 +61,15 @@ void entry_cut(struct store *store, uint32_t id, struct version *first_gone);
 /* Appends the head as a message. */
 void entry_put(const struct store *store, uint32_t id, struct buf *out);
 
+/* ---- budgets.c */
+
+/* Adds `amount`, which may be negative, to what the namespace of `key` holds. */
+void budgets_count(struct store *store, const char *key, enum share_kind kind, int64_t amount);
+/* Fails with ERROR_LIMIT if the write's namespace has used its share. `current` may be NULL. */
+int budgets_check(const struct store *store, const struct store_request *request,
+                  const struct version *current, struct error *error);
+void budgets_validate(const struct store *store);
+
 /* ---- tombstones.c */
 
 /* Moves tombstones in and out of the digest by the newest version held; drops the oldest above the

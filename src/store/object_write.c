@@ -116,6 +116,8 @@ int store_write(struct store *store, struct instant now, const struct store_requ
         unchanged(store, current, ret_change);
         return 0;
     }
+    if (budgets_check(store, request, current, error) != 0)
+        return -1;
     struct wire_object object = next_version(store, now, request, before);
     struct store_change change;
     switch (store_put_object(store, now, &object, STORE_LOCAL, &change)) {

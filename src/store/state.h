@@ -127,6 +127,19 @@ struct reads {
     uint64_t hidden_count;
 };
 
+enum share_kind {
+    SHARE_OBJECTS,
+    SHARE_TOMBSTONES /* young ones */,
+    SHARE_BYTES,
+    SHARE_KINDS_COUNT
+};
+
+/* What one namespace holds; never all zero. */
+struct share {
+    uint64_t namespace_hash;
+    int64_t held[SHARE_KINDS_COUNT];
+};
+
 struct store {
     struct store_config config;
     struct hlc hlc;
@@ -142,6 +155,8 @@ struct store {
     uint32_t settled_count;
     wall_ms_t settled_before_ms; /* tombstones of an earlier wall time are settled */
     uint64_t versions_count;
+    struct share *shares; /* sorted by namespace_hash */
+    size_t shares_count, shares_capacity;
     struct wire_version *quarantined; /* sorted */
     size_t quarantined_count;
     struct reads *reads;

@@ -24,6 +24,7 @@ static void set_settled(struct store *store, struct entry *entry, bool settled)
     if (entry->settled == settled)
         return;
     entry->settled = settled;
+    budgets_count(store, entry->head->view.key, SHARE_TOMBSTONES, settled ? -1 : 1);
     uint64_t high = entry_high(entry->head), low = entry->head->view.version.node;
     if (settled) {
         store->settled_count++;

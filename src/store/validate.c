@@ -239,6 +239,7 @@ void store_validate(const struct store *store)
     ASSERT(memcmp(recount.leaves, store->leaves, sizeof(store->leaves)) == 0);
     ASSERT(recount.versions == store->versions_count &&
            recount.versions_bytes == store->versions_bytes);
+    budgets_validate(store);
     ASSERT(recount.records_bytes == store->records_bytes);
     ASSERT(recount.settled == store->settled_count &&
            recount.settled <= store->config.tombstones_max);

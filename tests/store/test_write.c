@@ -1,5 +1,6 @@
 /* Writes at this peer: preconditions, the next version, what goes to disk. */
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -365,6 +366,47 @@ START_TEST(a_dropped_tombstone_leaves_the_disk)
 }
 END_TEST
 
+/* Writes one object of the namespace, and deletes it again if `deletes`. */
+static bool write_in(struct store *store, const char *namespace_name, unsigned number,
+                     const char *text, bool deletes)
+{
+    char key[64];
+    struct store_change change;
+    struct error error = ERROR_INIT;
+    struct store_request request = request_of(STORE_APPLY, text, (uint8_t)(number + 1));
+    (void)snprintf(key, sizeof(key), "%s/%s/%u", number % 2 == 0 ? "configmaps" : "secrets",
+                   namespace_name, number);
+    request.key = key;
+    if (store_write(store, at_ms(10), &request, &change, &error) < 0) {
+        ck_assert_int_eq(error.code, ERROR_LIMIT);
+        return false;
+    }
+    if (deletes)
+        (void)write_ok(store, 10, (struct store_request){.verb = STORE_DELETE, .key = key},
+                       &change);
+    store_validate(store);
+    return true;
+}
+
+START_TEST(a_namespace_cannot_use_up_a_limit)
+{
+    static const struct store_config configs[] = {
+        {.objects_max = 100}, {.deletions_max = 100}, {.total_bytes_max = 10000}};
+    struct store *store = make_store_with(configs[_i]);
+    bool deletes = configs[_i].deletions_max > 0;
+    unsigned count = 0;
+    while (write_in(store, "a", count, "{}", deletes))
+        count++;
+    ck_assert_uint_ge(count, 70);
+    ck_assert(deletes || write_in(store, "a", 0, "1", true));
+    for (unsigned i = 0; i < 5; i++) {
+        ck_assert(write_in(store, "ab", i, "{}", false));
+        ck_assert(write_in(store, "", i, "{}", false));
+    }
+    store_free(store);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("store/write");
@@ -377,6 +419,7 @@ int main(void)
     tcase_add_test(tcase, a_dry_run_writes_nothing);
     tcase_add_test(tcase, versions_handed_out_can_be_written);
     tcase_add_test(tcase, a_dropped_tombstone_leaves_the_disk);
+    tcase_add_loop_test(tcase, a_namespace_cannot_use_up_a_limit, 0, 3);
     tcase_add_loop_test(tcase, a_restart_gives_the_same_state, 0, 20);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -1,0 +1,107 @@
+/*
+ * What each namespace takes of the store's limits (proto/state.md 7). Budgets apply to the writes
+ * of this node only: rejecting what peers send would make a merge depend on the order of arrival.
+ */
+#include "entries.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/memory.h"
+
+/* A namespace may hold this many times what is still free. One namespace can then take 80% of a
+ * limit, the next one 80% of the rest, and so on (Choudhury and Hahne's dynamic thresholds). */
+#define SHARE_FACTOR 4
+
+/* Keys have the form "resource/namespace/name". Returns 0 for a key outside any namespace. */
+static uint64_t namespace_hash(const char *key)
+{
+    const char *slash = strchr(key, '/');
+    size_t size_bytes = slash != NULL ? strcspn(slash + 1, "/") : 0;
+    return size_bytes > 0 ? hash64(slash + 1, size_bytes, 0) | 1 : 0;
+}
+
+/* Returns true if the namespace has a share, which is then at `*ret_index`. */
+static bool find(const struct store *store, uint64_t hash, size_t *ret_index)
+{
+    size_t low = 0, high = store->shares_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (store->shares[middle].namespace_hash < hash)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *ret_index = low;
+    return low < store->shares_count && store->shares[low].namespace_hash == hash;
+}
+
+void budgets_count(struct store *store, const char *key, enum share_kind kind, int64_t amount)
+{
+    uint64_t hash = namespace_hash(key);
+    size_t at = 0;
+    if (!find(store, hash, &at)) {
+        MEM_GROW(store->shares, store->shares_count, store->shares_capacity);
+        memmove(&store->shares[at + 1], &store->shares[at],
+                (store->shares_count++ - at) * sizeof(struct share));
+        store->shares[at] = (struct share){.namespace_hash = hash};
+    }
+    int64_t *held = store->shares[at].held;
+    held[kind] += amount;
+    if (held[SHARE_OBJECTS] == 0 && held[SHARE_TOMBSTONES] == 0 && held[SHARE_BYTES] == 0)
+        memmove(&store->shares[at], &store->shares[at + 1],
+                (--store->shares_count - at) * sizeof(struct share));
+}
+
+/* At the limit itself nothing fits, and the caller reports that instead. */
+static bool exceeds(int64_t own, size_t all, size_t limit, size_t factor)
+{
+    return all < limit && (size_t)own > factor * (limit - all);
+}
+
+int budgets_check(const struct store *store, const struct store_request *request,
+                  const struct version *current, struct error *error)
+{
+    uint64_t hash = namespace_hash(request->key);
+    size_t at = 0;
+    if (request->verb == STORE_DELETE || hash == 0 || !find(store, hash, &at))
+        return 0;
+    /* A namespace at its budget can still remove finalizers and record the progress of its work. */
+    bool grows = current == NULL || request->body.size_bytes > current->view.body.size_bytes;
+    size_t factor = grows && !request->no_client ? SHARE_FACTOR : 2 * SHARE_FACTOR;
+    const int64_t *held = store->shares[at].held;
+    const struct store_config *config = &store->config;
+    size_t objects_count = store->entries_by_uid.count;
+    const char *what = NULL;
+    if (exceeds(held[SHARE_BYTES], store->versions_bytes + store->records_bytes,
+                config->total_bytes_max, factor))
+        what = "bytes; delete or shrink some of its objects";
+    else if (current == NULL &&
+             exceeds(held[SHARE_OBJECTS], objects_count, config->objects_max, factor))
+        what = "objects; delete some of its objects";
+    /* Deletions are never rejected, so every object counts as one already. */
+    else if (current == NULL &&
+             exceeds(held[SHARE_OBJECTS] + held[SHARE_TOMBSTONES],
+                     objects_count + store->tombstones.count - store->settled_count,
+                     config->deletions_max, factor))
+        what = "deletions a day; try again later";
+    return what == NULL ? 0
+                        : error_set(error, ERROR_LIMIT,
+                                    "%s: the namespace has used its share of the cluster's limit "
+                                    "of %s",
+                                    request->key, what);
+}
+
+void budgets_validate(const struct store *store)
+{
+    size_t sums[SHARE_KINDS_COUNT] = {0};
+    for (size_t i = 0; i < store->shares_count; i++)
+        for (size_t kind = 0; kind < SHARE_KINDS_COUNT; kind++) {
+            ASSERT(store->shares[i].held[kind] >= 0);
+            sums[kind] += (size_t)store->shares[i].held[kind];
+        }
+    ASSERT(sums[SHARE_OBJECTS] == store->entries_by_uid.count);
+    ASSERT(sums[SHARE_TOMBSTONES] == store->tombstones.count - store->settled_count);
+    ASSERT(sums[SHARE_BYTES] == store->versions_bytes);
+}
