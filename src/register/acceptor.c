@@ -51,6 +51,36 @@ static void drop(struct registers *registers, struct record *record)
     mem_free(record);
 }
 
+/* ---- the budget of a namespace (proto/registers.md) */
+
+/* A namespace may have this many times the registers that are still free. */
+#define SHARE_FACTOR 4
+
+/* Keys have the form "kind/namespace/name". Returns "/namespace/", or nothing for other keys. */
+static struct bytes namespace_of(struct bytes key)
+{
+    const uint8_t *end = key.data + key.size_bytes;
+    const uint8_t *first = memchr(key.data, '/', key.size_bytes);
+    const uint8_t *second =
+        first != NULL ? memchr(first + 1, '/', (size_t)(end - first - 1)) : NULL;
+    return (struct bytes){first, second != NULL ? (size_t)(second + 1 - first) : 0};
+}
+
+/* While the voters change, every existing key must be copied, whatever its namespace has. */
+static bool is_over_budget(struct registers *registers, struct bytes key)
+{
+    size_t max = registers->config.registers_max, own_count = 0;
+    size_t free_count = registers->records_count < max ? max - registers->records_count : 0;
+    if (registers->records_count <= SHARE_FACTOR * free_count || registers->roster.next_count > 0 ||
+        key.size_bytes == 0)
+        return false;
+    struct bytes name = namespace_of(key);
+    struct record *record = NULL;
+    RB_FOREACH (record, records, &registers->records)
+        own_count += name.size_bytes > 0 && bytes_equal(namespace_of(record->key), name);
+    return own_count > SHARE_FACTOR * free_count;
+}
+
 /* ---- disk */
 
 static struct wire_register_record to_wire(const struct record *record, struct wire_arena *arena)
@@ -227,7 +257,8 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
                &record->promised);
         return;
     }
-    record = find_or_add(registers, prepare->key);
+    if (record == NULL && !is_over_budget(registers, prepare->key))
+        record = find_or_add(registers, prepare->key);
     if (record == NULL) {
         refuse(registers, from, prepare->operation, WIRE_REGISTER_REFUSAL_FULL, asked, NULL);
         return;

@@ -270,6 +270,24 @@ static void refuse_request(struct registers *registers, uint64_t id, enum regist
     registers->output->reply(registers->output->context, &result);
 }
 
+/* Any tenant can ask for Leases. A pod is stopped if its own lease is not renewed in time, so they
+ * get only part of the operations. A list holds up to all registers in memory. */
+#define LEASE_OPERATIONS_MAX (REGISTER_OPERATIONS_MAX * 3 / 4)
+#define LEASE_LISTS_MAX      16
+
+static bool has_room(const struct registers *registers, const struct register_request *request)
+{
+    static const char prefix[] = "leases/";
+    size_t lists_count = 0;
+    if (request->key.size_bytes < sizeof(prefix) - 1 ||
+        memcmp(request->key.data, prefix, sizeof(prefix) - 1) != 0)
+        return true;
+    for (size_t i = 0; i < registers->operations_count; i++)
+        lists_count += registers->operations[i]->verb == REGISTER_LIST;
+    return registers->operations_count < LEASE_OPERATIONS_MAX &&
+           (request->verb != REGISTER_LIST || lists_count < LEASE_LISTS_MAX);
+}
+
 void registers_submit(struct registers *registers, struct instant now,
                       const struct register_request *request, struct register_output *output)
 {
@@ -281,10 +299,11 @@ void registers_submit(struct registers *registers, struct instant now,
             registers, request->id, REGISTER_INVALID,
             "a key has 1 to 253 bytes of UTF-8, a value at most 512, a holder 1 to 128 of "
             "UTF-8, a lease 1 to 600 seconds");
-    } else if ((operation = operation_new(registers, (int)request->verb, request->key,
+    } else if (!has_room(registers, request) ||
+               (operation = operation_new(registers, (int)request->verb, request->key,
                                           request->body, request->timeout_ms)) == NULL) {
         refuse_request(registers, request->id, REGISTER_LIMIT,
-                       "256 operations on registers are under way here; try again");
+                       "too many operations on registers are under way here; try again");
     } else {
         operation->request = request->id;
         operation->holder = bytes_own(request->holder);

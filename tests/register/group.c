@@ -125,7 +125,9 @@ static struct register_output output_of(struct group *group)
 static void start(struct group *group, uint32_t index)
 {
     struct group_node *node = &group->nodes[index];
-    struct registers_config config = {.node = node->id, .seed = group->now_ms * 100 + index + 1};
+    struct registers_config config = {.node = node->id,
+                                      .seed = group->now_ms * 100 + index + 1,
+                                      .registers_max = group->registers_max};
     struct register_output output = output_of(group);
     group->acting = index;
     node->persist_sequence = 0;

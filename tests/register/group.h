@@ -33,6 +33,7 @@ struct group {
     struct group_node nodes[GROUP_MAX];
     uint32_t count, acting;
     uint64_t now_ms, requests;
+    size_t registers_max; /* of nodes that start from now on; 0: the default */
     struct group_message *queue;
     size_t queue_count, queue_capacity;
     uint64_t sent;         /* messages */

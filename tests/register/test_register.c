@@ -603,6 +603,42 @@ START_TEST(a_cluster_that_was_founded_apart_is_reported)
 }
 END_TEST
 
+START_TEST(a_namespace_cannot_use_up_the_registers)
+{
+    struct group *group = group_new(1, 1);
+    char key[32];
+    unsigned count = 0;
+    group->registers_max = 50;
+    group_restart(group, 0);
+    do
+        (void)snprintf(key, sizeof(key), "leases/a/%u", count++);
+    while (group_acquire(group, 0, key, "me", 5000) == REGISTER_DONE);
+    ck_assert_uint_gt(count, 35);
+    ck_outcome(group_acquire(group, 0, "pods/a/db-0", "me", 5000), REGISTER_LIMIT);
+    ck_outcome(group_acquire(group, 0, "leases/a/0", "me", 5000), REGISTER_DONE);
+    ck_outcome(group_acquire(group, 0, "leases/ab/0", "me", 5000), REGISTER_DONE);
+    ck_outcome(group_write(group, 0, "volume/0", "here", -1), REGISTER_DONE);
+    group_free(group);
+}
+END_TEST
+
+START_TEST(clients_leave_operations_for_the_leases_of_pods)
+{
+    struct group *group = group_new(3, 3);
+    group->nodes[0].cut = true;
+    for (size_t i = 0; i < REGISTER_OPERATIONS_MAX; i++)
+        group_submit(
+            group, 0,
+            (struct register_request){.verb = REGISTER_READ, .key = text_bytes("leases/a/b")});
+    group->answered = false;
+    group_submit(
+        group, 0,
+        (struct register_request){.verb = REGISTER_READ, .key = text_bytes("pods/b/db-0")});
+    ck_assert(!group->answered);
+    group_free(group);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("register");
@@ -626,6 +662,8 @@ int main(void)
     tcase_add_test(tcase, a_list_has_all_keys_in_order);
     tcase_add_test(tcase, a_late_last_page_ends_no_later_list);
     tcase_add_test(tcase, what_breaks_a_limit_is_refused);
+    tcase_add_test(tcase, a_namespace_cannot_use_up_the_registers);
+    tcase_add_test(tcase, clients_leave_operations_for_the_leases_of_pods);
     tcase_add_test(tcase, one_node_founds_and_the_roster_grows);
     tcase_add_test(tcase, who_has_no_vote_writes_only_the_first_roster);
     tcase_add_test(tcase, who_has_no_vote_founds_no_other_roster);
