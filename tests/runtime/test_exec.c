@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "rig.h"
+#include "runtime/dial.h"
 #include "runtime/exec.h"
 
 struct talk {
@@ -176,6 +177,34 @@ START_TEST(much_output_waits_for_its_reader)
 }
 END_TEST
 
+START_TEST(a_namespace_has_a_budget_of_forwarded_connections)
+{
+    static struct runtime_dial *dials[RUNTIME_NAMESPACE_DIALS_MAX + 1];
+    const struct runtime_dial_callbacks callbacks = {.user = NULL};
+    struct rig rig;
+    struct rig_spec spec;
+    struct error error = ERROR_INIT;
+    size_t count = 0;
+    begin_pod(&rig);
+    rig_script(&rig, &spec, 2, "echo up; sleep 99");
+    spec.pod.namespace_name = "other";
+    rig_start(&rig, &spec);
+    rig_wait_log(&rig, 2, "up");
+    while (count <= RUNTIME_NAMESPACE_DIALS_MAX &&
+           runtime_dial_open(rig.runtime, rig_id(1), 80, &callbacks, &dials[count], &error) == 0)
+        count++;
+    ck_assert_int_eq(error.code, ERROR_LIMIT);
+    ck_assert_int_eq(
+        runtime_dial_open(rig.runtime, rig_id(2), 80, &callbacks, &dials[count++], &error), 0);
+    runtime_dial_close(dials[0]);
+    ck_assert_int_eq(runtime_dial_open(rig.runtime, rig_id(1), 80, &callbacks, &dials[0], &error),
+                     0);
+    while (count > 0)
+        runtime_dial_close(dials[--count]);
+    rig_fini(&rig);
+}
+END_TEST
+
 START_TEST(what_cannot_be_run_says_why)
 {
     struct rig rig;
@@ -213,6 +242,43 @@ START_TEST(it_ends_with_its_pod)
 }
 END_TEST
 
+static bool has_output_or_ended(struct rig *rig, void *user)
+{
+    return has_output(rig, user) || has_ended(rig, user);
+}
+
+static bool is_ready(struct rig *rig, void *user)
+{
+    (void)user;
+    return rig_pod(rig, 2)->was_ready;
+}
+
+START_TEST(abandoned_programs_do_not_fail_the_probes_of_other_pods)
+{
+    static const char *const check[] = {"true"};
+    struct rig rig;
+    struct rig_spec spec;
+    struct talk talk = {.failed = false};
+    begin_pod(&rig);
+    while (!talk.failed) {
+        begin(&talk, &rig, "trap '' HUP; echo runs; exec sleep 999", false);
+        rig_wait(&rig, has_output_or_ended, &talk, "output");
+        if (!talk.ended)
+            runtime_exec_close(talk.exec);
+        buf_fini(&talk.out);
+    }
+    ck_assert_ptr_nonnull(strstr(talk.error.message, "too many"));
+    rig_script(&rig, &spec, 2, "sleep 999");
+    spec.containers[0].readiness_probe =
+        (struct runtime_probe){.action = {RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 1},
+                               .period_ms = 50,
+                               .timeout_ms = 5000};
+    rig_start(&rig, &spec);
+    rig_wait(&rig, is_ready, NULL, "the probe to pass");
+    rig_fini(&rig);
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *suite = suite_create("runtime_exec");
@@ -223,8 +289,14 @@ static Suite *suite(void)
     tcase_add_test(tcase, who_hangs_up_ends_the_program);
     tcase_add_test(tcase, much_output_waits_for_its_reader);
     tcase_add_test(tcase, what_cannot_be_run_says_why);
+    tcase_add_test(tcase, a_namespace_has_a_budget_of_forwarded_connections);
     tcase_add_test(tcase, it_ends_with_its_pod);
     suite_add_tcase(suite, tcase);
+    TCase *large = tcase_create("large");
+    tcase_set_tags(large, "large");
+    tcase_set_timeout(large, 240);
+    tcase_add_test(large, abandoned_programs_do_not_fail_the_probes_of_other_pods);
+    suite_add_tcase(suite, large);
     return suite;
 }
 

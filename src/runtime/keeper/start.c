@@ -336,7 +336,9 @@ void keeper_start_exec(struct keeper *keeper, uint64_t call_id, const struct dec
         reply_error(keeper, call_id, ERROR_NOT_FOUND, "the container is not running");
         return;
     }
-    if (keeper->execs_count >= KEEPER_EXECS_MAX) {
+    /* Probes and hooks are limited by the number of containers. If they could be rejected here, one
+     * pod's processes would make the liveness probes of all others fail. */
+    if (launch.streams.wanted && keeper->execs_count >= KEEPER_EXECS_MAX) {
         reply_error(keeper, call_id, ERROR_LIMIT, "too many processes are being run in containers");
         return;
     }

@@ -13,7 +13,9 @@
 #define READ_BYTES ((size_t)32 << 10)
 
 struct runtime_dial {
+    LIST_ENTRY(runtime_dial) in_runtime;
     struct runtime *runtime;
+    char *namespace_name; /* of the pod, which may be gone first */
     struct runtime_dial_callbacks callbacks;
     uint16_t port;
     uv_tcp_t tcp;
@@ -33,6 +35,7 @@ static void on_closed(uv_handle_t *handle)
 {
     struct runtime_dial *dial = handle->data;
     dial->runtime->open_handles--;
+    mem_free(dial->namespace_name);
     mem_free(dial);
 }
 
@@ -40,6 +43,7 @@ void runtime_dial_close(struct runtime_dial *dial)
 {
     ASSERT(!dial->closed);
     dial->closed = true;
+    LIST_REMOVE(dial, in_runtime);
     uv_close((uv_handle_t *)&dial->tcp, on_closed);
 }
 
@@ -128,6 +132,17 @@ void runtime_dial_shutdown(struct runtime_dial *dial)
     (void)uv_shutdown(&dial->shutdown, (uv_stream_t *)&dial->tcp, NULL);
 }
 
+static bool has_room(const struct runtime *runtime, const char *namespace_name)
+{
+    const struct runtime_dial *dial = NULL;
+    size_t all_count = 0, own_count = 0;
+    LIST_FOREACH (dial, &runtime->dials, in_runtime) {
+        all_count++;
+        own_count += strcmp(dial->namespace_name, namespace_name) == 0;
+    }
+    return all_count < RUNTIME_DIALS_MAX && own_count < RUNTIME_NAMESPACE_DIALS_MAX;
+}
+
 int runtime_dial_open(struct runtime *runtime, const char *pod_id, uint16_t port,
                       const struct runtime_dial_callbacks *callbacks,
                       struct runtime_dial **ret_dial, struct error *error)
@@ -139,6 +154,10 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id, uint16_t port
         return error_set(error, ERROR_NOT_FOUND, "the pod is not here");
     if (pod->stage != POD_UP)
         return error_set(error, ERROR_CONFLICT, "pod %s is not running", pod->spec.name);
+    const char *namespace_name = pod->spec.namespace_name != NULL ? pod->spec.namespace_name : "";
+    if (!has_room(runtime, namespace_name))
+        return error_set(error, ERROR_LIMIT,
+                         "too many connections are forwarded to pods on this node; close some");
     int netns_fd = netns_open(pod->pause_pid, pod->spec.id, error);
     if (netns_fd < 0)
         return -1;
@@ -147,7 +166,9 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id, uint16_t port
     if (fd < 0)
         return -1;
     struct runtime_dial *dial = MEM_NEW(struct runtime_dial);
+    LIST_INSERT_HEAD(&runtime->dials, dial, in_runtime);
     dial->runtime = runtime;
+    dial->namespace_name = mem_strdup(namespace_name);
     dial->callbacks = *callbacks;
     dial->port = port;
     dial->tcp.data = dial->connect.data = dial;

@@ -152,6 +152,7 @@ TAILQ_HEAD(pod_dirty, pod_life);
 LIST_HEAD(runtime_logs, runtime_log);
 LIST_HEAD(action_runs, action_run);
 LIST_HEAD(runtime_execs, runtime_exec);
+LIST_HEAD(runtime_dials, runtime_dial);
 
 struct seccomp_cache; /* supervise/jobs.c: belongs to the worker */
 
@@ -213,6 +214,7 @@ struct runtime {
     struct runtime_logs logs;
     struct action_runs actions;
     struct runtime_execs sessions;
+    struct runtime_dials dials;
     unsigned open_handles;
     bool closing;
     bool quitting; /* runtime_shutdown */

@@ -13,6 +13,11 @@
 #include "base/error.h"
 #include "runtime/runtime.h"
 
+/* Open connections to the pods of one namespace, and to all pods. Each takes one of the agent's
+ * 16,384 file descriptors. */
+#define RUNTIME_NAMESPACE_DIALS_MAX 512
+#define RUNTIME_DIALS_MAX           4096
+
 struct runtime_dial;
 
 struct runtime_dial_callbacks {
@@ -24,7 +29,7 @@ struct runtime_dial_callbacks {
 };
 
 /* To 127.0.0.1 as the pod sees it. Writing is possible at once; ERROR_NOT_FOUND: no such pod;
- * ERROR_CONFLICT: it does not run. */
+ * ERROR_CONFLICT: it does not run; ERROR_LIMIT: one of the limits above is reached. */
 int runtime_dial_open(struct runtime *runtime, const char *pod_id, uint16_t port,
                       const struct runtime_dial_callbacks *callbacks,
                       struct runtime_dial **ret_dial, struct error *error);
