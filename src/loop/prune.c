@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "jobs.h"
 #include "loaded.h"
+#include "shoal/quarantine.h"
 
 /* Between two looks for room, which delete all there is to delete. */
 #define PAUSE_MS 60000
@@ -146,7 +147,8 @@ static struct prune *prune_new(struct agent *agent,
 static void prune_all(struct prune *prune, uint64_t before_wall_s)
 {
     prune->before_wall_s = before_wall_s;
-    brain_each_object(prune->agent->brain, "", add_object, prune);
+    /* Quarantined objects keep their images too. */
+    brain_each_raw_object_after(prune->agent->brain, "", "", add_object, prune);
     start(prune);
 }
 
