@@ -1,5 +1,6 @@
 /* Restarts, stops, agents and keepers that die. */
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -408,6 +409,26 @@ START_TEST(a_closed_agent_leaves_its_pods)
 }
 END_TEST
 
+START_TEST(a_keeper_of_another_build_is_reported)
+{
+    static char other[sizeof(rig.dir) + 16];
+    char command[2 * sizeof(other)];
+    rig_open(&rig);
+    start_three();
+    rig_close(&rig);
+    rig_open(&rig);
+    ck_assert_ptr_null(strstr(rig.problem, "another build"));
+    rig_close(&rig);
+    snprintf(other, sizeof(other), "%s/other", rig.dir);
+    snprintf(command, sizeof(command), "(cat /proc/%d/exe; echo more) >%s", (int)getpid(), other);
+    ck_assert_int_eq(system(command), 0);
+    rig.config.keeper_exe = other;
+    rig_open(&rig);
+    ck_assert(rig_pod(&rig, 2)->adopted);
+    ck_assert_ptr_nonnull(strstr(rig.problem, "another build"));
+}
+END_TEST
+
 START_TEST(a_second_agent_is_refused)
 {
     struct runtime *second;
@@ -572,6 +593,7 @@ static Suite *suite(void)
     tcase_add_test(c, a_stop_goes_on_under_the_next_agent);
     tcase_add_loop_test(c, an_agent_killed_during_a_start, 0, 16);
     tcase_add_test(c, a_closed_agent_leaves_its_pods);
+    tcase_add_test(c, a_keeper_of_another_build_is_reported);
     tcase_add_test(c, a_second_agent_is_refused);
     tcase_add_test(c, a_killed_keepers_pods_are_started_again);
     tcase_add_test(c, keeper_and_agent_killed_at_once);

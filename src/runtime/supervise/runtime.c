@@ -65,6 +65,16 @@ static void on_client_closed(void *user)
     runtime->open_handles--;
 }
 
+/* The keeper starts new containers too, so an old one keeps its bugs in their isolation. */
+static void report_other_build(struct runtime *runtime)
+{
+    struct error error = ERROR_INIT;
+    (void)error_set(&error, ERROR_CONFLICT,
+                    "the keeper is from another build and still starts all containers; to replace "
+                    "it, reboot the node, or run `shoal leave` and start the agent again");
+    runtime_problem(runtime, NULL, &error);
+}
+
 void runtime_use_link(struct runtime *runtime, const struct link *link)
 {
     const struct keeper_client_callbacks callbacks = {.user = runtime,
@@ -75,6 +85,8 @@ void runtime_use_link(struct runtime *runtime, const struct link *link)
     runtime->client = keeper_client_new(runtime->loop, link->fd, &callbacks);
     runtime->open_handles++;
     (void)snprintf(runtime->build, sizeof(runtime->build), "%s", link->own_build);
+    if (strcmp(link->build, link->own_build) != 0)
+        report_other_build(runtime);
     edge_tell(runtime);
 }
 
