@@ -18,6 +18,10 @@
  */
 #define CLAIMS_FORESEEN_MAX 20000
 
+/* The objects that are parsed to add up a quota. Ten times as much would keep the event loop busy
+ * until the watchdog aborts the agent. */
+#define PARSED_MIB_MAX 32
+
 /* What a namespace uses of one quota. */
 struct tally {
     struct api *api;
@@ -211,6 +215,26 @@ static json_t *used_of(struct api *api, const char *namespace_name, const json_t
     return tally.used;
 }
 
+static bool add_size(void *context, const struct brain_object *stored)
+{
+    *(size_t *)context += stored->body.size_bytes;
+    return true;
+}
+
+/* Returns true if used_of would parse more than PARSED_MIB_MAX. */
+static bool is_too_large(struct api *api, const char *namespace_name)
+{
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    size_t size_bytes = 0;
+    for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
+        const struct spec_kind_info *info = spec_kind_info((enum spec_kind)kind);
+        if (spec_quota_reads(info) || kind == SPEC_KIND_HORIZONTALPODAUTOSCALER)
+            brain_each_object(api->host.brain(api->host.context),
+                              spec_key_prefix(info, namespace_name, prefix), add_size, &size_bytes);
+    }
+    return size_bytes > (size_t)PARSED_MIB_MAX << 20;
+}
+
 /* ---- a write */
 
 struct asking {
@@ -267,6 +291,10 @@ static bool ask_quota(void *context, const struct brain_object *stored)
     if (asking->json == NULL)
         asking->json = spec_stored_parse(asking->object->canonical, asking->object->size_bytes);
     refuse_silent(asking, quota);
+    if (asking->refusal.size_bytes == 0 && is_too_large(asking->api, key->namespace_name))
+        buf_printf(&asking->refusal,
+                   "the namespace's workloads, Services and claims exceed %d MiB; delete some",
+                   PARSED_MIB_MAX);
     bool silent = asking->refusal.size_bytes > 0;
     if (!silent) {
         json_t *then =
@@ -317,7 +345,7 @@ json_t *quota_status(struct api *api, const struct brain_object *object)
     json_t *quota = spec_stored_parse(object->body.data, object->body.size_bytes);
     json_t *hard = field_at(quota, "spec.hard"), *texts = json_object(), *amount = NULL;
     const char *resource = NULL;
-    if (spec_key_parse(object->key, &key)) {
+    if (spec_key_parse(object->key, &key) && !is_too_large(api, key.namespace_name)) {
         json_t *used =
             used_of(api, key.namespace_name, quota, &spec_kind_resourcequota, NULL, NULL);
         json_object_foreach(used, resource, amount)

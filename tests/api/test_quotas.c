@@ -212,6 +212,25 @@ START_TEST(a_namespace_cannot_use_up_the_node_ports)
 }
 END_TEST
 
+START_TEST(a_namespace_that_is_too_large_to_add_up_accepts_only_deletions)
+{
+    char key[64];
+    struct buf body = BUF_INIT;
+    again("POST", QUOTAS, QUOTA("\"hard\":{\"pods\":\"10\"}"), 201);
+    buf_printf(&body, "{\"spec\":{\"volumeName\":\"%0500000d\"}}", 0);
+    for (int i = 0; i < 68; i++) {
+        (void)snprintf(key, sizeof(key), "persistentvolumeclaims/default/c%d", i);
+        rig_store(&rig, key, buf_text(&body));
+    }
+    buf_fini(&body);
+    again("POST", PODS, POD("p", ""), 403);
+    expect_text("32 MiB");
+    again("GET", QUOTAS "/q", NULL, 200);
+    again("DELETE", "/api/v1/namespaces/default/persistentvolumeclaims/c0", NULL, 200);
+    again("POST", PODS, POD("p", ""), 201);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api: quotas");
@@ -226,6 +245,7 @@ int main(void)
     tcase_add_test(c, a_quota_counts_claims_that_are_still_to_be_made);
     tcase_add_test(c, quotas_count_objects_and_heed_scopes);
     tcase_add_test(c, a_namespace_cannot_use_up_the_node_ports);
+    tcase_add_test(c, a_namespace_that_is_too_large_to_add_up_accepts_only_deletions);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
