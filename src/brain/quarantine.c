@@ -6,14 +6,12 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/memory.h"
 #include "brain_internal.h"
-#include "spec/field.h"
-#include "spec/kind.h"
+#include "spec/quarantine.h"
 
 /* Records that count. Each costs two crashes, and a namespace is blocked after a few. */
 #define QUARANTINES_MAX 1024
@@ -69,16 +67,15 @@ static bool add_record(void *context, const struct store_object *record)
 {
     const char *name = record->key + strlen(BRAIN_QUARANTINE_PREFIX);
     struct wire_version version = {.hlc = 0};
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
     if (strlen(name) != 33 || !parse_hex(name, &version.hlc) ||
-        !parse_hex(name + 17, &version.node))
+        !parse_hex(name + 17, &version.node) || !spec_quarantine_read(record->body, key))
         return true;
-    json_t *json = json_loadb((const char *)record->body.data, record->body.size_bytes, 0, NULL);
-    struct brain_quarantine *item = add(context, field_text(json, "key"), &version);
+    struct brain_quarantine *item = add(context, key, &version);
     if (item != NULL) {
         item->reporter = record->version.node;
         item->since_wall_ms = record->created_wall_ms;
     }
-    json_decref(json);
     return true;
 }
 
@@ -166,12 +163,11 @@ static bool create_record(struct brain *brain, const char *key, const struct wir
     uint64_t seed = store_last_deletion(brain->store, text);
     for (size_t i = 0; i < sizeof(request.new_uid); i++)
         request.new_uid[i] = (uint8_t)hash64(text, strlen(text), hash64_pair(seed, i));
-    json_t *json = json_pack("{s:s}", "key", key);
-    char *body = json_dumps(json, JSON_COMPACT);
-    request.body = (struct bytes){(const uint8_t *)body, body != NULL ? strlen(body) : 0};
-    bool written = body != NULL && write_record(brain, &request);
-    free(body);
-    json_decref(json);
+    struct buf body = BUF_INIT;
+    spec_quarantine_write(key, &body);
+    request.body = (struct bytes){body.data, body.size_bytes};
+    bool written = body.size_bytes > 0 && write_record(brain, &request);
+    buf_fini(&body);
     return written;
 }
 

@@ -90,7 +90,6 @@ struct spec_former {
     const char *api_version;            /* "autoscaling/v1" */
     void (*to_current)(json_t *object); /* what is wrong stays wrong */
     void (*from_current)(json_t *object);
-    const struct spec_schema_object *schema; /* for what comes as protobuf */
 };
 
 /* All that is known about a kind. What differs between kinds is a member here, not a branch

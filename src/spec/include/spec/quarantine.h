@@ -1,0 +1,13 @@
+/* The body of a quarantine record (docs/adr/0051): {"key": the key of the quarantined object}. */
+#ifndef SHOAL_SPEC_QUARANTINE_H
+#define SHOAL_SPEC_QUARANTINE_H
+
+#include "base/buf.h"
+#include "spec/kind.h"
+
+/* Appends the body. Appends nothing if `key` is not UTF-8. */
+void spec_quarantine_write(const char *key, struct buf *body);
+/* Returns false if the body names no object of a known kind. */
+bool spec_quarantine_read(struct bytes body, char ret_key[static SPEC_KEY_TEXT_BYTES_MAX]);
+
+#endif
