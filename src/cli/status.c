@@ -423,11 +423,11 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
         client_get(client, "/shoal/v1/gossip", &status.gossip, &error) < 0 ||
         resource_list(client, spec_kind_info(SPEC_KIND_NODE), NULL, &status.nodes, &error) < 0 ||
-        quarantine_read(client, &status.quarantines, &error) < 0 ||
         read_workloads(client, &status, &error) < 0 ||
         resource_list(client, spec_kind_info(SPEC_KIND_POD), NULL, &status.pods, &error) < 0 ||
         resource_list(client, spec_kind_info(SPEC_KIND_INGRESS), NULL, &status.ingresses, &error) <
-            0)
+            0 ||
+        quarantine_read(client, &status.quarantines, &error) < 0)
         code = cli_fail(cli, &error);
     else if (cli_value(arguments, "output") != NULL)
         code = show_json(&status);

@@ -159,6 +159,10 @@ END_TEST
 #define STOPPED INGRESS("next", AT_M1, "\"this canary is stopped: too many errors\"")
 #define FOREIGN INGRESS("other", "", "\"its IngressClass x belongs to another controller\"")
 
+#define QUARANTINE(name, current)                                                                  \
+    "{\"object\":{\"resource\":\"job\",\"namespace\":\"lab\",\"name\":\"" name                     \
+    "\"},\"current\":" current "}"
+
 START_TEST(test_status)
 {
     static const struct fake_exchange script[] = {
@@ -177,29 +181,33 @@ START_TEST(test_status)
         {.request = "GET /apis/networking.k8s.io/v1/ingresses",
          .status = 200,
          .body = LIST(WELL "," LOST "," STOPPED "," FOREIGN)},
+        {.request = "GET /shoal/v1/quarantines",
+         .status = 200,
+         .body = LIST(QUARANTINE("bad", "true") "," QUARANTINE("edited", "false"))},
     };
     struct fake_run run = FAKE_RUN(script, "status");
     ck_assert_int_eq(run.code, 0);
-    ck_assert_str_eq(run.out,
-                     "Cluster 01234567: 2 members, 1 alive, as seen by m1\n"
-                     "\n"
-                     "NODE   STATE     FOR   ADDRESS         CPU          MEMORY        PODS\n"
-                     "m1     alive     61s   10.0.0.1:7600   0.25/2 12%   64Mi/8Gi 0%   3/110\n"
-                     "m2     suspect   61s   10.0.0.2:7600   0.25/2 12%   64Mi/8Gi 0%   3/110\n"
-                     "\n"
-                     "NAMESPACE   WORKLOAD               READY   WHERE\n"
-                     "default     deployment.apps/web    2/3     m1:1 m2:1\n"
-                     "default     daemonset.apps/watch   1/2     \n"
-                     "default     pod/eater              0/1     m3\n"
-                     "\n"
-                     "Not well\n"
-                     "  node m2: suspect for 61s\n"
-                     "  deployment.apps/web slot 2: no node has enough cpu\n"
-                     "  daemonset.apps/watch: m2: not enough memory\n"
-                     "  pod/eater on m3: CrashLoopBackOff: back-off 20s?[2J\n"
-                     "  ingress/next: this canary is stopped: too many errors\n"
-                     "  ingress/shop: there is no Service wbe\n"
-                     "  ingress/shop: there is no Secret tls\n");
+    ck_assert_str_eq(
+        run.out, "Cluster 01234567: 2 members, 1 alive, as seen by m1\n"
+                 "\n"
+                 "NODE   STATE     FOR   ADDRESS         CPU          MEMORY        PODS\n"
+                 "m1     alive     61s   10.0.0.1:7600   0.25/2 12%   64Mi/8Gi 0%   3/110\n"
+                 "m2     suspect   61s   10.0.0.2:7600   0.25/2 12%   64Mi/8Gi 0%   3/110\n"
+                 "\n"
+                 "NAMESPACE   WORKLOAD               READY   WHERE\n"
+                 "default     deployment.apps/web    2/3     m1:1 m2:1\n"
+                 "default     daemonset.apps/watch   1/2     \n"
+                 "default     pod/eater              0/1     m3\n"
+                 "\n"
+                 "Not well\n"
+                 "  job/bad in lab: quarantined because it crashed an agent; edit or delete it\n"
+                 "  node m2: suspect for 61s\n"
+                 "  deployment.apps/web slot 2: no node has enough cpu\n"
+                 "  daemonset.apps/watch: m2: not enough memory\n"
+                 "  pod/eater on m3: CrashLoopBackOff: back-off 20s?[2J\n"
+                 "  ingress/next: this canary is stopped: too many errors\n"
+                 "  ingress/shop: there is no Service wbe\n"
+                 "  ingress/shop: there is no Secret tls\n");
     fake_run_fini(&run);
 }
 END_TEST
@@ -243,6 +251,7 @@ START_TEST(test_status_groups_by_cause)
                                      "503\"}],\"containerStatuses\":[{\"name\":\"c\",\"ready\":"
                                      "false,\"state\":{\"running\":{}}}]}}")},
         {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
     };
     struct fake_run run = FAKE_RUN(script, "status");
     EXPECT_HAS(run.out, "Not well\n"
@@ -266,6 +275,7 @@ START_TEST(test_status_of_an_empty_cluster)
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
+        {.status = 404, .body = "{}"}, /* an older agent has no quarantines */
     };
     struct fake_run run = FAKE_RUN(script, "status");
     EXPECT_HAS(run.out, "1 member, 1 alive");
