@@ -18,8 +18,8 @@
  */
 #define CLAIMS_FORESEEN_MAX 20000
 
-/* The objects that are parsed to add up a quota. Ten times as much would keep the event loop busy
- * until the watchdog aborts the agent. */
+/* The objects that are parsed to add up all quotas of a namespace, each of which takes one pass.
+ * Ten times as much would keep the event loop busy until the watchdog aborts the agent. */
 #define PARSED_MIB_MAX 32
 
 /* What a namespace uses of one quota. */
@@ -221,18 +221,28 @@ static bool add_size(void *context, const struct brain_object *stored)
     return true;
 }
 
-/* Returns true if used_of would parse more than PARSED_MIB_MAX. */
+static bool count_quota(void *context, const struct brain_object *stored)
+{
+    (void)stored;
+    ++*(size_t *)context;
+    return true;
+}
+
+/* Returns true if used_of would parse more than PARSED_MIB_MAX for all quotas together. */
 static bool is_too_large(struct api *api, const char *namespace_name)
 {
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-    size_t size_bytes = 0;
+    size_t size_bytes = 0, quotas_count = 0;
+    brain_each_object(api->host.brain(api->host.context),
+                      spec_key_prefix(&spec_kind_resourcequota, namespace_name, prefix),
+                      count_quota, &quotas_count);
     for (int kind = 0; kind < SPEC_KINDS_COUNT; kind++) {
         const struct spec_kind_info *info = spec_kind_info((enum spec_kind)kind);
         if (spec_quota_reads(info) || kind == SPEC_KIND_HORIZONTALPODAUTOSCALER)
             brain_each_object(api->host.brain(api->host.context),
                               spec_key_prefix(info, namespace_name, prefix), add_size, &size_bytes);
     }
-    return size_bytes > (size_t)PARSED_MIB_MAX << 20;
+    return size_bytes * quotas_count > (size_t)PARSED_MIB_MAX << 20;
 }
 
 /* ---- a write */
@@ -282,6 +292,18 @@ static void refuse_more(struct asking *asking, const json_t *quota, const json_t
     }
 }
 
+static bool exceeds(const json_t *quota, const json_t *used)
+{
+    const char *resource = NULL;
+    json_t *hard = NULL;
+    json_object_foreach(field_at(quota, "spec.hard"), resource, hard)
+    {
+        if ((uint64_t)json_integer_value(json_object_get(used, resource)) > spec_quota_milli(hard))
+            return true;
+    }
+    return false;
+}
+
 static bool ask_quota(void *context, const struct brain_object *stored)
 {
     struct asking *asking = context;
@@ -293,13 +315,16 @@ static bool ask_quota(void *context, const struct brain_object *stored)
     refuse_silent(asking, quota);
     if (asking->refusal.size_bytes == 0 && is_too_large(asking->api, key->namespace_name))
         buf_printf(&asking->refusal,
-                   "the namespace's workloads, Services and claims exceed %d MiB; delete some",
+                   "the namespace's workloads, Services and claims exceed %d MiB divided by the "
+                   "number of its quotas; delete some",
                    PARSED_MIB_MAX);
     bool silent = asking->refusal.size_bytes > 0;
     if (!silent) {
         json_t *then =
             used_of(asking->api, key->namespace_name, quota, info, asking->key, asking->json);
-        json_t *now = used_of(asking->api, key->namespace_name, quota, info, asking->key, NULL);
+        json_t *now = exceeds(quota, then) ? used_of(asking->api, key->namespace_name, quota, info,
+                                                     asking->key, NULL)
+                                           : NULL;
         refuse_more(asking, quota, now, then);
         json_decref(now);
         json_decref(then);
