@@ -49,7 +49,7 @@ spec:
   containers:
     - name: main
       image: shoal.example/busybox:1
-      command: [/bin/sh, -c, 'wget -qO- http://10.77.0.16:8080/; wget -qO- http://shop.example:8080/; mkdir /www; echo inside >/www/index.html; exec httpd -f -p 80 -h /www']
+      command: [/bin/sh, -c, 'for host in 10.77.0.16 shop.example; do until wget -qO- http://$host:8080/; do sleep 0.2; done; done; mkdir /www; echo inside >/www/index.html; exec httpd -f -p 80 -h /www']
       ports: [{containerPort: 80, hostPort: 8088}]
 YAML
     await_ready m1 1
