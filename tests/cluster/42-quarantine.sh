@@ -39,11 +39,11 @@ EOF
 }
 planted_image() { sed -n 's/^ *image: *//p' "$SHOAL_ROOT/examples/web.yaml"; }
 
-# planted_apply: the agent may crash before it responds, and before the object is on any disk.
+# planted_apply: the agent may fail before it responds. A retry may then have to wait for the quarantine.
 planted_apply() {
     local manifest
     manifest=$(cat)
-    expect_soon 20 "the object is accepted" eval 'machine_exec m1 shoal apply -f - <<<"$manifest"'
+    expect_soon 60 "the object is accepted" eval 'machine_exec m1 shoal apply -f - <<<"$manifest"'
 }
 
 all_name_quarantined() {
@@ -64,14 +64,15 @@ then_heals() {
 }
 
 case_an_object_that_crashes_all_agents_is_quarantined() {
-    local good
+    local good began_s
     given_planted_cluster
     planted_deployment bad harmless 2 | planted_apply
     await_ready m1 5
     good=$(planted_pods good)
     load_begin m3 20 "http://$(pods m1 'first(.items[] | select(.metadata.name | startswith("good-"))) | .status.podIP'):8080/"
+    began_s=$SECONDS
     planted_deployment bad planted-segfault 2 | planted_apply
-    expect_soon 30 "status names the object on every node" all_name_quarantined deployment/bad
+    expect_soon $((began_s + 30 - SECONDS)) "status names the object on every node" all_name_quarantined deployment/bad
     expect_match "requests meanwhile" ' 0 failed' "$(load_end m3)"
     expect_equal "pods of the other Deployment" "$good" "$(planted_pods good)"
     expect_soon 10 "its own pods stay" eval '(($(planted_pods bad | wc -l) >= 2))'
@@ -95,7 +96,9 @@ case_hangs_and_crashes_elsewhere_are_quarantined_until_an_edit() {
     machine_exec m1 shoal delete deployment start
 
     address=$(pods m1 'first(.items[] | select(.metadata.name | startswith("good-"))) | .status.podIP')
-    reaches_good() { machine_exec m1 shoal exec deployment/slow -- wget -q -T 1 -O /dev/null "http://$address:8080/" </dev/null; }
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    machine_exec m1 shoal create job client --image shoal.example/busybox:1 -- sleep 600
+    reaches_good() { machine_exec m1 shoal exec job/client -- nc -w 1 "$address" 8080 -e true </dev/null; }
     expect_soon 20 "pods reach each other" reaches_good
     planted_apply <<'EOF'
 apiVersion: networking.k8s.io/v1
