@@ -232,6 +232,9 @@ bool pod_claim_current(const struct scene *scene, struct control_workload *workl
 
 /* ---- life */
 
+/* What publishing and announcing the start of one pod counts for; see RUN_BYTES_MAX. */
+#define START_BYTES 8192
+
 void pod_start(const struct scene *scene, struct control_workload *workload,
                struct control_pod *pod)
 {
@@ -267,6 +270,7 @@ void pod_start(const struct scene *scene, struct control_workload *workload,
     struct buf name = BUF_INIT, own = BUF_INIT;
     buf_append(&name, claim.pod_name.data, claim.pod_name.size_bytes);
     const struct spec_pod_place place = {.name = buf_text(&name), .ordinal = pod->ordinal};
+    scene->control->run_bytes += START_BYTES + version.body.size_bytes;
     bool individual = spec_pod_individualize(version.body, &place, &own);
     effects_pod_start(scene->output->effects, pod->uid, buf_text(&key),
                       (struct bytes){.data = tag.data, .size_bytes = tag.size_bytes},

@@ -64,7 +64,8 @@ static void yield_surplus(const struct scene *scene, const struct control_worklo
 }
 
 static void start_matured(const struct scene *scene, struct control_workload *workload,
-                          const struct workload_view *view, const struct slot_claims *slot)
+                          const struct workload_view *view, const struct slot_claims *slot,
+                          size_t run_bytes_before)
 {
     if (!slot->own.present || slot->own.state != WIRE_CLAIM_STATE_INTENT)
         return;
@@ -76,7 +77,8 @@ static void start_matured(const struct scene *scene, struct control_workload *wo
     if (scene->view->now.boot_ms < pod->intent_until_boot_ms) {
         workload_due(scene->control, workload, pod->intent_until_boot_ms);
     } else if (pod->sequence == 0) {
-        if (preempt_is_over(scene, workload, pod) && lease_allows(scene, pod))
+        if (!workload_must_pause(scene, workload, run_bytes_before) &&
+            preempt_is_over(scene, workload, pod) && lease_allows(scene, pod))
             pod_start(scene, workload, pod);
     } else if (!disk_is_stuck(scene)) {
         workload_due(scene->control, workload, scene->view->disk_late_boot_ms);
@@ -300,10 +302,11 @@ static void evaluate_slots(const struct scene *scene, struct control_workload *w
     const struct slot_claims *slots = view.slots + view.first;
     struct candidates candidates = {.found = false};
     pods_reconsider(scene, workload, &view, &candidates);
+    size_t run_bytes = scene->control->run_bytes;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         yield_surplus(scene, workload, &slots[i], &slots[i].own_other);
         yield_surplus(scene, workload, &slots[i], &slots[i].own);
-        start_matured(scene, workload, &view, &slots[i]);
+        start_matured(scene, workload, &view, &slots[i], run_bytes);
     }
     look_at_progress(scene, workload, &view);
     struct slot_wish *all_wishes = decide(scene, workload, &view);
