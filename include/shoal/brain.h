@@ -39,6 +39,9 @@ enum brain_profile {
     BRAIN_PROFILE_FAST,
 };
 
+/* The version of the wire schema that this build implements (proto/README.md, section 5). */
+#define BRAIN_SCHEMA 10
+
 #define BRAIN_SEEDS_MAX          32
 #define BRAIN_PRESSURE_BYTES_MAX 160
 
@@ -316,6 +319,8 @@ struct brain_member {
     struct bytes pressure;                  /* why it takes no new pods for now; empty: it does */
     struct bytes cut_off; /* why its pods do not reach other machines; empty: they do */
     struct bytes overlap; /* which of its routes overlaps a subnet of the cluster; empty: none */
+    const struct wire_problem *problems; /* see shoal/problems.h; errors first */
+    size_t problems_count;
     /* How far we are behind it: the newest of its own records that came (0: none in this
      * generation), and when its digest was last seen equal to ours and different (0: never). */
     uint64_t records_seq;
@@ -327,6 +332,9 @@ typedef bool (*brain_member_visit)(void *context, const struct brain_member *mem
 void brain_each_member(const struct brain *brain, brain_member_visit visit, void *context);
 /* false when unknown. */
 bool brain_member(const struct brain *brain, uint64_t node, struct brain_member *ret_member);
+/* Whether every member that has not left, dead ones included, implements this version of the wire
+ * schema. A feature that older agents would misunderstand stays off until then. O(n). */
+bool brain_all_support(const struct brain *brain, uint16_t schema);
 /* Estimated round trip between any two members (proto/gossip.md 4.10); false when it is not known
  * where one of them is. O(log n). */
 bool brain_latency_us(const struct brain *brain, uint64_t a, uint64_t b, uint32_t *ret_latency_us);

@@ -87,6 +87,7 @@ void brain_free(struct brain *brain)
     mem_free(brain->quarantines.items);
     mem_free(brain->unrecorded.items);
     mem_free(brain->digests);
+    mem_free(brain->problems.items);
     control_free(brain->control);
     registers_free(brain->registers);
     services_free(brain->services);
@@ -414,6 +415,8 @@ static void settle(struct brain *brain)
     acks_settle(brain);
     withdrawals_settle(brain);
     keys_look(brain);
+    if (brain->problems.unpublished)
+        records_restate_status(brain);
     rumours_flush(brain);
 }
 
@@ -451,6 +454,8 @@ boot_ms_t brain_deadline(const struct brain *brain)
 {
     if (!brain->started)
         return BOOT_MS_NEVER;
+    if (brain->problems.unpublished)
+        return brain->now.boot_ms;
     boot_ms_t deadline = member_deadline(brain->members);
     deadline = earlier(deadline, gossip_deadline(brain->gossip));
     deadline = earlier(deadline, store_deadline(brain->store));

@@ -11,6 +11,7 @@
 #include "ring.h"
 #include "service/refresh.h"
 #include "shoal/brain.h"
+#include "shoal/problems.h"
 #include "shoal/quarantine.h"
 #include "store/claims.h"
 #include "store/objects.h"
@@ -115,6 +116,18 @@ struct leave {
     uint64_t request;        /* to be answered; 0: none */
 };
 
+/* See problems.c. */
+struct problem {
+    const char *reason;
+    enum problem_level level;
+    char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1];
+};
+struct problems {
+    struct problem *items;
+    size_t count, capacity;
+    bool unpublished;
+};
+
 struct brain {
     struct brain_config config;
     uint64_t node;
@@ -194,6 +207,7 @@ struct brain {
     bool repelled;        /* one of them wants pods to go */
     size_t unknown_count; /* members known from before that have not been heard yet */
 
+    struct problems problems;
     struct keys keys;
     struct quarantines quarantines;
     struct quarantines unrecorded; /* this node's culprits that may have no record yet */
@@ -238,6 +252,14 @@ bool is_workload(const struct store_object *object); /* NULL: false */
 /* By datagram if it fits, else by stream; nothing to ourselves or to who is not known. */
 void tell(struct brain *brain, uint64_t node, struct bytes payload);
 
+/* ---- problems.c */
+/* As brain_set_problem; the change is published at the end of the step. */
+void problems_set(struct brain *brain, const char *reason, enum problem_level level,
+                  const char *message);
+/* Fills the list for a node status, errors first, and returns its length. */
+size_t problems_publish(struct brain *brain,
+                        struct wire_problem ret_list[static WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX]);
+
 /* ---- notify.c */
 void notify_change(struct brain *brain, const struct store_change *change);
 /* Of the node's claims, up to that generation of it: that they are gone, or whether they are shown
@@ -265,6 +287,7 @@ struct address swim_address_of(const struct wire_address *address);
 bool swim_address(const struct brain *brain, uint64_t node, struct address *ret_address);
 /* After its start, a member waits so long for those that it remembers and has not heard. */
 bool swim_start_hold_over(const struct brain *brain);
+bool swim_all_support(const struct brain *brain, uint16_t schema); /* see brain_all_support */
 bool swim_may_heal(const struct brain *brain);
 
 /* ---- rounds.c */

@@ -132,7 +132,10 @@ static void publish_status(void *context, const struct wire_resources *allocated
 {
     struct brain *brain = context;
     struct store_change change;
+    struct wire_problem problems[WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX];
     struct wire_node_status status = {
+        .problems = problems,
+        .problems_count = problems_publish(brain, problems),
         .allocated = *allocated,
         .claims_complete = brain->claims_complete,
         .holding = member_is_holding(brain->members),

@@ -13,6 +13,7 @@ struct member_table *swim_new_table(const struct brain_config *config, struct in
 {
     struct member_config *member = MEM_NEW(struct member_config);
     member->self = config->self;
+    member->self.schema = BRAIN_SCHEMA;
     member->signer = config->signer;
     member->shared = config->shared;
     member->seed = hash64_pair(config->seed, 1);
@@ -63,6 +64,18 @@ bool swim_address(const struct brain *brain, uint64_t node, struct address *ret_
         return false;
     *ret_address = swim_address_of(&view.record->address);
     return address_is_set(ret_address);
+}
+
+bool swim_all_support(const struct brain *brain, uint16_t schema)
+{
+    for (size_t i = 0; i < member_count(brain->members); i++) {
+        struct member_view view;
+        member_at(brain->members, i, &view);
+        if (view.status != MEMBER_LEFT && !brain_is_banned(brain, view.node) &&
+            (view.record == NULL || view.record->schema < schema))
+            return false;
+    }
+    return true;
 }
 
 /* ---- candidates and healing */

@@ -265,6 +265,10 @@ static struct brain_member member_of_view(const struct brain *brain, const struc
         .cut_off = status != NULL ? status->cut_off : (struct bytes){.data = NULL},
         .overlap = status != NULL ? status->overlap : (struct bytes){.data = NULL},
     };
+    if (status != NULL) {
+        member.problems = status->problems;
+        member.problems_count = status->problems_count;
+    }
     memcpy(member.accusers, view->accusers, sizeof(member.accusers));
     if (!view->self)
         (void)member_latency_us(brain->members, brain->node, view->node, &member.distance_us);
@@ -284,6 +288,11 @@ void brain_each_member(const struct brain *brain, brain_member_visit visit, void
         if (!visit(context, &member))
             return;
     }
+}
+
+bool brain_all_support(const struct brain *brain, uint16_t schema)
+{
+    return swim_all_support(brain, schema);
 }
 
 bool brain_member(const struct brain *brain, uint64_t node, struct brain_member *ret_member)

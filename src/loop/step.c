@@ -12,6 +12,7 @@
 #include "edge.h"
 #include "loaded.h"
 #include "mlflow.h"
+#include "problems.h"
 #include "quarantine.h"
 #include "services.h"
 #include "volumeclone.h"
@@ -244,6 +245,17 @@ static void arm(struct agent *agent)
     uv_update_time(agent->loop);
     (void)uv_timer_start(&agent->brain_timer, on_brain_timer,
                          deadline_boot_ms > now_boot_ms ? deadline_boot_ms - now_boot_ms : 0, 0);
+}
+
+void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
+                   const char *message)
+{
+    if (!brain_set_problem(agent->brain, reason, level, message))
+        return;
+    agent_log(agent, "%s: %s", reason,
+              message != NULL && message[0] != '\0' ? message : "resolved");
+    if (!agent->closing && !agent->stepping)
+        arm(agent);
 }
 
 static void step_once(struct agent *agent, const struct event *event)

@@ -1,0 +1,13 @@
+/* Reports the problems that the agent finds outside the core (shoal/problems.h). */
+#ifndef SHOAL_LOOP_PROBLEMS_H
+#define SHOAL_LOOP_PROBLEMS_H
+
+#include "agent_internal.h"
+#include "shoal/problems.h"
+
+/* As brain_set_problem. Logs each change, and publishes it in the next iteration of the loop. Never
+ * steps the core, so it may be called from anywhere on the loop's thread once the core exists. */
+void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
+                   const char *message);
+
+#endif

@@ -1,0 +1,97 @@
+/* A node's problems reach every other node, and disappear there when they are cleared. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster.h"
+#include "shoal/problems.h"
+
+static struct cluster cluster;
+
+static void setup(void)
+{
+    cluster_init(&cluster, 3, 1000);
+    for (size_t i = 0; i < 3; i++)
+        cluster_start(&cluster, i);
+    (void)cluster_agree(&cluster, 10000);
+}
+
+static void teardown(void)
+{
+    cluster_fini(&cluster);
+}
+
+/* Peer 0 as `observer` sees it, after the change has had time to spread. */
+static struct brain_member seen_by(size_t observer)
+{
+    struct brain_member member;
+    cluster_run(&cluster, 3000);
+    ck_assert(brain_member(cluster.peers[observer].brain, cluster.peers[0].node, &member));
+    return member;
+}
+
+static bool equals(struct bytes bytes, const char *text)
+{
+    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
+}
+
+START_TEST(a_problem_spreads_changes_and_clears)
+{
+    struct brain *brain = cluster.peers[0].brain;
+    ck_assert(brain_set_problem(brain, "DiskFull", PROBLEM_WARNING, "nearly"));
+    ck_assert(!brain_set_problem(brain, "DiskFull", PROBLEM_WARNING, "nearly"));
+    struct brain_member member = seen_by(2);
+    ck_assert_uint_eq(member.problems_count, 1);
+    ck_assert(equals(member.problems[0].reason, "DiskFull") && member.problems[0].warning);
+
+    ck_assert(brain_set_problem(brain, "DiskFull", PROBLEM_ERROR, "completely"));
+    member = seen_by(1);
+    ck_assert_uint_eq(member.problems_count, 1);
+    ck_assert(equals(member.problems[0].message, "completely") && !member.problems[0].warning);
+
+    ck_assert(brain_set_problem(brain, "DiskFull", PROBLEM_ERROR, NULL));
+    ck_assert(!brain_set_problem(brain, "DiskFull", PROBLEM_ERROR, ""));
+    ck_assert_uint_eq(seen_by(2).problems_count, 0);
+}
+END_TEST
+
+/* The status no longer fits a datagram, either. */
+START_TEST(errors_are_published_when_there_are_too_many_problems)
+{
+    static char reasons[WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX][16];
+    char message[2 * WIRE_PROBLEM_MESSAGE_BYTES_MAX] = "";
+    struct brain *brain = cluster.peers[0].brain;
+    memset(message, 'x', sizeof(message) - 1);
+    for (size_t i = 0; i < WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX; i++) {
+        (void)snprintf(reasons[i], sizeof(reasons[i]), "Warning%zu", i);
+        (void)brain_set_problem(brain, reasons[i], PROBLEM_WARNING, message);
+    }
+    (void)brain_set_problem(brain, "Error", PROBLEM_ERROR, message);
+    struct brain_member member = seen_by(1);
+    ck_assert_uint_eq(member.problems_count, WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX);
+    ck_assert(equals(member.problems[0].reason, "Error"));
+    ck_assert_uint_eq(member.problems[0].message.size_bytes, WIRE_PROBLEM_MESSAGE_BYTES_MAX);
+}
+END_TEST
+
+START_TEST(members_announce_their_schema)
+{
+    ck_assert(brain_all_support(cluster.peers[1].brain, BRAIN_SCHEMA));
+    ck_assert(!brain_all_support(cluster.peers[1].brain, BRAIN_SCHEMA + 1));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("brain/problems");
+    TCase *tcase = tcase_create("problems");
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, a_problem_spreads_changes_and_clears);
+    tcase_add_test(tcase, errors_are_published_when_there_are_too_many_problems);
+    tcase_add_test(tcase, members_announce_their_schema);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
