@@ -1,0 +1,47 @@
+"""The operator chaos test. tests/nightly/chaos starts it, and docs/testing.md describes it."""
+import argparse
+import datetime
+import os
+import sys
+
+import journal
+from cluster import Cluster
+from driver import NAMES, Driver
+
+
+def parse_arguments():
+    parser = argparse.ArgumentParser(prog='tests/nightly/chaos')
+    parser.add_argument('--seed', type=int, default=int(datetime.date.today().strftime('%Y%m%d')), help='default: the date')
+    parser.add_argument('--steps', type=int, default=300)
+    parser.add_argument('--without', action='append', default=[], choices=NAMES, metavar='ACTION',
+                        help=f'never choose this action; without upgrade, all nodes keep the old version ({", ".join(NAMES)})')
+    return parser.parse_args()
+
+
+def main():
+    arguments = parse_arguments()
+    journal.log(f'seed {arguments.seed}, {arguments.steps} steps')
+    cluster = Cluster(os.environ['CHAOS_IMAGE'])
+    driver = Driver(cluster, arguments.seed, set(NAMES) - set(arguments.without))
+    number = 0
+    try:
+        cluster.start()
+        for number in range(1, arguments.steps + 1):
+            driver.step(number)
+        driver.repair()
+        cluster.client.check_rows_now()
+        journal.pause(0)
+    except journal.Failure as failure:
+        cluster.describe()
+        options = ''.join(f' --without {name}' for name in arguments.without)
+        print(f'FAILED in step {number}: {failure}')
+        print(f'Replay: SHOAL_KEEP_LOGS=/tmp/chaos tests/nightly/chaos --seed {arguments.seed} --steps {number}{options}')
+        return 1
+    print('figures:', ', '.join(f'{count} {name}' for name, count in sorted(driver.counts.items())))
+    print(f'figures: {len(cluster.client.acknowledged)} rows acknowledged by {len(cluster.client.first_acknowledged_at)} '
+          f'server starts, none lost; status checked {cluster.status_oracle.checks_count} times during outages; '
+          f'slowest recovery {cluster.slowest_recovery_s:.0f} s')
+    return 0
+
+
+sys.exit(main())

@@ -1,0 +1,87 @@
+"""The client that writes to every PostgreSQL server that runs, and the two safety oracles.
+
+It finds the servers by their sockets in a host directory. It therefore does not depend on Shoal's view of the cluster,
+and it reaches both sides of a partition, as the clients of a real cluster together would.
+"""
+import contextlib
+import itertools
+import os
+import threading
+import time
+
+import journal
+import postgres
+
+WRITE_INTERVAL_S = 0.1
+TIMEOUT_S = 10
+
+
+class Client:
+    def __init__(self, directory):
+        # The full path of a socket may be too long for connect().
+        self.directory = f'/proc/self/fd/{os.open(directory, os.O_RDONLY)}'
+        self.lock = threading.Lock()
+        self.ids = itertools.count(1)
+        self.acknowledged = set()
+        self.first_acknowledged_at = {}  # by server
+        self.last_write_at = time.monotonic()  # when the newest acknowledged write was sent
+        self.last_error = ''
+        self.node = None  # where that write went
+        threading.Thread(target=self._discover, daemon=True).start()
+
+    def down_for_s(self):
+        return time.monotonic() - self.last_write_at
+
+    def _discover(self):
+        known = set()
+        while True:
+            for server in set(os.listdir(self.directory)) - known:
+                known.add(server)
+                threading.Thread(target=self._serve, args=(server,), daemon=True).start()
+            time.sleep(WRITE_INTERVAL_S)
+
+    def _serve(self, server):
+        """Writes to one start of one server until its socket is dead."""
+        path = f'{self.directory}/{server}/.s.PGSQL.5432'
+        silent_since = time.monotonic()
+        while time.monotonic() - silent_since < 60:
+            try:
+                with contextlib.closing(postgres.Connection(path, TIMEOUT_S)) as connection:
+                    self._check_rows(server, connection)
+                    while True:
+                        self._write(server, connection)
+                        time.sleep(WRITE_INTERVAL_S)
+            except (FileNotFoundError, ConnectionRefusedError):
+                pass
+            except OSError as error:
+                self.last_error = f'{server[:11]}: {error}'
+                silent_since = time.monotonic()
+            time.sleep(2 * WRITE_INTERVAL_S)
+
+    def _check_rows(self, server, connection):
+        """Oracle: a server has every row that any server has acknowledged."""
+        with self.lock:
+            expected = set(self.acknowledged)
+        connection.query('create table if not exists rows (id bigint)')
+        missing = expected - set(map(int, connection.query('select id from rows')))
+        if missing:
+            journal.report(f'{len(missing)} of {len(expected)} acknowledged rows are lost: server {server[:11]} lacks '
+                           f'rows between {min(missing)} and {max(missing)}')
+
+    def check_rows_now(self):
+        """Checks the newest server again, at the end of a run."""
+        server = max(self.first_acknowledged_at, key=self.first_acknowledged_at.get)
+        with contextlib.closing(postgres.Connection(f'{self.directory}/{server}/.s.PGSQL.5432', TIMEOUT_S)) as connection:
+            self._check_rows(server, connection)
+
+    def _write(self, server, connection):
+        """Oracle: once a newer server has acknowledged a write, no older one accepts another."""
+        row, sent_at = next(self.ids), time.monotonic()
+        connection.query(f'insert into rows values ({row})')
+        with self.lock:
+            self.acknowledged.add(row)
+            self.last_write_at, self.node = sent_at, server.split('-')[0]
+            own_start = self.first_acknowledged_at.setdefault(server, time.monotonic())
+            for other, start in self.first_acknowledged_at.items():
+                if own_start < start < sent_at:
+                    journal.report(f'two servers accept writes at once: {server[:11]} and {other[:11]}')

@@ -1,0 +1,122 @@
+"""The faults. Each is a generator: it injects the fault, yields, and then repairs it as an operator would."""
+import os
+import subprocess
+
+import journal
+from node import machines
+
+DAY_S = 86400
+CLOCK_ERRORS_S = (600, 2 * DAY_S, 40 * DAY_S, 3 * 365 * DAY_S, 20 * 365 * DAY_S)
+PAGE_BYTES = 4096
+CLONE_RUNS_S = 8
+
+
+def _intact(cluster):
+    return [node for node in cluster.running() if not node.fault]
+
+
+def _mark(nodes, fault):
+    for node in nodes:
+        node.fault = fault
+    if fault:
+        journal.detail(f'{fault}: {" ".join(map(str, nodes))}')
+
+
+def power_cut(cluster, random, victims=None):
+    nodes = _intact(cluster)
+    victims = victims or (nodes if random.random() < 0.15 else [cluster.pick(random, nodes)])
+    _mark(victims, 'off')
+    for node in victims:
+        node.power_off()
+    yield
+    for node in random.sample(victims, len(victims)):
+        node.power_on()
+        node.start_agent()
+    _mark(victims, None)
+
+
+def partition(cluster, random):
+    nodes = _intact(cluster)
+    side = [cluster.pick(random, nodes)]
+    if len(nodes) > 2 and random.random() < 0.4:
+        side.append(random.choice([node for node in nodes if node not in side]))
+    _mark(side, 'partitioned')
+    machines('machines_part', *side)
+    yield
+    machines('machines_join', *side)
+    _mark(side, None)
+
+
+def full_disk(cluster, random):
+    node = cluster.pick(random, _intact(cluster))
+    _mark([node], 'disk full')
+    with open(node.data / 'ballast', 'wb') as file:
+        size = 0
+        for chunk in (64 << 20, 1 << 20, PAGE_BYTES):
+            try:
+                while True:
+                    os.posix_fallocate(file.fileno(), size, chunk)
+                    size += chunk
+            except OSError:
+                pass
+    yield
+    (node.data / 'ballast').unlink(missing_ok=True)
+    _mark([node], None)
+
+
+def clock_jump(cluster, random):
+    node = cluster.pick(random, _intact(cluster))
+    error_s = random.choice(CLOCK_ERRORS_S) * random.choice((-1, 1))
+    _mark([node], f'clock off by {error_s:+} s')
+    node.set_clock(cluster.clock_offset_s + error_s)
+    yield
+    node.set_clock(cluster.clock_offset_s)
+    _mark([node], None)
+
+
+def damaged_state(cluster, random):
+    node = cluster.pick(random, cluster.replaceable())
+    path = node.data / 'state.mdb'
+    damage = random.choice(('truncated', 'header overwritten', 'data overwritten'))
+    _mark([node], f'state file {damage}')
+    node.power_off()
+    with open(path, 'r+b') as file:
+        if damage == 'truncated':
+            file.truncate(3 * PAGE_BYTES)
+        elif damage == 'header overwritten':
+            file.write(random.randbytes(2 * PAGE_BYTES))
+        else:
+            file.seek(2 * PAGE_BYTES)
+            file.write(random.randbytes(path.stat().st_size - 2 * PAGE_BYTES))
+    cluster.lose_state(node)
+    node.power_on()
+    node.start_agent()
+    node.stop_agent()
+    advice = node.agent_output()
+    journal.detail(advice[-600:])
+    if 'damaged' not in advice or '--join' not in advice:
+        raise journal.Failure(f'the agent of {node} does not say how to repair its state file')
+    yield
+    path.rename(node.data / 'state.mdb.damaged')
+    _mark([node], None)
+    cluster.join(node)
+
+
+def cloned_disk(cluster, random):
+    """Boots a copy of a running node's disk. It never yields, because its original must stay reachable."""
+    original, clone = cluster.pick(random, cluster.healthy()), cluster.spare
+    journal.detail(f'{clone} boots a copy of the disk of {original}')
+    # Files come and go during the copy, so cp may complain.
+    subprocess.run(['cp', '-a', f'{original.data}/.', clone.data], stderr=subprocess.DEVNULL)
+    subprocess.run(['cp', '-a', f'{original.config}/.', clone.config], check=True)
+    clone.version = original.version
+    clone.power_on()
+    for _ in range(2):  # The second start is that of its service manager.
+        clone.start_agent(original.flags + (['--name', original.name] if random.random() < 0.5 else []))
+        journal.wait(CLONE_RUNS_S / 2, lambda: not clone.agent_runs())
+        clone.stop_agent()
+    journal.detail(clone.agent_output()[-600:])
+    clone.power_off()
+    clone.erase()
+    if not original.agent_runs():
+        raise journal.Failure(f'the clone stopped the agent of {original}: {original.agent_output()[-300:]}')

@@ -1,0 +1,44 @@
+"""The log of a run, and its verdict, which any thread can give."""
+import threading
+import time
+
+_started = time.monotonic()
+_lock = threading.Lock()
+_verdicts = []
+
+
+class Failure(Exception):
+    """Shoal broke one of its promises."""
+
+
+def log(text):
+    with _lock:
+        print(f'{time.monotonic() - _started:7.1f} {text}', flush=True)
+
+
+def detail(text):
+    for line in text.strip().splitlines():
+        log(f'      {line}')
+
+
+def report(text):
+    """Records a failure from a background thread. The driver raises it at its next pause."""
+    _verdicts.append(text)
+
+
+def pause(seconds):
+    time.sleep(seconds)
+    if _verdicts:
+        raise Failure(_verdicts[0])
+
+
+def wait(seconds, condition):
+    """Returns true as soon as the condition holds, or false after that many seconds."""
+    deadline = time.monotonic() + seconds
+    interval = 0.05
+    while not condition():
+        if time.monotonic() > deadline:
+            return False
+        pause(interval)
+        interval = min(interval * 1.5, 0.5)
+    return True

@@ -1,0 +1,185 @@
+"""The procedures of docs/operating.md and docs/volumes.md. A fault may be active while one runs."""
+import concurrent.futures
+import time
+
+import faults
+import journal
+from cluster import MANIFEST, RECOVERY_S, RESET, SHARED
+
+TIMEOUT = ('--timeout', '20s')
+
+
+def _attempt(cluster, node, *words):
+    """Runs a command that a fault may prevent. Without a fault it must succeed. Returns its last result."""
+    deadline = time.monotonic() + RECOVERY_S
+    while True:
+        result = node.shoal(*words)
+        if not result.ok and '--move-volumes' in result.output and '--move-volumes' not in words:
+            words += ('--move-volumes',)
+        elif result.ok or cluster.faults:
+            return result
+        else:
+            cluster.retry(deadline, words, result)
+
+
+def _reboot(node):
+    node.stop_agent()
+    node.power_off()
+    node.power_on()
+    if node.fault == 'partitioned':
+        faults.machines('machines_part', node)
+    node.start_agent()
+
+
+def _provision(cluster, node):
+    """Joins a node whose startup script applies the manifests as soon as the agent responds."""
+    cluster.join(node)
+    node.shoal('apply', '-f', MANIFEST, timeout_s=10)
+    cluster.load_image(node)
+
+
+def reapply(cluster, random):
+    for node in random.sample(cluster.running(), min(2, len(cluster.running()))):
+        _attempt(cluster, node, 'apply', '-f', MANIFEST)
+
+
+def restart_pod(cluster, random):
+    node = random.choice(cluster.running())
+    before = len(cluster.client.first_acknowledged_at)
+    words = random.choice((('rollout', 'restart', 'deployment/db'), ('delete', 'pods', '-l', 'app=db')))
+    _attempt(cluster, node, *words)
+    if not cluster.faults and not journal.wait(RECOVERY_S, lambda: len(cluster.client.first_acknowledged_at) > before):
+        raise journal.Failure(f'no new server accepts writes {RECOVERY_S} s after the restart')
+
+
+def restart_agent(cluster, random):
+    node = cluster.pick(random, cluster.running())
+    journal.detail(f'{node}# systemctl restart shoal')
+    node.stop_agent()
+    node.start_agent()
+
+
+def drain(cluster, random):
+    node, via = cluster.pick(random, cluster.running()), random.choice(cluster.running())
+    words = ('drain', node, *TIMEOUT)
+    result = _attempt(cluster, via, *words)
+    if result.ok and '--move-volumes' in result.output and len(cluster.members()) > 1 and random.random() < 0.5:
+        result = _attempt(cluster, via, *words, '--move-volumes')
+    if result.ok:
+        journal.detail(f'{node}# reboot')
+        _reboot(node)
+    cluster.must('uncordon', node)
+
+
+def leave(cluster, random):
+    node = cluster.pick(random, [node for node in cluster.running() if set(cluster.healthy()) - {node}])
+    if not _attempt(cluster, node, 'leave', *TIMEOUT).ok:
+        return
+    node.member = False
+    node.await_exit('shoal leave')
+    node.power_off()
+    if random.random() < 0.6:
+        journal.detail(f'{node}# rm -r /var/lib/shoal')
+        node.erase()
+        node.synchronized = False
+
+
+def rejoin(cluster, random):
+    node = random.choice([node for node in cluster.nodes if not node.member and not node.fault])
+    journal.detail(f'{node} joins {"with its old state" if node.synchronized else "as a new node"}')
+    node.synchronized = False
+    node.power_on()
+    _provision(cluster, node)
+
+
+def reinstall(cluster, random):
+    """Reinstalls a node without `shoal leave`. Its volumes are on a separate disk, unless it certainly has no data."""
+    node = cluster.pick(random, cluster.replaceable())
+    keeps_volumes = random.random() < 0.5 or cluster.faults or node.name == cluster.client.node
+    journal.detail(f'{node} is reinstalled {"and keeps its volumes" if keeps_volumes else "on an empty disk"}')
+    node.power_off()
+    node.erase(keep=['volumes'] if keeps_volumes else [])
+    cluster.lose_state(node)
+    node.power_on()
+    _provision(cluster, node)
+
+
+def back_up(cluster, random):
+    path = SHARED / f'backup-{random.getrandbits(32):08x}'
+    if _attempt(cluster, random.choice(cluster.healthy()), 'backup', '--with-keys', path).ok:
+        cluster.backup = path
+
+
+def _restore(cluster, node, *flags):
+    cluster.lose_state(node)
+    result = node.shoal('restore', cluster.backup, *flags)
+    if not result.ok:
+        raise journal.Failure(f'{node} cannot restore the backup: {result.output}')
+
+
+def restore_node(cluster, random):
+    """Restores the last backup, however old, on one node while the others live."""
+    node = cluster.pick(random, cluster.replaceable())
+    node.stop_agent()
+    _restore(cluster, node, '--new-identity', '--force')
+    cluster.join(node)
+
+
+def restore_cluster(cluster, random):
+    """Restores the last backup, however old, after all members have lost everything but their volumes."""
+    first, *others = random.sample(cluster.members(), len(cluster.members()))
+    for node in cluster.members():
+        node.power_off()
+        node.erase(keep=['volumes'])
+        cluster.lose_state(node)
+        node.power_on()
+    _restore(cluster, first)
+    cluster.found(first)
+    first.synchronized = True
+    cluster.must(*RESET, via=first)
+    for node in others:
+        cluster.join(node)
+    for node in cluster.members():
+        cluster.load_image(node)
+
+
+def _move_target(cluster, random):
+    return random.choice([node for node in cluster.members() if node.name != cluster.client.node])
+
+
+def move(cluster, random):
+    _attempt(cluster, random.choice(cluster.running()), 'volume', 'move', 'data', _move_target(cluster, random), *TIMEOUT)
+
+
+def interrupted_move(cluster, random):
+    """A fault like those of faults.py: the source, the target or the operator's node loses power during a move."""
+    target, via = _move_target(cluster, random), random.choice(cluster.running())
+    source = next(node for node in cluster.nodes if node.name == cluster.client.node)
+    cut = faults.power_cut(cluster, random, [random.choice((source, target, via))])
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(via.shoal, 'volume', 'move', 'data', target, *TIMEOUT, timeout_s=30)
+        # The copy starts when the server has stopped.
+        journal.wait(10, lambda: cluster.client.down_for_s() > 0.2)
+        journal.pause(random.uniform(0, 0.8))
+        next(cut)
+        journal.pause(random.uniform(0, 4))
+        next(cut, None)
+
+
+def upgrade(cluster, random):
+    node = random.choice([node for node in cluster.running() if node.version == 'old'])
+    journal.detail(f'{node}# ./shoal install')
+    node.stop_agent()
+    node.version = 'new'
+    node.start_agent()
+
+
+def days_pass(cluster, random):
+    """Advances all wall clocks together. A clock that is wrong stays where it is until its repair."""
+    days = random.choice((1, 2, 8, 35))
+    journal.detail(f'{days} days')
+    cluster.clock_offset_s += days * faults.DAY_S + 3600
+    for node in cluster.nodes:
+        if not (node.fault or '').startswith('clock'):
+            node.set_clock(cluster.clock_offset_s)
+    journal.pause(random.uniform(0.5, 3))
