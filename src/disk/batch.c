@@ -1,4 +1,5 @@
 /* A batch is one run of bytes: for each change a header, then key and value. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -62,8 +63,6 @@ static const char *limit_broken(const struct disk_batch *batch, struct bytes key
         return "a key is empty or too long";
     if (value.size_bytes > DISK_VALUE_BYTES_MAX)
         return "a value is too large";
-    if (batch->count >= DISK_BATCH_CHANGES_MAX)
-        return "too many changes at once";
     size_t room_bytes = DISK_BATCH_BYTES_MAX - batch->changes.size_bytes;
     if (room_bytes < sizeof(struct header) + key.size_bytes + value.size_bytes)
         return "too many bytes at once";
@@ -120,4 +119,69 @@ bool batch_next(const struct disk_batch *batch, size_t *offset, struct change *r
 const char *batch_refusal(const struct disk_batch *batch)
 {
     return batch->refusal;
+}
+
+static void append_change(struct disk_batch *batch, const struct change *change)
+{
+    append(batch, change->table, change->is_delete, change->key, change->value);
+}
+
+void disk_batch_absorb(struct disk_batch *batch, struct disk_batch *later)
+{
+    struct change change;
+    for (size_t offset = 0; batch_next(later, &offset, &change);)
+        append_change(batch, &change);
+    if (batch->refusal == NULL)
+        batch->refusal = later->refusal;
+    disk_batch_clear(later);
+}
+
+/* ---- compaction */
+
+static int compare_keys(const struct change *a, const struct change *b)
+{
+    if (a->table != b->table)
+        return a->table < b->table ? -1 : 1;
+    if (a->key.size_bytes != b->key.size_bytes)
+        return a->key.size_bytes < b->key.size_bytes ? -1 : 1;
+    return memcmp(a->key.data, b->key.data, a->key.size_bytes);
+}
+
+/* Keys point into the batch, so their addresses give the order of the changes to one key. */
+static int compare_changes(const void *left, const void *right)
+{
+    const struct change *a = left, *b = right;
+    int order = compare_keys(a, b);
+    return order != 0 ? order : (a->key.data > b->key.data) - (a->key.data < b->key.data);
+}
+
+static bool deletes_nothing(struct disk *disk, const struct change *change)
+{
+    struct buf value = BUF_INIT;
+    struct error error = ERROR_INIT;
+    bool absent = change->is_delete &&
+                  disk_get(disk, change->table, change->key, &value, &error) < 0 &&
+                  error.code == ERROR_NOT_FOUND;
+    buf_fini(&value);
+    return absent;
+}
+
+void disk_batch_compact(struct disk_batch *batch, struct disk *disk)
+{
+    struct disk_batch old = *batch;
+    if (old.count == 0 || old.refusal != NULL)
+        return;
+    struct change *changes = MEM_NEW_ARRAY(struct change, old.count);
+    for (size_t i = 0, offset = 0; i < old.count; i++)
+        (void)batch_next(&old, &offset, &changes[i]);
+    qsort(changes, old.count, sizeof(changes[0]), compare_changes);
+    *batch = (struct disk_batch){.count = 0};
+    buf_init(&batch->changes, DISK_BATCH_BYTES_MAX);
+    for (size_t i = 0; i < old.count; i++) {
+        bool is_last = i + 1 == old.count || compare_keys(&changes[i], &changes[i + 1]) != 0;
+        if (is_last && !deletes_nothing(disk, &changes[i]))
+            append_change(batch, &changes[i]);
+    }
+    mem_free(changes);
+    buf_fini(&old.changes);
 }

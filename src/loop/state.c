@@ -8,8 +8,12 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "problems.h"
 #include "quarantine.h"
 #include "seal/random.h"
+
+/* An attempt costs time in proportion to the batch, so each of these delays the next one more. */
+#define RETRY_BYTES ((size_t)64 << 20)
 
 static const enum disk_table disk_tables[] = {
     [EFFECT_TABLE_MEMBER] = DISK_MEMBERS,     [EFFECT_TABLE_OBJECT] = DISK_OBJECTS,
@@ -147,15 +151,47 @@ static int write_changes(struct agent *agent, const struct disk_batch *batch,
 static void commit_in_worker(uv_work_t *work)
 {
     struct agent *agent = work->data;
+    if (agent->commit_error.code != ERROR_NONE)
+        disk_batch_compact(agent->writing, agent->disk);
     agent->commit_error = ERROR_INIT;
     (void)write_changes(agent, agent->writing, &agent->writing_ring, &agent->commit_error);
 }
 
 static void start_commit(struct agent *agent);
 
+/* What has changed since the failure joins the same transaction, where it can be compacted. */
 static void on_commit_retry(uv_timer_t *timer)
 {
-    start_commit(timer->data);
+    struct agent *agent = timer->data;
+    disk_batch_absorb(agent->writing, agent->filling);
+    if (agent->filling_ring.size_bytes > 0) {
+        buf_fini(&agent->writing_ring);
+        agent->writing_ring = agent->filling_ring;
+        agent->filling_ring = (struct buf)BUF_INIT;
+    }
+    agent->writing_sequence = agent->filling_sequence;
+    start_commit(agent);
+}
+
+static void commit_failed(struct agent *agent)
+{
+    char message[ERROR_MESSAGE_BYTES_MAX];
+    agent->disk_error = agent->commit_error;
+    host_disk_failed(agent);
+    /* The batch has dropped changes, so no retry can bring the disk up to date. A restart does. */
+    if (agent->disk_error.code == ERROR_LIMIT) {
+        agent->fatal = agent->disk_error;
+        agent_stop(agent);
+    }
+    if (agent->closing)
+        return;
+    (void)snprintf(message, sizeof(message),
+                   "the state cannot be written, so this node rejects writes and starts no pods: "
+                   "%.900s",
+                   agent->disk_error.message);
+    agent_problem(agent, "StateNotWritable", PROBLEM_ERROR, message);
+    uint64_t delay_ms = COMMIT_RETRY_MS * (1 + disk_batch_bytes(agent->writing) / RETRY_BYTES);
+    (void)uv_timer_start(&agent->commit_retry, on_commit_retry, delay_ms, 0);
 }
 
 static void commit_done(uv_work_t *work, int status)
@@ -163,17 +199,13 @@ static void commit_done(uv_work_t *work, int status)
     struct agent *agent = work->data;
     (void)status;
     if (agent->commit_error.code != ERROR_NONE) {
-        if (agent->disk_error.code == ERROR_NONE)
-            agent_log(agent, "state cannot be written: %s; writes are refused until it can",
-                      agent->commit_error.message);
-        agent->disk_error = agent->commit_error;
-        host_disk_failed(agent);
-        if (!agent->closing)
-            (void)uv_timer_start(&agent->commit_retry, on_commit_retry, COMMIT_RETRY_MS, 0);
+        commit_failed(agent);
         return;
     }
-    if (agent->disk_error.code != ERROR_NONE)
+    if (agent->disk_error.code != ERROR_NONE) {
         agent_log(agent, "state can be written again");
+        agent_problem(agent, "StateNotWritable", PROBLEM_ERROR, NULL);
+    }
     agent->disk_error = ERROR_INIT;
     agent->committing = false;
     disk_batch_clear(agent->writing);

@@ -21,8 +21,8 @@
 
 #define DISK_KEY_BYTES_MAX      500 /* LMDB's 511, with room */
 #define DISK_VALUE_BYTES_MAX    ((size_t)16 << 20)
-#define DISK_BATCH_BYTES_MAX    ((size_t)64 << 20)
-#define DISK_BATCH_CHANGES_MAX  ((size_t)1 << 20)
+/* A batch may have to hold the whole state: after a join, or after the disk was full. */
+#define DISK_BATCH_BYTES_MAX    ((size_t)2 << 30)
 #define DISK_FILE_BYTES_DEFAULT ((uint64_t)8 << 30)
 
 enum disk_table {
@@ -65,6 +65,13 @@ void disk_batch_put(struct disk_batch *batch, enum disk_table table, struct byte
                     struct bytes value);
 void disk_batch_delete(struct disk_batch *batch, enum disk_table table,
                        struct bytes key); /* missing is fine */
+
+/* Moves the changes of `later` to the end of `batch`, and clears `later`. */
+void disk_batch_absorb(struct disk_batch *batch, struct disk_batch *later);
+/* Drops the changes that would have no effect on `disk`: all but the last one of each key, and
+ * deletions of keys that it lacks. A batch that waits for a full disk then stays smaller than the
+ * state itself. O(n log n). */
+void disk_batch_compact(struct disk_batch *batch, struct disk *disk);
 
 /* One transaction, synced. ERROR_NO_SPACE: disk or file_bytes_max full; ERROR_IO. On -1 nothing of
  * it is applied. */
