@@ -71,3 +71,33 @@ YAML
     machine_exec m6 umount /var/lib/shoal
     then_clean
 }
+
+_status_has() { [[ $(machine_exec m1 shoal status) == *"node m6: "*"$1"* ]]; }
+
+# More changes arrive during the outage than one transaction used to hold.
+case_a_full_disk_is_reported_everywhere_and_needs_no_restart() {
+    given_cluster
+    machine_exec m6 mount -t tmpfs -o size=20m tmpfs /var/lib/shoal
+    machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/token
+    cluster_await_members m1 6
+    expect_soon 20 "the cluster is healthy" machine_exec m1 shoal status --check
+    machine_exec m6 fallocate -l 15500K /var/lib/shoal/ballast
+    expect_soon 10 "m1 warns about the disk of m6" _status_has "of the limit on bytes on the data directory"
+    expect_fail "the check fails" machine_exec m1 shoal status --check
+    machine_exec m1 bash -c 'for number in {1..80}; do
+        head -c 700000 /dev/urandom | base64 -w 0 >/tmp/value
+        shoal create configmap "large-$number" --from-file /tmp/value || exit
+    done' >/dev/null
+    expect_soon 20 "m1 reports that m6 cannot write" _status_has "the state cannot be written"
+    expect_fail "m6 rejects writes" machine_exec m6 shoal create configmap early
+    machine_exec m6 mount -o remount,size=500m /var/lib/shoal
+    expect_soon 20 "m6 accepts writes" machine_exec m6 shoal create configmap late
+    expect_soon 30 "the cluster is healthy again" machine_exec m1 shoal status --check
+    machine_exec m6 shoal backup /tmp/recovered
+    expect_equal "ConfigMaps on its disk" 80 "$(machine_exec m6 shoal restore /tmp/recovered --list | grep -c large-)"
+    machine_exec m1 bash -c 'shoal delete configmap late large-{1..80}' >/dev/null
+    machine_exec m6 shoal leave
+    expect_soon 10 "the agent has ended" eval '! machine_spawned m6 agent'
+    machine_exec m6 umount /var/lib/shoal
+    then_clean
+}

@@ -94,6 +94,34 @@ START_TEST(a_batch_beyond_its_limits_is_refused_whole)
 }
 END_TEST
 
+START_TEST(a_waiting_batch_keeps_only_the_changes_that_matter)
+{
+    struct disk *disk = fixture_open();
+    struct disk_batch *batch = disk_batch_new(), *later = disk_batch_new();
+    commit_one(disk, DISK_OBJECTS, "stored", "old");
+    put_text(batch, DISK_OBJECTS, "edited", "1");
+    put_text(batch, DISK_OBJECTS, "stored", "new");
+    put_text(batch, DISK_META, "edited", "another table");
+    put_text(batch, DISK_OBJECTS, "short-lived", "x");
+    disk_batch_delete(batch, DISK_OBJECTS, text_bytes("recreated"));
+    put_text(later, DISK_OBJECTS, "edited", "2");
+    put_text(later, DISK_OBJECTS, "recreated", "y");
+    disk_batch_delete(later, DISK_OBJECTS, text_bytes("short-lived"));
+    disk_batch_delete(later, DISK_OBJECTS, text_bytes("stored"));
+    disk_batch_absorb(batch, later);
+    ck_assert_uint_eq(disk_batch_count(later), 0);
+    disk_batch_compact(batch, disk);
+    ck_assert_uint_eq(disk_batch_count(batch), 4);
+    ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), 0);
+    ck_assert(has(disk, DISK_OBJECTS, "edited", "2") && has(disk, DISK_OBJECTS, "recreated", "y"));
+    ck_assert(has(disk, DISK_META, "edited", "another table"));
+    ck_assert_uint_eq(disk_count(disk, DISK_OBJECTS), 2);
+    disk_batch_free(batch);
+    disk_batch_free(later);
+    disk_close(disk);
+}
+END_TEST
+
 START_TEST(a_directory_has_one_owner)
 {
     struct disk *disk = fixture_open();
@@ -277,6 +305,7 @@ int main(void)
     TCase *cases = tcase_create("disk");
     tcase_add_test(cases, what_is_committed_survives_reopening);
     tcase_add_test(cases, records_come_in_key_order_until_told_to_stop);
+    tcase_add_test(cases, a_waiting_batch_keeps_only_the_changes_that_matter);
     tcase_add_test(cases, a_batch_beyond_its_limits_is_refused_whole);
     tcase_add_test(cases, a_directory_has_one_owner);
     tcase_add_test(cases, unusable_directories_are_explained);
