@@ -71,6 +71,19 @@ void troubles_print(const struct troubles *troubles, const struct cli *cli)
     buf_fini(&text);
 }
 
+json_t *troubles_json(const struct troubles *troubles)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < troubles->count; i++) {
+        const struct trouble *trouble = &troubles->items[i];
+        (void)json_array_append_new(list, json_pack("{s:s, s:I, s:s}", "subjects",
+                                                    buf_text(&trouble->subjects), "count",
+                                                    (json_int_t)trouble->subjects_count, "cause",
+                                                    buf_text(&trouble->cause)));
+    }
+    return list;
+}
+
 void troubles_fini(struct troubles *troubles)
 {
     for (size_t i = 0; i < troubles->count; i++) {

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CLI_TROUBLES_H
 #define SHOAL_CLI_TROUBLES_H
 
+#include <jansson.h>
 #include <stddef.h>
 
 #include "base/buf.h"
@@ -24,6 +25,8 @@ struct troubles {
 /* `subject` suffers from `cause`. */
 void troubles_add(struct troubles *troubles, const char *subject, const char *cause);
 void troubles_print(const struct troubles *troubles, const struct cli *cli);
+/* Returns a new array of {"subjects", "count", "cause"}. */
+json_t *troubles_json(const struct troubles *troubles);
 void troubles_fini(struct troubles *troubles);
 
 #endif

@@ -175,12 +175,14 @@ START_TEST(test_status)
         {.request = "GET /apis/apps/v1/daemonsets", .status = 200, .body = LIST(DAEMONSET)},
         {.request = "GET /apis/apps/v1/replicasets", .status = 200, .body = LIST("")},
         {.request = "GET /api/v1/replicationcontrollers", .status = 200, .body = LIST("")},
-        {.request = "GET /api/v1/pods",
-         .status = 200,
-         .body = LIST(RUNNING("web-0", "m1") "," RUNNING("web-1", "m2") "," KILLED)},
+        {.request = "GET /apis/batch/v1/jobs", .status = 200, .body = LIST("")},
+        {.request = "GET /api/v1/persistentvolumeclaims", .status = 200, .body = LIST("")},
         {.request = "GET /apis/networking.k8s.io/v1/ingresses",
          .status = 200,
          .body = LIST(WELL "," LOST "," STOPPED "," FOREIGN)},
+        {.request = "GET /api/v1/pods",
+         .status = 200,
+         .body = LIST(RUNNING("web-0", "m1") "," RUNNING("web-1", "m2") "," KILLED)},
         {.request = "GET /shoal/v1/quarantines",
          .status = 200,
          .body = LIST(QUARANTINE("bad", "true") "," QUARANTINE("edited", "false"))},
@@ -234,6 +236,9 @@ START_TEST(test_status_groups_by_cause)
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
         {.status = 200,
          .body = LIST(PULLING("a", "m1", "10") "," PULLING("b", "m2", "20") "," PULLING(
              "c", "m1",
@@ -250,7 +255,6 @@ START_TEST(test_status_groups_by_cause)
                                      "\"HTTP status "
                                      "503\"}],\"containerStatuses\":[{\"name\":\"c\",\"ready\":"
                                      "false,\"state\":{\"running\":{}}}]}}")},
-        {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
     };
     struct fake_run run = FAKE_RUN(script, "status");
@@ -275,11 +279,62 @@ START_TEST(test_status_of_an_empty_cluster)
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST("")},
         {.status = 404, .body = "{}"}, /* an older agent has no quarantines */
     };
     struct fake_run run = FAKE_RUN(script, "status");
     EXPECT_HAS(run.out, "1 member, 1 alive");
     EXPECT_HAS(run.out, "No workloads: shoal apply -f FILE\n\nAll is well.\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+#define SICK_NODE(reason)                                                                          \
+    "{\"metadata\":{\"name\":\"m2\"},\"status\":{\"shoal\":{\"state\":\"alive\"},\"conditions\":[" \
+    "{\"type\":\"Unheard\",\"status\":\"True\",\"reason\":\"" reason                               \
+    "\",\"message\":\"it is odd\"}]}}"
+
+/* Each case has one fault: in a node, a Deployment, a Job or a PVC. */
+static const struct {
+    const char *nodes, *deployments, *jobs, *pvcs, *expected;
+} checks[] = {
+    {LIST(SICK_NODE("Error")), LIST(""), LIST(""), LIST(""), "Not well\n  node m2: it is odd\n"},
+    {LIST(SICK_NODE("Warning")), LIST(""), LIST(""), LIST(""), "Warnings\n  node m2: it is odd\n"},
+    {LIST(""), LIST("{\"metadata\":{\"name\":\"db\"},\"status\":{}}"), LIST(""), LIST(""),
+     "deployment.apps/db: not all pods are ready"},
+    {LIST(""), LIST(""),
+     LIST(
+         "{\"metadata\":{\"name\":\"j\"},\"status\":{\"pendingSlots\":[{\"reason\":\"no GPU\"}]}}"),
+     LIST(""), "job.batch/j slot 0: no GPU"},
+    {LIST(""), LIST(""), LIST(""),
+     LIST("{\"metadata\":{\"name\":\"p\",\"namespace\":\"n\"},\"status\":{\"phase\":\"Lost\"}}"),
+     "pvc/p in n: its volume is lost"},
+    {LIST(""), LIST(""), LIST(""), LIST(""), "Stored objects: 7 of 9\n\nAll is well.\n"},
+};
+
+START_TEST(test_status_check)
+{
+    const struct fake_exchange none = {.status = 200, .body = LIST("")};
+    const struct fake_exchange script[] = {
+        {.status = 200, .body = "{\"limits\":{\"objects\":{\"used\":7,\"max\":9}}}"},
+        {.status = 200, .body = checks[_i].nodes},
+        {.status = 200, .body = checks[_i].deployments},
+        none,
+        none,
+        none,
+        none,
+        {.status = 200, .body = checks[_i].jobs},
+        {.status = 200, .body = checks[_i].pvcs},
+        none,
+        none,
+        none,
+    };
+    bool is_well = strstr(checks[_i].expected, "All is well") != NULL;
+    struct fake_run run = FAKE_RUN(script, "status", "--check");
+    EXPECT_HAS(run.out, checks[_i].expected);
+    ck_assert_int_eq(strstr(run.out, "All is well") != NULL, is_well);
+    ck_assert_int_eq(run.code, is_well ? 0 : 1);
     fake_run_fini(&run);
 }
 END_TEST
@@ -596,6 +651,7 @@ int main(void)
     tcase_add_test(tcase, test_status);
     tcase_add_test(tcase, test_status_groups_by_cause);
     tcase_add_test(tcase, test_status_of_an_empty_cluster);
+    tcase_add_loop_test(tcase, test_status_check, 0, sizeof(checks) / sizeof(checks[0]));
     tcase_add_test(tcase, test_gossip_status);
     tcase_add_test(tcase, test_gossip_trace);
     tcase_add_test(tcase, test_top_of_the_last_hour);

@@ -172,6 +172,8 @@ export function troubles({ nodes, workloads, jobs, runs, pods }) {
     const cut = conditionOf(node, 'NetworkUnavailable');
     if (state === 'alive' && full?.status === 'True') add(link, node.metadata.name, `takes no new pods: ${full.message}`);
     if (state === 'alive' && cut?.status === 'True') add(link, node.metadata.name, `its pods do not reach other machines: ${cut.message}`);
+    for (const { status, reason, message } of state === 'alive' ? node.status?.conditions ?? [] : [])
+      if (status === 'True' && ['Error', 'Warning', 'AgentInSafeMode'].includes(reason)) add(link, node.metadata.name, message);
   }
   const ended = new Set(jobs.filter((job) => workloadState(job).ended).map((job) => job.metadata.uid));
   for (const workload of [...workloads, ...jobs.filter((job) => !ended.has(job.metadata.uid))])

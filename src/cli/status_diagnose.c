@@ -1,0 +1,273 @@
+/* Finds the problems that `shoal status` reports. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "quarantine.h"
+#include "resource.h"
+#include "spec/field.h"
+#include "spec/pod_state.h"
+#include "spec/when.h"
+#include "status.h"
+
+static void add(struct troubles *troubles, const char *subject, const char *summary,
+                const char *detail)
+{
+    struct buf cause = BUF_INIT;
+    buf_printf(&cause, "%s%s", summary, detail);
+    troubles_add(troubles, subject, buf_text(&cause));
+    buf_fini(&cause);
+}
+
+/* ---- nodes */
+
+/* Every condition but Ready is a problem while it is true, whether or not this client knows it. */
+static void diagnose_condition(struct status *status, const char *subject, const json_t *condition)
+{
+    const char *type = field_text(condition, "type");
+    const char *message = field_text(condition, "message");
+    if (strcmp(type, "Ready") == 0 || strcmp(field_text(condition, "status"), "True") != 0)
+        return;
+    if (strcmp(type, "DiskPressure") == 0)
+        add(&status->troubles, subject, "takes no new pods: ", message);
+    else if (strcmp(type, "SafeMode") == 0)
+        add(&status->troubles, subject, "manages no pods: ", message);
+    else if (strcmp(type, "NetworkUnavailable") == 0)
+        add(&status->troubles, subject, "its pods do not reach other machines: ", message);
+    else if (strcmp(type, "RouteOverlap") == 0)
+        add(&status->notes, subject, "some addresses may be out of reach: ", message);
+    else if (strcmp(field_text(condition, "reason"), "Warning") == 0)
+        troubles_add(&status->warnings, subject, message);
+    else
+        troubles_add(&status->troubles, subject, message);
+}
+
+static void diagnose_node(struct status *status, const json_t *node)
+{
+    const json_t *conditions = field_at(node, "status.conditions");
+    const char *state = field_text(node, "status.shoal.state");
+    struct buf subject = BUF_INIT;
+    buf_printf(&subject, "node %s", field_text(node, "metadata.name"));
+    if (strcmp(state, "alive") == 0) {
+        for (size_t i = 0; i < json_array_size(conditions); i++)
+            diagnose_condition(status, buf_text(&subject), json_array_get(conditions, i));
+    } else if (strcmp(state, "left") != 0) {
+        char duration[WHEN_TEXT_BYTES_MAX];
+        int64_t for_ms = field_number(node, "status.shoal.forMs", 0);
+        struct buf cause = BUF_INIT;
+        (void)when_format_duration(for_ms > 0 ? (uint64_t)for_ms : 0, duration);
+        buf_printf(&cause, "%s for %s", state, duration);
+        troubles_add(&status->troubles, buf_text(&subject), buf_text(&cause));
+        buf_fini(&cause);
+    }
+    buf_fini(&subject);
+}
+
+/* ---- workloads */
+
+bool status_pod_serves(const json_t *pod, const char *workload_uid)
+{
+    return field_find(field_at(pod, "metadata.ownerReferences"), "uid", workload_uid) != NULL &&
+           field_at(pod, "metadata.deletionTimestamp") == NULL &&
+           strcmp(field_text(pod, "status.phase"), "Failed") != 0;
+}
+
+bool status_is_revision(const struct spec_kind_info *kind, const json_t *workload)
+{
+    return kind == &spec_kind_replicaset && field_at(workload, "metadata.ownerReferences") != NULL;
+}
+
+long long status_desired_count(const struct spec_kind_info *kind, const json_t *workload)
+{
+    const char *path =
+        kind == &spec_kind_daemonset ? "status.desiredNumberScheduled" : "spec.replicas";
+    return (long long)field_number(workload, path, 1);
+}
+
+long long status_ready_count(const struct spec_kind_info *kind, const json_t *workload)
+{
+    const char *path = kind == &spec_kind_daemonset ? "status.numberReady" : "status.readyReplicas";
+    return (long long)field_number(workload, path, 0);
+}
+
+/* Whether a pod holds the slot: then that pod says what is wrong. */
+static bool has_pod(const struct status *status, const char *uid, long long ordinal)
+{
+    for (size_t i = 0; i < json_array_size(status->pods); i++) {
+        const json_t *pod = json_array_get(status->pods, i);
+        const json_t *annotations = field_at(pod, "metadata.annotations");
+        const char *slot = json_string_value(json_object_get(annotations, "shoal.dev/slot"));
+        if (slot != NULL && strtoll(slot, NULL, 10) == ordinal && status_pod_serves(pod, uid))
+            return true;
+    }
+    return false;
+}
+
+/* Slots that wait for the same reason are told together: "deployment.apps/web slot 1,2". */
+static void slot_troubles(struct status *status, const json_t *deployment, const char *title)
+{
+    const json_t *pending = field_at(deployment, "status.pendingSlots");
+    const char *uid = field_text(deployment, "metadata.uid");
+    for (size_t i = 0; i < json_array_size(pending); i++) {
+        const char *reason = field_text(json_array_get(pending, i), "reason");
+        struct buf subject = BUF_INIT;
+        size_t slots_count = 0;
+        bool said = false;
+        buf_printf(&subject, "%s slot ", title);
+        for (size_t j = 0; j < json_array_size(pending); j++) {
+            const json_t *other = json_array_get(pending, j);
+            long long ordinal = (long long)field_number(other, "ordinal", 0);
+            if (strcmp(field_text(other, "reason"), reason) != 0 || has_pod(status, uid, ordinal))
+                continue;
+            said = said || j < i;
+            buf_printf(&subject, "%s%lld", slots_count++ > 0 ? "," : "", ordinal);
+        }
+        if (!said && slots_count > 0)
+            troubles_add(&status->troubles, buf_text(&subject), reason);
+        buf_fini(&subject);
+    }
+}
+
+/* Nodes that have no pod of a DaemonSet. */
+static void node_troubles(struct status *status, const json_t *daemonset, const char *title)
+{
+    const json_t *pending = field_at(daemonset, "status.pendingSlots");
+    for (size_t i = 0; i < json_array_size(pending); i++) {
+        const json_t *item = json_array_get(pending, i);
+        if (!field_true(item, "placed"))
+            troubles_add(&status->troubles, title, field_text(item, "reason"));
+    }
+}
+
+static void rollout_trouble(struct status *status, const json_t *workload, const char *title)
+{
+    const json_t *progressing =
+        field_find(field_at(workload, "status.conditions"), "type", "Progressing");
+    struct buf cause = BUF_INIT;
+    buf_printf(&cause, "the rollout failed: %s", field_text(progressing, "message"));
+    if (strcmp(field_text(progressing, "reason"), "ProgressDeadlineExceeded") == 0)
+        troubles_add(&status->troubles, title, buf_text(&cause));
+    buf_fini(&cause);
+}
+
+static void diagnose_workload(struct status *status, const struct spec_kind_info *kind,
+                              const json_t *workload)
+{
+    struct buf title = BUF_INIT;
+    resource_title(kind, field_text(workload, "metadata.name"), &title);
+    if (kind == &spec_kind_daemonset)
+        node_troubles(status, workload, buf_text(&title));
+    else
+        slot_troubles(status, workload, buf_text(&title));
+    rollout_trouble(status, workload, buf_text(&title));
+    buf_fini(&title);
+}
+
+/* The last resort, so that a cause that nobody foresaw is not reported as health. */
+static void diagnose_shortage(struct status *status, const struct spec_kind_info *kind,
+                              const json_t *workload)
+{
+    struct buf title = BUF_INIT;
+    resource_title(kind, field_text(workload, "metadata.name"), &title);
+    if (field_at(workload, "metadata.deletionTimestamp") == NULL &&
+        status_ready_count(kind, workload) < status_desired_count(kind, workload))
+        troubles_add(&status->troubles, buf_text(&title),
+                     "not all pods are ready; see `shoal why`");
+    buf_fini(&title);
+}
+
+static void each_workload(struct status *status, size_t kinds_count,
+                          void (*diagnose)(struct status *, const struct spec_kind_info *,
+                                           const json_t *))
+{
+    for (size_t i = 0; i < kinds_count; i++) {
+        const json_t *list = json_object_get(status->lists, status_kinds[i]->plural);
+        for (size_t j = 0; j < json_array_size(list); j++)
+            if (!status_is_revision(status_kinds[i], json_array_get(list, j)))
+                diagnose(status, status_kinds[i], json_array_get(list, j));
+    }
+}
+
+static void pod_trouble(struct status *status, const json_t *pod)
+{
+    struct pod_state state;
+    const char *node = field_text(pod, "spec.nodeName");
+    const char *message = pod_state_message(pod);
+    pod_state_of(pod, status->now_wall_ms, &state);
+    if (state.well || field_at(pod, "metadata.deletionTimestamp") != NULL)
+        return;
+    struct buf subject = BUF_INIT;
+    struct buf cause = BUF_INIT;
+    bool runs = strcmp(state.status, "Running") == 0;
+    buf_printf(&subject, "pod/%s%s%s", field_text(pod, "metadata.name"),
+               node[0] != '\0' ? " on " : "", node);
+    buf_printf(&cause, "%s%s%s", runs ? "not ready" : state.status, message[0] != '\0' ? ": " : "",
+               message);
+    troubles_add(&status->troubles, buf_text(&subject), buf_text(&cause));
+    buf_fini(&subject);
+    buf_fini(&cause);
+}
+
+static void diagnose_job(struct status *status, const json_t *job)
+{
+    if (strcmp(field_condition(job, "Complete"), "True") != 0 &&
+        strcmp(field_condition(job, "Failed"), "True") != 0 && !field_true(job, "spec.suspend"))
+        diagnose_workload(status, &spec_kind_job, job);
+}
+
+/* ---- volumes and Ingresses */
+
+static void diagnose_pvc(struct status *status, const json_t *pvc)
+{
+    struct buf subject = BUF_INIT;
+    buf_printf(&subject, "pvc/%s in %s", field_text(pvc, "metadata.name"),
+               field_text(pvc, "metadata.namespace"));
+    if (strcmp(field_text(pvc, "status.phase"), "Lost") == 0)
+        troubles_add(&status->troubles, buf_text(&subject),
+                     "its volume is lost; see `shoal volume list`");
+    buf_fini(&subject);
+}
+
+/* Adds the problems that `describe` shows, too. */
+static void ingress_troubles(struct status *status, const json_t *ingress)
+{
+    const json_t *problems = field_at(ingress, "status.shoal.problems");
+    struct buf subject = BUF_INIT;
+    /* An Ingress of another controller has no addresses here, and is that controller's concern. */
+    if (json_array_size(field_at(ingress, "status.loadBalancer.ingress")) == 0)
+        return;
+    buf_printf(&subject, "ingress/%s", field_text(ingress, "metadata.name"));
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const char *problem = json_string_value(json_array_get(problems, i));
+        if (problem != NULL)
+            troubles_add(&status->troubles, buf_text(&subject), problem);
+    }
+    buf_fini(&subject);
+}
+
+/* ---- the cluster */
+
+static void each(struct status *status, const json_t *list,
+                 void (*diagnose)(struct status *, const json_t *))
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        diagnose(status, json_array_get(list, i));
+}
+
+void status_diagnose(struct status *status)
+{
+    quarantine_add_problems(status->quarantines, &status->troubles);
+    each(status, status->nodes, diagnose_node);
+    each(status, json_object_get(status->lists, "persistentvolumeclaims"), diagnose_pvc);
+    each_workload(status, STATUS_WORKLOAD_KINDS_COUNT, diagnose_workload);
+    each(status, json_object_get(status->lists, "jobs"), diagnose_job);
+    each(status, status->pods, pod_trouble);
+    each(status, json_object_get(status->lists, "ingresses"), ingress_troubles);
+    if (field_true(status->gossip, "holding"))
+        troubles_add(&status->troubles, "healing is held",
+                     "many members vanished at once, this may be a cut network");
+    if (json_is_false(field_at(status->gossip, "synced")))
+        troubles_add(&status->warnings, "this node",
+                     "it is still catching up with its peers, so this report may be incomplete");
+    if (status->troubles.count == 0)
+        each_workload(status, STATUS_WORKLOAD_KINDS_COUNT, diagnose_shortage);
+}
