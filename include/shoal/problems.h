@@ -6,6 +6,7 @@
 #ifndef SHOAL_PROBLEMS_H
 #define SHOAL_PROBLEMS_H
 
+#include "base/limit.h"
 #include "shoal/brain.h"
 
 enum problem_level {
@@ -21,5 +22,8 @@ enum problem_level {
  * brain_deadline is due and the next step publishes the change. */
 bool brain_set_problem(struct brain *brain, const char *reason, enum problem_level level,
                        const char *message);
+
+/* Sets the core's entries of `limits`. O(namespaces + Services). */
+void brain_measure_limits(const struct brain *brain, struct limits *limits);
 
 #endif

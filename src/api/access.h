@@ -7,6 +7,8 @@
 /* Of the objects that hold accesses, followed by the name: {"by": "root", "namespace": "",
  * "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
 #define ACCESS_PREFIX "accesses.shoal.dev//"
+/* All peers read all accesses whenever one changes: a millisecond for so many. */
+#define ACCESSES_MAX 1000
 
 /* The headers are complete: sets connection->user. */
 void access_take(struct api_connection *connection);

@@ -13,8 +13,6 @@
 #define TOKEN_BYTES   32
 #define TTL_S_DEFAULT (30 * 24 * 3600)
 #define TTL_S_MAX     (366 * 24 * 3600)
-/* All peers read all accesses whenever one changes: a millisecond for so many. */
-#define ACCESSES_MAX 1000
 /* Of one access: each file that `shoal kubeconfig` writes has its own. */
 #define TOKENS_MAX 64
 /* What has ended for so long is deleted when another is given out, a few at a time. */

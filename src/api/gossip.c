@@ -143,6 +143,18 @@ static json_t *clock_of(const struct brain *brain)
     return json;
 }
 
+static json_t *limits_of(const struct api_host *host)
+{
+    struct limits limits;
+    json_t *json = json_object();
+    host->measure_limits(host->context, &limits);
+    for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
+        (void)json_object_set_new(json, limit_info(limit)->name,
+                                  json_pack("{s:I, s:I}", "used", (json_int_t)limits.of[limit].used,
+                                            "max", (json_int_t)limits.of[limit].max));
+    return json;
+}
+
 void gossip_handle(struct api_connection *connection)
 {
     struct api *api = connection->api;
@@ -160,12 +172,12 @@ void gossip_handle(struct api_connection *connection)
     struct wire_coordinate coordinate = brain_coordinate(host->brain(host->context));
     respond_json(
         connection, 200,
-        json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
-                  "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
-                  "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
-                  "holding", (int)stats.holding, "synced",
-                  (int)brain_synced(host->brain(host->context)), "members", members.items,
-                  "protocol", protocol_of(&stats), "net", net, "refused", refused_of(host, &stats),
-                  "keys", keys, "coordinate", coordinate_json(&coordinate), "clock",
-                  clock_of(host->brain(host->context))));
+        json_pack(
+            "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
+            "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
+            "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
+            "holding", (int)stats.holding, "synced", (int)brain_synced(host->brain(host->context)),
+            "members", members.items, "protocol", protocol_of(&stats), "net", net, "refused",
+            refused_of(host, &stats), "keys", keys, "coordinate", coordinate_json(&coordinate),
+            "clock", clock_of(host->brain(host->context)), "limits", limits_of(host)));
 }

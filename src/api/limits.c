@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "access.h"
 #include "api/token.h"
 #include "api_internal.h"
 #include "base/assert.h"
@@ -166,4 +167,23 @@ struct api_connection *limits_heaviest(struct api *api)
             heaviest = connection;
     }
     return sum_bytes > HELD_BYTES_MAX ? heaviest : NULL;
+}
+
+/* ---- gauges */
+
+static bool count_object(void *context, const struct brain_object *object)
+{
+    (void)object;
+    ++*(uint64_t *)context;
+    return true;
+}
+
+void api_measure_limits(const struct api *api, struct limits *limits)
+{
+    uint64_t credentials_count = 0;
+    brain_each_object(api->host.brain(api->host.context), ACCESS_PREFIX, count_object,
+                      &credentials_count);
+    limits->of[LIMIT_CREDENTIALS] = (struct limit_usage){credentials_count, ACCESSES_MAX};
+    limits->of[LIMIT_API_CONNECTIONS] =
+        (struct limit_usage){api->connections_count, API_CONNECTIONS_REMOTE_MAX};
 }

@@ -98,6 +98,32 @@ static void put_verdicts(struct buf *out, const struct brain_stats *stats)
                    stats->refused_by_verdict[verdict]);
 }
 
+static void put_limits(struct buf *out, const struct api_host *host)
+{
+    struct limits limits;
+    host->measure_limits(host->context, &limits);
+    heading(out, "limit_used", true, "How much of each limit in limits.md is in use.");
+    for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
+        buf_printf(out, "shoal_limit_used{limit=\"%s\"} %" PRIu64 "\n", limit_info(limit)->name,
+                   limits.of[limit].used);
+    heading(out, "limit_max", true, "The value of each limit in limits.md.");
+    for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
+        buf_printf(out, "shoal_limit_max{limit=\"%s\"} %" PRIu64 "\n", limit_info(limit)->name,
+                   limits.of[limit].max);
+}
+
+static bool put_own_problems(void *context, const struct brain_member *member)
+{
+    struct buf *out = context;
+    for (size_t i = 0; member->self && i < member->problems_count; i++) {
+        const struct wire_problem *problem = &member->problems[i];
+        buf_printf(out, "shoal_problem{reason=\"%.*s\",level=\"%s\"} 1\n",
+                   (int)problem->reason.size_bytes, (const char *)problem->reason.data,
+                   problem->warning ? "warning" : "error");
+    }
+    return !member->self;
+}
+
 /* Names and units as all Prometheus clients have them. */
 static void put_process(struct buf *out, const struct api_host *host)
 {
@@ -137,6 +163,9 @@ void metrics_handle(struct api_connection *connection)
     put_build(&out, host);
     put_members(&out, &stats);
     put_accounts(&out, &stats);
+    put_limits(&out, host);
+    heading(&out, "problem", true, "1 for each problem that this node has now.");
+    brain_each_member(host->brain(host->context), put_own_problems, &out);
     put_verdicts(&out, &stats);
     host->counter_each(host->context, put_counter, &out);
     heading(&out, "net_refused", false, "What was refused at the door, by reason.");

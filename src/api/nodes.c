@@ -104,7 +104,16 @@ static json_t *conditions(const struct brain_member *member, struct instant now)
                                 "PodsReachOtherMachines", ready);
     json_t *overlap =
         condition("RouteOverlap", member->overlap, "RouteOverlapsSubnet", "NoRouteOverlaps", ready);
-    return json_pack("[o, o, o, o]", ready, disk, network, overlap);
+    json_t *list = json_pack("[o, o, o, o]", ready, disk, network, overlap);
+    for (size_t i = 0; i < member->problems_count; i++) {
+        const struct wire_problem *problem = &member->problems[i];
+        json_t *type = present_text(problem->reason);
+        (void)json_array_append_new(list, condition(json_text(type), problem->message,
+                                                    problem->warning ? "Warning" : "Error",
+                                                    "Resolved", ready));
+        json_decref(type);
+    }
+    return list;
 }
 
 /* It changes with what the node says of itself, and with what others see of it. */

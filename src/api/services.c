@@ -10,6 +10,7 @@
 #include "base/address.h"
 #include "base/jsontext.h"
 #include "kinds.h"
+#include "service/limits.h"
 #include "service/service.h"
 #include "spec/field.h"
 #include "spec/stored.h"
@@ -363,16 +364,6 @@ static bool check_ports(struct api_connection *connection, const struct writing 
 
 /* ---- the budget of node ports */
 
-#define NODE_PORTS_COUNT (SPEC_NODE_PORT_MAX - SPEC_NODE_PORT_MIN + 1)
-/* A namespace may have this many times the node ports that stay free, as in store/budgets.c. */
-#define SHARE_FACTOR 4
-
-/* Returns how many numbers of the node port range one port of a Service takes. */
-static int64_t numbers_taken(bool balancer, int64_t port)
-{
-    return balancer && port >= SPEC_NODE_PORT_MIN && port <= SPEC_NODE_PORT_MAX ? 2 : 1;
-}
-
 struct tally {
     const struct writing *writing;
     int64_t current_count, own_count, all_count; /* the last two without the written Service */
@@ -381,12 +372,7 @@ struct tally {
 static bool tally_service(void *context, const struct service *service)
 {
     struct tally *tally = context;
-    const struct spec_service *spec = service->spec;
-    bool balancer = spec->type == SPEC_SERVICE_LOAD_BALANCER;
-    int64_t count = 0;
-    for (size_t i = 0; i < spec->ports_count && (balancer || spec->type == SPEC_SERVICE_NODE_PORT);
-         i++)
-        count += numbers_taken(balancer, spec->ports[i].port);
+    int64_t count = (int64_t)services_node_ports_of(service->spec);
     if (service == tally->writing->current) {
         tally->current_count = count;
         return true;
@@ -404,10 +390,12 @@ static bool check_budget(struct api_connection *connection, const struct writing
     struct tally tally = {.writing = writing};
     int64_t count = 0;
     for (size_t i = 0; i < json_array_size(ports); i++)
-        count += numbers_taken(balancer, field_number(json_array_get(ports, i), "port", 0));
+        count += (int64_t)services_node_ports_taken(
+            balancer, field_number(json_array_get(ports, i), "port", 0));
     services_each(writing->services, NULL, tally_service, &tally);
     if (count <= tally.current_count ||
-        tally.own_count + count <= SHARE_FACTOR * (NODE_PORTS_COUNT - tally.all_count - count))
+        tally.own_count + count <=
+            LIMIT_SHARE_FACTOR * (SERVICES_NODE_PORTS_COUNT - tally.all_count - count))
         return true;
     respond_failure(connection, 403, "Forbidden", NULL,
                     "namespace %s has used its share of the cluster's node ports; delete some of "

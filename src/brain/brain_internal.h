@@ -116,6 +116,9 @@ struct leave {
     uint64_t request;        /* to be answered; 0: none */
 };
 
+/* Records that count. Each costs two crashes, and a namespace is blocked after a few. */
+#define QUARANTINES_MAX 1024
+
 /* See problems.c. */
 struct problem {
     const char *reason;

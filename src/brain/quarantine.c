@@ -13,8 +13,6 @@
 #include "brain_internal.h"
 #include "spec/quarantine.h"
 
-/* Records that count. Each costs two crashes, and a namespace is blocked after a few. */
-#define QUARANTINES_MAX 1024
 /* A record outlives its version so long, because it counts toward blocking the namespace. */
 #define RECORD_KEEP_MS (24 * UINT64_C(3600000))
 #define TEND_EVERY_MS  UINT64_C(3600000)

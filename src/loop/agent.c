@@ -15,6 +15,7 @@
 #include "blobs.h"
 #include "devices.h"
 #include "edge.h"
+#include "health.h"
 #include "jobs.h"
 #include "lastrequests.h"
 #include "nfsservers.h"
@@ -235,7 +236,8 @@ static void init_handles(struct agent *agent)
     uv_timer_t *const timers[] = {
         &agent->commit_retry,  &agent->commit_gather, &agent->resolve_timer, &agent->image_timer,
         &agent->configs_timer, &agent->brain_timer,   &agent->api_timer,     &agent->secrets_timer,
-        &agent->usage_timer,   &agent->left_timer,    &agent->start_timer,   &agent->clones_timer};
+        &agent->usage_timer,   &agent->left_timer,    &agent->start_timer,   &agent->clones_timer,
+        &agent->health_timer};
     uv_signal_t *const signals[] = {&agent->sigterm, &agent->sigint};
     for (size_t i = 0; i < sizeof(timers) / sizeof(timers[0]); i++) {
         ASSERT(uv_timer_init(agent->loop, timers[i]) == 0);
@@ -306,6 +308,7 @@ static int open_all(struct agent *agent, struct error *error)
     if (doors_open(agent, error) < 0 || open_workloads(agent, error) < 0)
         return -1;
     secrets_open(agent);
+    health_open(agent);
     if (agent->options->join_count > 0)
         (void)uv_timer_start(&agent->resolve_timer, on_resolve_timer, SEEDS_RESOLVE_MS,
                              SEEDS_RESOLVE_MS);
@@ -340,14 +343,15 @@ static void close_all(struct agent *agent)
     if (agent->net != NULL)
         net_close(agent->net, NULL, NULL);
     uv_handle_t *const handles[] = {
-        (uv_handle_t *)&agent->commit_retry,  (uv_handle_t *)&agent->commit_gather,
-        (uv_handle_t *)&agent->resolve_timer, (uv_handle_t *)&agent->image_timer,
-        (uv_handle_t *)&agent->configs_timer, (uv_handle_t *)&agent->brain_timer,
-        (uv_handle_t *)&agent->api_timer,     (uv_handle_t *)&agent->secrets_timer,
-        (uv_handle_t *)&agent->usage_timer,   (uv_handle_t *)&agent->left_timer,
-        (uv_handle_t *)&agent->clones_timer,  (uv_handle_t *)&agent->start_timer,
-        (uv_handle_t *)&agent->sigterm,       (uv_handle_t *)&agent->sigint,
-        (uv_handle_t *)&agent->socket,        (uv_handle_t *)&agent->turns.prepare};
+        (uv_handle_t *)&agent->health_timer,  (uv_handle_t *)&agent->commit_retry,
+        (uv_handle_t *)&agent->commit_gather, (uv_handle_t *)&agent->resolve_timer,
+        (uv_handle_t *)&agent->image_timer,   (uv_handle_t *)&agent->configs_timer,
+        (uv_handle_t *)&agent->brain_timer,   (uv_handle_t *)&agent->api_timer,
+        (uv_handle_t *)&agent->secrets_timer, (uv_handle_t *)&agent->usage_timer,
+        (uv_handle_t *)&agent->left_timer,    (uv_handle_t *)&agent->clones_timer,
+        (uv_handle_t *)&agent->start_timer,   (uv_handle_t *)&agent->sigterm,
+        (uv_handle_t *)&agent->sigint,        (uv_handle_t *)&agent->socket,
+        (uv_handle_t *)&agent->turns.prepare};
     for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++)
         close_handle(handles[i]);
     (void)uv_run(agent->loop, UV_RUN_DEFAULT);

@@ -213,6 +213,10 @@ struct agent {
     uint64_t submits_made_count;
     uint64_t backups_made_count;
 
+    uv_timer_t health_timer;
+    struct limit_usage open_files; /* as counted last */
+    boot_ms_t files_due_boot_ms;
+
     struct turns turns;
     boot_ms_t
         control_paused_boot_ms; /* since when controllers wait for a quiet turn; 0: they do not */

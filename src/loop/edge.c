@@ -15,6 +15,7 @@
 #include "edge_entries.h"
 #include "edge_ingress.h"
 #include "edge_mirror.h"
+#include "problems.h"
 #include "quarantine.h"
 #include "service/ingress.h"
 #include "services.h"
@@ -407,12 +408,17 @@ void edge_serving(struct agent *agent, const char *trouble)
     struct edge *edge = agent->edge;
     if (edge == NULL)
         return;
-    if (trouble != NULL && strcmp(trouble, edge->trouble) != 0)
-        agent_log(agent, "DNS and Ingress: %s", trouble);
+    agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, trouble);
     (void)snprintf(edge->trouble, sizeof(edge->trouble), "%s", trouble != NULL ? trouble : "");
     edge->served = true;
     services_try_again(agent); /* for a Service that waits for a port of the Ingresses */
     plan(edge, 0);
+}
+
+struct limit_usage edge_largest_namespace(const struct agent *agent)
+{
+    size_t size_bytes = agent->edge != NULL ? edge_mirror_largest_bytes(agent->edge->mirror) : 0;
+    return (struct limit_usage){size_bytes, EDGE_MIRROR_GROUP_BYTES_MAX};
 }
 
 void edge_services_changed(struct agent *agent)

@@ -12,6 +12,8 @@ void edge_open(struct agent *agent);
 void edge_serve_here(struct agent *agent);
 /* The keeper runs the process, or has started another; `trouble`: what it cannot serve, or NULL. */
 void edge_serving(struct agent *agent, const char *trouble);
+/* The usage of LIMIT_NAMESPACE_DNS_BYTES. */
+struct limit_usage edge_largest_namespace(const struct agent *agent);
 /* What Services come to has changed. */
 void edge_services_changed(struct agent *agent);
 /* An object of the cluster has changed. */

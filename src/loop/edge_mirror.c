@@ -153,6 +153,18 @@ static void retry_rejected(struct edge_mirror *mirror, const struct group *group
     }
 }
 
+size_t edge_mirror_largest_bytes(struct edge_mirror *mirror)
+{
+    size_t largest_bytes = 0;
+    for (struct group *group = RB_MIN(groups, &mirror->groups); group != NULL;
+         group = RB_NEXT(groups, &mirror->groups, group)) {
+        if (group->rejected_count > 0)
+            return EDGE_MIRROR_GROUP_BYTES_MAX;
+        largest_bytes = group->size_bytes > largest_bytes ? group->size_bytes : largest_bytes;
+    }
+    return largest_bytes;
+}
+
 bool edge_mirror_admit(struct edge_mirror *mirror, const char *name, struct buf *frames)
 {
     struct object *object = TAILQ_FIRST(&mirror->marked);

@@ -31,6 +31,9 @@ bool edge_mirror_admit(struct edge_mirror *mirror, const char *object, struct bu
 void edge_mirror_set(struct edge_mirror *mirror, const char *object, struct buf *frames,
                      struct buf *changes);
 
+/* The size of the largest group, or the limit if one has rejected an object. O(groups). */
+size_t edge_mirror_largest_bytes(struct edge_mirror *mirror);
+
 /* An object whose name begins so has frames. O(log n). */
 bool edge_mirror_has(const struct edge_mirror *mirror, const char *prefix);
 

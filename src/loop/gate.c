@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "edge/api_proxy.h"
+#include "problems.h"
 #include "tls/authority.h"
 
 /* Between two looks at the port and the certificate. */
@@ -30,7 +31,6 @@ struct gate {
     uv_timer_t timer;
     struct api_child *proxy;
     struct listener listeners[API_PROXY_LISTENERS_COUNT]; /* the advertised address, loopback */
-    bool told[API_PROXY_LISTENERS_COUNT];                 /* in the log, that it does not work */
     struct tls_authority *authority;
     uint64_t authority_fingerprint;
     uint64_t issued_wall_s;   /* 0: there is no certificate */
@@ -167,28 +167,26 @@ static void close_listener(struct gate *gate, size_t index)
     gate->listeners[index].is_open = false;
 }
 
-static void open_listener(struct gate *gate, size_t index, const struct address *address)
+static void open_listener(struct gate *gate, size_t index, const struct address *address,
+                          struct error *error)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
     int fd = listen_at(address);
     gate->listeners[index] = (struct listener){.address = *address, .is_open = fd >= 0};
     if (fd >= 0)
         api_child_set_listener(gate->proxy, index, fd);
-    if (fd < 0) {
-        if (!gate->told[index])
-            agent_log(gate->agent,
-                      "Kubernetes clients cannot come in at %s: %s; free the port, or choose "
-                      "another with --api-port (it is tried again every %d s)",
-                      address_format(address, text), strerror(-fd), TEND_MS / 1000);
-    } else if (gate->told[index] || index == 0) {
+    if (fd < 0)
+        (void)error_set(error, ERROR_UNAVAILABLE,
+                        "%s: %s; free the port, or choose another with --api-port",
+                        address_format(address, text), strerror(-fd));
+    else if (index == 0)
         agent_log(gate->agent, "Kubernetes clients are served at https://%s (shoal kubeconfig)",
                   address_format(address, text));
-    }
-    gate->told[index] = fd < 0;
 }
 
 static void tend_port(struct gate *gate)
 {
+    struct error error = ERROR_INIT;
     struct address wanted[2] = {gate->agent->advertise,
                                 {.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}}};
     for (size_t i = 0; i < 2; i++) {
@@ -199,8 +197,9 @@ static void tend_port(struct gate *gate)
         if (listener->is_open && !address_equal(&listener->address, &wanted[i]))
             close_listener(gate, i);
         if (!listener->is_open)
-            open_listener(gate, i, &wanted[i]);
+            open_listener(gate, i, &wanted[i], &error);
     }
+    agent_failure(gate->agent, "APIUnavailable", "Kubernetes clients cannot connect", &error);
 }
 
 /* ---- life */

@@ -9,6 +9,7 @@
 #include "edge.h"
 #include "edge_ingress.h"
 #include "ephemeral.h"
+#include "health.h"
 #include "lastrequests.h"
 #include "loaded.h"
 #include "netcheck.h"
@@ -493,6 +494,7 @@ void host_init(struct agent *agent, struct api_host *ret_host)
         .blob_open = blobs_open_one,
         .blob_read = blobs_read_one,
         .blob_close = blobs_close_one,
+        .measure_limits = health_measure_limits,
         .counter_each = accounts_counter_each,
         .refused_each = accounts_refused_each,
         .requests_each = edge_requests_each,

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "edge.h"
 #include "policies.h"
+#include "problems.h"
 
 /* What belongs together comes within this. */
 #define GATHER_MS 20
@@ -45,7 +46,6 @@ struct network {
     struct subnet move_to;
     struct podnet_news news;
     struct error error;
-    char told[ERROR_MESSAGE_BYTES_MAX]; /* the last error, in the log */
 };
 
 /* ---- the worker's part */
@@ -245,9 +245,8 @@ static void on_worked(uv_work_t *request, int status)
     bool failed = error->code != ERROR_NONE;
     if (!failed && network->news.repaired && !network->unsettled)
         agent_log(network->agent, "somebody has changed the network of pods; it is put right");
-    if (failed && strcmp(network->told, error->message) != 0)
-        agent_log(network->agent, "the network of pods: %s", error->message);
-    (void)snprintf(network->told, sizeof(network->told), "%s", failed ? error->message : "");
+    agent_failure(network->agent, "PodNetworkFailure", "the pod network cannot be configured",
+                  error);
     if (failed || network->news.repaired)
         slow_down(network);
     network->unsettled = network->unsettled && failed;

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "problems.h"
 #include "quarantine.h"
 #include "spec/owner.h"
 
@@ -27,8 +28,7 @@ struct policy_feed {
     struct podnet_policies policies;
     struct policy_result result;
     struct error error;
-    char told[ERROR_MESSAGE_BYTES_MAX]; /* the last error, in the log */
-    uint64_t reported_hash;             /* of the problems that Events last reported */
+    uint64_t reported_hash; /* of the problems that Events last reported */
 };
 
 /* ---- the same in the words of the pod network */
@@ -163,10 +163,7 @@ static void on_worked(uv_work_t *request, int status)
     if (feed->stopped)
         return;
     bool failed = error->code != ERROR_NONE;
-    if (failed && strcmp(feed->told, error->message) != 0)
-        agent_log(feed->agent, "what NetworkPolicies say is not kept on this machine: %s",
-                  error->message);
-    (void)snprintf(feed->told, sizeof(feed->told), "%s", failed ? error->message : "");
+    agent_failure(feed->agent, "PoliciesNotEnforced", "NetworkPolicies are not enforced", error);
     report_all(feed);
     if (failed)
         feed->revision = 0;
@@ -200,6 +197,11 @@ void policies_look(struct agent *agent)
     if (agent->policies != NULL && (!uv_is_active((uv_handle_t *)&agent->policies->timer) ||
                                     uv_timer_get_due_in(&agent->policies->timer) > GATHER_MS))
         plan(agent->policies, GATHER_MS);
+}
+
+uint32_t policies_budget_percent(const struct agent *agent)
+{
+    return agent->policies != NULL ? agent->policies->result.budget_percent : 0;
 }
 
 void policies_again(struct agent *agent)

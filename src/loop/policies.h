@@ -18,6 +18,8 @@ struct podnet_policies policies_convert(const struct policy_result *result, stru
 void policies_open(struct agent *agent);
 /* The brain's table of Services and policies is fresh. Cheap when nothing has changed. */
 void policies_look(struct agent *agent);
+/* See policy_result.budget_percent; 0 in safe mode. */
+uint32_t policies_budget_percent(const struct agent *agent);
 /* Somebody has removed the fences. */
 void policies_again(struct agent *agent);
 /* policies_release after the loop has ended. */

@@ -9,5 +9,8 @@
  * steps the core, so it may be called from anywhere on the loop's thread once the core exists. */
 void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
                    const char *message);
+/* Sets the error "`what`: the message of `error`", or clears it if the code is ERROR_NONE. */
+void agent_failure(struct agent *agent, const char *reason, const char *what,
+                   const struct error *error);
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "policies.h"
+#include "problems.h"
 #include "quarantine.h"
 #include "service/service.h"
 
@@ -39,7 +40,6 @@ struct service_feed {
     bool begin, settle;
     bool settled;
     struct error error;
-    char told[ERROR_MESSAGE_BYTES_MAX]; /* the last error, in the log */
 };
 
 /* ---- one Service as frontends */
@@ -211,9 +211,7 @@ static void on_worked(uv_work_t *request, int status)
     if (feed->stopped)
         return;
     bool failed = error->code != ERROR_NONE;
-    if (failed && strcmp(feed->told, error->message) != 0)
-        agent_log(feed->agent, "Services do not work on this machine: %s", error->message);
-    (void)snprintf(feed->told, sizeof(feed->told), "%s", failed ? error->message : "");
+    agent_failure(feed->agent, "ServicesUnavailable", "Services do not work on this node", error);
     feed->settled = feed->settle && !failed;
     if (failed)
         (void)uv_timer_start(&feed->retry_timer, on_retry, RETRY_MS, 0);

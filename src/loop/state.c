@@ -175,7 +175,6 @@ static void on_commit_retry(uv_timer_t *timer)
 
 static void commit_failed(struct agent *agent)
 {
-    char message[ERROR_MESSAGE_BYTES_MAX];
     agent->disk_error = agent->commit_error;
     host_disk_failed(agent);
     /* The batch has dropped changes, so no retry can bring the disk up to date. A restart does. */
@@ -185,11 +184,6 @@ static void commit_failed(struct agent *agent)
     }
     if (agent->closing)
         return;
-    (void)snprintf(message, sizeof(message),
-                   "the state cannot be written, so this node rejects writes and starts no pods: "
-                   "%.900s",
-                   agent->disk_error.message);
-    agent_problem(agent, "StateNotWritable", PROBLEM_ERROR, message);
     uint64_t delay_ms = COMMIT_RETRY_MS * (1 + disk_batch_bytes(agent->writing) / RETRY_BYTES);
     (void)uv_timer_start(&agent->commit_retry, on_commit_retry, delay_ms, 0);
 }
@@ -198,14 +192,15 @@ static void commit_done(uv_work_t *work, int status)
 {
     struct agent *agent = work->data;
     (void)status;
+    agent_failure(agent, "StateNotWritable",
+                  "the state cannot be written, so the node rejects writes and starts no pods",
+                  &agent->commit_error);
     if (agent->commit_error.code != ERROR_NONE) {
         commit_failed(agent);
         return;
     }
-    if (agent->disk_error.code != ERROR_NONE) {
+    if (agent->disk_error.code != ERROR_NONE)
         agent_log(agent, "state can be written again");
-        agent_problem(agent, "StateNotWritable", PROBLEM_ERROR, NULL);
-    }
     agent->disk_error = ERROR_INIT;
     agent->committing = false;
     disk_batch_clear(agent->writing);

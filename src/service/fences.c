@@ -34,6 +34,7 @@ struct tenant {
     size_t targets_count;
     struct policy_namespace *result;
     bool pending; /* it has not fit into a budget yet */
+    uint32_t budget_percent;
 };
 
 static const char *keep_text(struct arena *arena, const char *text)
@@ -107,6 +108,12 @@ static bool compile(struct policy_compiler *compiler, struct tenant *tenant)
 
 /* ---- all namespaces */
 
+static uint32_t percent_used(size_t used, size_t max, uint32_t at_least)
+{
+    uint32_t percent = (uint32_t)(used * 100 / max);
+    return percent > at_least ? percent : at_least;
+}
+
 /* Offers each pending namespace an equal share of 1/`divisor` of what the node has `left`. */
 static void compile_round(struct policy_compiler *compiler, struct tenant *tenants, size_t count,
                           size_t left[static POLICY_RESOURCES], size_t divisor)
@@ -124,10 +131,26 @@ static void compile_round(struct policy_compiler *compiler, struct tenant *tenan
             continue;
         memcpy(compiler->budget, share, sizeof(share));
         tenants[i].pending = !compile(compiler, &tenants[i]);
-        for (int r = 0; r < POLICY_RESOURCES; r++)
+        tenants[i].budget_percent = tenants[i].pending ? 100 : 0;
+        for (int r = 0; r < POLICY_RESOURCES; r++) {
+            size_t used = share[r] - compiler->budget[r];
             if (!tenants[i].pending || r == POLICY_STEPS) /* time is spent even on a failure */
-                left[r] -= share[r] - compiler->budget[r];
+                left[r] -= used;
+            tenants[i].budget_percent =
+                percent_used(used, limits[r].namespace_max, tenants[i].budget_percent);
+        }
     }
+}
+
+static uint32_t budget_percent(const struct tenant *tenants, size_t count,
+                               const size_t left[static POLICY_RESOURCES])
+{
+    uint32_t percent = 0;
+    for (int r = 0; r < POLICY_RESOURCES; r++)
+        percent = percent_used(limits[r].node_max - left[r], limits[r].node_max, percent);
+    for (size_t i = 0; i < count; i++)
+        percent = percent_used(tenants[i].budget_percent, 100, percent);
+    return percent;
 }
 
 /* Appends the namespace's pods on `node` to `local`, and makes a target of each of their groups. */
@@ -213,6 +236,7 @@ struct policy_result services_fences(const struct services *services,
      * need more divide the rest. */
     compile_round(&compiler, tenants, result.namespaces_count, left, 2);
     compile_round(&compiler, tenants, result.namespaces_count, left, 1);
+    result.budget_percent = budget_percent(tenants, result.namespaces_count, left);
     result.sets = keep_array(arena, compiler.sets, compiler.sets_count, sizeof(compiler.sets[0]));
     result.sets_count = compiler.sets_count;
     mem_free(compiler.sets);

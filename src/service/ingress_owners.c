@@ -96,11 +96,24 @@ static int compare_by_namespace(const void *left, const void *right)
     return order != 0 ? order : compare_ages(*a, *b);
 }
 
+static size_t larger(size_t a, size_t b)
+{
+    return a > b ? a : b;
+}
+
+static struct ingress_usage largest_of(struct ingress_usage a, struct ingress_usage b)
+{
+    return (struct ingress_usage){larger(a.routes_count, b.routes_count),
+                                  larger(a.certificates_count, b.certificates_count),
+                                  larger(a.size_bytes, b.size_bytes)};
+}
+
 static void settle_budgets(struct ingress_table *table)
 {
     struct ingress_record **served = MEM_NEW_ARRAY(struct ingress_record *, table->records_count);
-    struct ingress_usage used = {0};
+    struct ingress_usage used = {0}, wanted = {0};
     size_t count = 0;
+    table->largest = wanted;
     for (size_t i = 0; i < table->records_count; i++) {
         table->records[i]->is_admitted = false;
         if (table->records[i]->is_served)
@@ -109,7 +122,9 @@ static void settle_budgets(struct ingress_table *table)
     qsort(served, count, sizeof(served[0]), compare_by_namespace);
     for (size_t i = 0; i < count; i++) {
         if (i > 0 && strcmp(served[i - 1]->namespace_name, served[i]->namespace_name) != 0)
-            used = (struct ingress_usage){0};
+            used = wanted = (struct ingress_usage){0};
+        wanted = add(wanted, served[i]->usage);
+        table->largest = largest_of(table->largest, wanted);
         served[i]->is_admitted = fits(add(used, served[i]->usage), budget);
         if (served[i]->is_admitted)
             used = add(used, served[i]->usage);

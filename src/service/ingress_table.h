@@ -38,6 +38,7 @@ struct ingress_table {
     size_t records_count;
     struct host_claim *owners;
     size_t owners_count;
+    struct ingress_usage largest; /* the most that any namespace asks for, admitted or not */
     uint64_t revision;
 };
 

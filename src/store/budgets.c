@@ -8,11 +8,8 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/limit.h"
 #include "base/memory.h"
-
-/* A namespace may hold this many times what is still free. One namespace can then take 80% of a
- * limit, the next one 80% of the rest, and so on (Choudhury and Hahne's dynamic thresholds). */
-#define SHARE_FACTOR 4
 
 /* Keys have the form "resource/namespace/name". Returns 0 for a key outside any namespace. */
 static uint64_t namespace_hash(const char *key)
@@ -69,7 +66,7 @@ int budgets_check(const struct store *store, const struct store_request *request
         return 0;
     /* A namespace at its budget can still remove finalizers and record the progress of its work. */
     bool grows = current == NULL || request->body.size_bytes > current->view.body.size_bytes;
-    size_t factor = grows && !request->no_client ? SHARE_FACTOR : 2 * SHARE_FACTOR;
+    size_t factor = grows && !request->no_client ? LIMIT_SHARE_FACTOR : 2 * LIMIT_SHARE_FACTOR;
     const int64_t *held = store->shares[at].held;
     const struct store_config *config = &store->config;
     size_t objects_count = store->entries_by_uid.count;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "shoal/problems.h"
 
 /* ---- the host */
 
@@ -266,6 +267,14 @@ static void image_each(void *context, void (*each)(void *user, const struct api_
                                    .manifest_digest = "sha256:bb",
                                    .references = "web:1",
                                    .size_bytes = 10});
+}
+
+static void measure_limits(void *context, struct limits *ret_limits)
+{
+    struct rig *rig = context;
+    *ret_limits = (struct limits){.of = {{0}}};
+    brain_measure_limits(rig->brain, ret_limits);
+    api_measure_limits(rig->api, ret_limits);
 }
 
 static void counter_each(void *context, void (*each)(void *user, const struct api_counter *counter),
@@ -556,6 +565,7 @@ static void init(struct rig *rig, bool safe_mode)
         .image_finish = image_finish,
         .image_abort = image_abort,
         .image_each = image_each,
+        .measure_limits = measure_limits,
         .counter_each = counter_each,
         .refused_each = refused_each,
         .requests_each = requests_each,

@@ -2,3 +2,5 @@ foreach name : ['cidr', 'intern', 'podrules', 'ranges', 'utf8']
   test('base/' + name, executable('test_base_' + name, 'test_' + name + '.c', dependencies: [base_dep, check_dep]),
     suite: 'unit', timeout: 60)
 endforeach
+test('base/limit', executable('test_base_limit', 'test_limit.c', dependencies: [base_dep, check_dep]),
+  args: files('../../docs/limits.md'), suite: 'unit', timeout: 60)

@@ -16,6 +16,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/limit.h"
 #include "base/time.h"
 #include "base/usage.h"
 #include "shoal/brain.h"
@@ -330,6 +331,7 @@ struct api_host {
                      enum api_log_state *ret_state, struct error *error);
     void (*blob_close)(void *context, void *blob);
 
+    void (*measure_limits)(void *context, struct limits *ret_limits);
     void (*counter_each)(void *context, void (*each)(void *user, const struct api_counter *counter),
                          void *user);
     void (*refused_each)(void *context, void (*each)(void *user, const struct api_refused *refused),
@@ -399,6 +401,8 @@ void api_traced(struct api *api, const struct api_event *event);
 boot_ms_t api_deadline(const struct api *api);
 /* Watches are told what changed, traces end, requests that take too long are answered. */
 void api_tick(struct api *api);
+/* Sets the API's entries of `limits`. */
+void api_measure_limits(const struct api *api, struct limits *limits);
 
 /* ---- connections */
 

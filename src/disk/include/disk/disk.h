@@ -19,8 +19,8 @@
 /* Of the layout of the file; a newer one is refused, an older one migrated when it is opened. */
 #define DISK_FORMAT 2
 
-#define DISK_KEY_BYTES_MAX      500 /* LMDB's 511, with room */
-#define DISK_VALUE_BYTES_MAX    ((size_t)16 << 20)
+#define DISK_KEY_BYTES_MAX   500 /* LMDB's 511, with room */
+#define DISK_VALUE_BYTES_MAX ((size_t)16 << 20)
 /* A batch may have to hold the whole state: after a join, or after the disk was full. */
 #define DISK_BATCH_BYTES_MAX    ((size_t)2 << 30)
 #define DISK_FILE_BYTES_DEFAULT ((uint64_t)8 << 30)

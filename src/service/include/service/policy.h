@@ -51,6 +51,9 @@ struct policy_result {
     const struct number_set *sets; /* none is empty */
     size_t sets_count;
     struct number_set pods; /* all pods of the node that were considered */
+    /* Of the budget of a namespace or of the node, whichever is fuller; 100 if one is isolated for
+     * exceeding it. */
+    uint32_t budget_percent;
 };
 
 /* Increases when the result may have changed. 0: there never was a policy. */

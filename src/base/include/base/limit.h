@@ -1,0 +1,70 @@
+/*
+ * The limits that a cluster can fill over time (docs/limits.md). The module that enforces a limit
+ * measures it. This one table then gives each a gauge and a warning.
+ */
+#ifndef SHOAL_BASE_LIMIT_H
+#define SHOAL_BASE_LIMIT_H
+
+#include <stdint.h>
+
+#include "base/buf.h"
+
+#define LIMIT_WARNING_PERCENT 80
+/* Of a shared limit, a namespace may hold this many times what is still free. One namespace can
+ * then take 80%, the next one 80% of the rest, and so on (Choudhury and Hahne's dynamic
+ * thresholds). */
+#define LIMIT_SHARE_FACTOR 4
+
+/* LIMIT_NAMESPACE_* are measured for the namespace that is closest to the limit. */
+enum limit {
+    LIMIT_OBJECTS,
+    LIMIT_NAMESPACE_OBJECTS,
+    LIMIT_STATE_BYTES,
+    LIMIT_NAMESPACE_BYTES,
+    LIMIT_ASSIGNMENTS,
+    LIMIT_NODES,
+    LIMIT_REGISTERS,
+    LIMIT_BANS,
+    LIMIT_QUARANTINES,
+    LIMIT_CREDENTIALS,
+    LIMIT_NAMESPACE_NODE_PORTS,
+    LIMIT_NAMESPACE_ENDPOINTS,
+    LIMIT_NAMESPACE_DNS_BYTES,
+    LIMIT_NAMESPACE_ROUTES,
+    LIMIT_NAMESPACE_CERTIFICATES,
+    LIMIT_NAMESPACE_INGRESS_BYTES,
+    LIMIT_POLICY_PERCENT,
+    LIMIT_DISK_BYTES,
+    LIMIT_STATE_FILE_BYTES,
+    LIMIT_OPEN_FILES,
+    LIMIT_API_CONNECTIONS,
+    LIMIT_PEER_CONNECTIONS,
+    LIMITS_COUNT,
+};
+
+struct limit_info {
+    const char *name;   /* the label of its gauges */
+    const char *reason; /* of the node's problem, and of its condition */
+    const char *what;   /* what is counted, in the plural */
+    const char *advice;
+};
+const struct limit_info *limit_info(enum limit limit);
+
+struct limit_usage {
+    uint64_t used;
+    uint64_t max; /* 0: not measured */
+};
+
+struct limits {
+    struct limit_usage of[LIMITS_COUNT];
+};
+
+/* The usage of a namespace that holds `own` of a shared limit of `max`, of which `all` is taken. */
+struct limit_usage limit_share(uint64_t own, uint64_t all, uint64_t max);
+/* Rounded down; 0 if the limit is not measured. */
+uint64_t limit_percent(struct limit_usage usage);
+/* Appends a warning if the usage has reached LIMIT_WARNING_PERCENT. The message changes only at
+ * multiples of 10%. */
+void limit_describe(enum limit limit, struct limit_usage usage, struct buf *ret_message);
+
+#endif

@@ -1,0 +1,18 @@
+/* How much of their budgets the Services and Ingresses of the fullest namespace use. Pure. */
+#ifndef SHOAL_SERVICE_LIMITS_H
+#define SHOAL_SERVICE_LIMITS_H
+
+#include "base/limit.h"
+#include "service/service.h"
+
+#define SERVICES_NODE_PORTS_COUNT (SPEC_NODE_PORT_MAX - SPEC_NODE_PORT_MIN + 1)
+
+/* Returns how many numbers of the node port range one port of an exposed Service takes. */
+uint64_t services_node_ports_taken(bool is_balancer, int64_t port);
+/* The same for all ports of a Service of any type. */
+uint64_t services_node_ports_of(const struct spec_service *spec);
+
+/* Sets their entries of `limits`, as of the last refresh. O(Services). */
+void services_measure_limits(const struct services *services, struct limits *limits);
+
+#endif

@@ -1,0 +1,53 @@
+#include "service/limits.h"
+
+#include <string.h>
+
+#include "services_internal.h"
+
+uint64_t services_node_ports_taken(bool is_balancer, int64_t port)
+{
+    return is_balancer && port >= SPEC_NODE_PORT_MIN && port <= SPEC_NODE_PORT_MAX ? 2 : 1;
+}
+
+uint64_t services_node_ports_of(const struct spec_service *spec)
+{
+    bool is_balancer = spec->type == SPEC_SERVICE_LOAD_BALANCER;
+    uint64_t count = 0;
+    if (!is_balancer && spec->type != SPEC_SERVICE_NODE_PORT)
+        return 0;
+    for (size_t i = 0; i < spec->ports_count; i++)
+        count += services_node_ports_taken(is_balancer, spec->ports[i].port);
+    return count;
+}
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+void services_measure_limits(const struct services *services, struct limits *limits)
+{
+    const struct ingress_usage *ingresses = &services->ingresses.largest;
+    uint64_t ports = 0, ports_all = 0, ports_largest = 0, demand = 0, demand_largest = 0;
+    for (size_t i = 0; i < services->entries_count; i++) {
+        const struct entry *entry = services->entries[i];
+        uint64_t own_ports = services_node_ports_of(&entry->spec);
+        if (i > 0 && strcmp(entry->namespace_name, services->entries[i - 1]->namespace_name) != 0)
+            ports = demand = 0;
+        ports += own_ports;
+        ports_all += own_ports;
+        demand += entry->demand;
+        ports_largest = larger(ports_largest, ports);
+        demand_largest = larger(demand_largest, demand);
+    }
+    limits->of[LIMIT_NAMESPACE_NODE_PORTS] =
+        limit_share(ports_largest, ports_all, SERVICES_NODE_PORTS_COUNT);
+    limits->of[LIMIT_NAMESPACE_ENDPOINTS] =
+        (struct limit_usage){demand_largest, SERVICES_NAMESPACE_BUDGET};
+    limits->of[LIMIT_NAMESPACE_ROUTES] =
+        (struct limit_usage){ingresses->routes_count, INGRESS_ROUTES_MAX};
+    limits->of[LIMIT_NAMESPACE_CERTIFICATES] =
+        (struct limit_usage){ingresses->certificates_count, INGRESS_CERTIFICATES_MAX};
+    limits->of[LIMIT_NAMESPACE_INGRESS_BYTES] =
+        (struct limit_usage){ingresses->size_bytes, INGRESS_BYTES_MAX};
+}

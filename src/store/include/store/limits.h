@@ -1,0 +1,11 @@
+/* How much of the store's limits is in use (proto/state.md 7). */
+#ifndef SHOAL_STORE_LIMITS_H
+#define SHOAL_STORE_LIMITS_H
+
+#include "base/limit.h"
+#include "store/store.h"
+
+/* Sets the store's entries of `limits`. O(namespaces). */
+void store_measure_limits(const struct store *store, struct limits *limits);
+
+#endif

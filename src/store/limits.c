@@ -1,0 +1,29 @@
+#include "store/limits.h"
+
+#include "state.h"
+
+/* Objects outside any namespace have no share. */
+static uint64_t largest_share(const struct store *store, enum share_kind kind)
+{
+    int64_t largest = 0;
+    for (size_t i = 0; i < store->shares_count; i++)
+        if (store->shares[i].namespace_hash != 0 && store->shares[i].held[kind] > largest)
+            largest = store->shares[i].held[kind];
+    return (uint64_t)largest;
+}
+
+void store_measure_limits(const struct store *store, struct limits *limits)
+{
+    const struct store_config *config = &store->config;
+    const struct limit_usage objects = {store->entries_by_uid.count, config->objects_max};
+    const struct limit_usage bytes = {store->versions_bytes + store->records_bytes,
+                                      config->total_bytes_max};
+    limits->of[LIMIT_OBJECTS] = objects;
+    limits->of[LIMIT_NAMESPACE_OBJECTS] =
+        limit_share(largest_share(store, SHARE_OBJECTS), objects.used, objects.max);
+    limits->of[LIMIT_STATE_BYTES] = bytes;
+    limits->of[LIMIT_NAMESPACE_BYTES] =
+        limit_share(largest_share(store, SHARE_BYTES), bytes.used, bytes.max);
+    limits->of[LIMIT_ASSIGNMENTS] = (struct limit_usage){store->claims_count, config->claims_max};
+    limits->of[LIMIT_NODES] = (struct limit_usage){store->nodes.used_count, config->nodes_max};
+}
