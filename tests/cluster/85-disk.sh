@@ -83,13 +83,13 @@ case_a_full_disk_is_reported_everywhere_and_needs_no_restart() {
     expect_soon 20 "the cluster is healthy" machine_exec m1 shoal status --check
     machine_exec m6 fallocate -l 15500K /var/lib/shoal/ballast
     expect_soon 10 "m1 warns about the disk of m6" _status_has "of the limit on bytes on the data directory"
-    expect_fail "the check fails" machine_exec m1 shoal status --check
+    expect_fail 1 machine_exec m1 shoal status --check
     machine_exec m1 bash -c 'for number in {1..80}; do
         head -c 700000 /dev/urandom | base64 -w 0 >/tmp/value
         shoal create configmap "large-$number" --from-file /tmp/value || exit
     done' >/dev/null
     expect_soon 20 "m1 reports that m6 cannot write" _status_has "the state cannot be written"
-    expect_fail "m6 rejects writes" machine_exec m6 shoal create configmap early
+    expect_fail 1 machine_exec m6 shoal create configmap early
     machine_exec m6 mount -o remount,size=500m /var/lib/shoal
     expect_soon 20 "m6 accepts writes" machine_exec m6 shoal create configmap late
     expect_soon 30 "the cluster is healthy again" machine_exec m1 shoal status --check
