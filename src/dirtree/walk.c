@@ -6,6 +6,7 @@
 #include "walk.h"
 
 #include <dirent.h>
+#include <limits.h>
 #include <string.h>
 #include <time.h>
 
@@ -53,22 +54,35 @@ static bool enter(struct walk *walk, int fd)
     return true;
 }
 
-static void go_down(struct walk *walk, const char *name)
+/* A name that is gone or replaced, or a mount point, is not part of the tree. Any other error hides
+ * something that is. */
+static void note_failure(struct walk *walk)
+{
+    if (errno != ENOENT && errno != ENOTDIR && errno != ELOOP && errno != EXDEV)
+        walk->is_incomplete = true;
+}
+
+static void go_down(struct walk *walk, const char *entry_name)
 {
     struct stat status;
+    char name[NAME_MAX + 1]; /* the entry is freed with the directory that is open now */
+    (void)snprintf(name, sizeof(name), "%s", entry_name);
     if (walk->levels_count == LEVELS_MAX) {
         walk->is_incomplete = true;
         return;
     }
     int fd = open_beneath(dirfd(walk->dir), name, O_DIRECTORY);
     if (fd < 0 || fstat(dirfd(walk->dir), &status) < 0) {
+        note_failure(walk);
         if (fd >= 0)
             (void)close(fd);
-        return; /* removed meanwhile, or a mount */
+        return;
     }
     const struct level level = {status.st_dev, status.st_ino, telldir(walk->dir)};
-    if (!enter(walk, fd))
+    if (!enter(walk, fd)) {
+        walk->is_incomplete = true;
         return;
+    }
     MEM_GROW(walk->levels, walk->levels_count, walk->levels_capacity);
     walk->levels[walk->levels_count++] = level;
     if (walk->visitor->enter != NULL)
@@ -98,9 +112,12 @@ static bool go_up(struct walk *walk)
 static bool look_at(struct walk *walk, const char *name)
 {
     struct stat status;
-    if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
-        fstatat(dirfd(walk->dir), name, &status, AT_SYMLINK_NOFOLLOW) < 0)
+    if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
         return true;
+    if (fstatat(dirfd(walk->dir), name, &status, AT_SYMLINK_NOFOLLOW) < 0) {
+        note_failure(walk);
+        return true;
+    }
     if (!walk->visitor->visit(walk->visitor->context, dirfd(walk->dir), name, &status))
         return false;
     if (S_ISDIR(status.st_mode))
@@ -114,7 +131,10 @@ bool tree_walk(int fd, uint64_t end_ms, const struct tree_visitor *visitor)
     if (!enter(&walk, fd))
         return false;
     for (;;) {
+        errno = 0;
         const struct dirent *entry = readdir(walk.dir);
+        if (entry == NULL && errno != 0)
+            note_failure(&walk);
         if (entry == NULL && !go_up(&walk))
             break;
         bool ends = entry != NULL && !look_at(&walk, entry->d_name);

@@ -18,7 +18,8 @@ struct tree_visitor {
 };
 
 /* Takes the directory `fd` over, which is not visited itself. False: something was left out,
- * because of the visitor, the time, the depth, or somebody who moved directories meanwhile. */
+ * because of the visitor, the time, the depth, an I/O error, or somebody who moved directories
+ * meanwhile. */
 bool tree_walk(int fd, uint64_t end_ms, const struct tree_visitor *visitor);
 uint64_t monotonic_ms(void);
 
