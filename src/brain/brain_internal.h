@@ -106,6 +106,7 @@ struct bans {
 /* See leaving.c. */
 enum leave_step {
     LEAVE_NOT,
+    LEAVE_HANDOVER, /* its vote goes to another node */
     LEAVE_MOVING,   /* pods start elsewhere */
     LEAVE_STOPPING, /* what is left of them here stops */
     LEAVE_TELLING,  /* the others are told */
@@ -114,6 +115,13 @@ struct leave {
     enum leave_step step;
     boot_ms_t until_boot_ms; /* then the next step begins at the latest */
     uint64_t request;        /* to be answered; 0: none */
+    uint32_t move_ms;        /* for LEAVE_MOVING */
+    bool force;              /* leave even if the vote cannot be handed over */
+    /* Of LEAVE_HANDOVER. */
+    boot_ms_t check_boot_ms;
+    bool voted;     /* this node was in the roster at some point */
+    bool asking;    /* strong_confirm_roster is under way */
+    bool confirmed; /* the roster works without this node */
 };
 
 /* Records that count. Each costs two crashes, and a namespace is blocked after a few. */
@@ -229,6 +237,9 @@ void rumours_flush(struct brain *brain); /* when it is due */
 void leaving_begin(struct brain *brain, const struct brain_request *request);
 void leaving_tend(struct brain *brain); /* after each step, once it has begun */
 void leaving_done(struct brain *brain); /* the others have been told */
+/* The result of strong_confirm_roster. */
+void leaving_roster_confirmed(struct brain *brain, bool confirmed);
+bool leaving_is_announced(const struct wire_member *record); /* NULL: false */
 boot_ms_t leaving_deadline(const struct brain *brain);
 
 /* ---- records.c */
@@ -310,6 +321,8 @@ void strong_request(struct brain *brain, const struct brain_request *request);
 void strong_write(void *context, uint64_t number, const char *name, struct bytes value,
                   uint64_t sequence);
 void strong_lease(struct brain *brain, const struct control_lease_request *request);
+/* Asks whether a majority of the current roster answers, and so has that roster on disk. */
+void strong_confirm_roster(struct brain *brain);
 void strong_persisted(struct brain *brain);
 void strong_timer(struct brain *brain);
 /* ---- keys.c */

@@ -1,7 +1,7 @@
 /*
- * A node that leaves for good: first its pods start elsewhere (a taint of its member record says
- * that they have to, and every holder of a workload reads it), then what is left of them here
- * stops, then it says good-bye. Nothing is missing on the way where others have room.
+ * A node that leaves for good. It first hands its vote over, which may fail; then the node stays
+ * and no pod has moved. Next its pods start elsewhere, the remaining ones stop, and the node tells
+ * its peers that it has left. A taint in its member record announces the first two steps.
  */
 #include <string.h>
 
@@ -11,35 +11,156 @@
 /* Of the pods that have to stop here: their grace period, 30 s by default, and the time that
  * clients need to go elsewhere. */
 #define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)
+/* Covers a successor that has just joined (5 s) and one change of the roster (at most 60 s). */
+#define HANDOVER_MS       75000
+#define HANDOVER_CHECK_MS 250
 
 static struct bytes text_bytes(const char *text)
 {
     return (struct bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* No new pods come, and those that are here go. */
-static void repel_pods(struct brain *brain)
+static bool is_leaving_taint(const struct wire_taint *taint)
+{
+    return taint->name.size_bytes == strlen(PLACE_TAINT_LEAVING) &&
+           memcmp(taint->name.data, PLACE_TAINT_LEAVING, taint->name.size_bytes) == 0;
+}
+
+bool leaving_is_announced(const struct wire_member *record)
+{
+    for (size_t i = 0; record != NULL && i < record->taints_count; i++)
+        if (is_leaving_taint(&record->taints[i]))
+            return true;
+    return false;
+}
+
+/* Sets the effect of this node's leaving taint. NULL removes the taint. */
+static void set_taint(struct brain *brain, const char *effect)
 {
     struct member_view self;
     struct wire_taint taints[WIRE_MEMBER_TAINTS_COUNT_MAX];
+    size_t count = 0;
     if (!member_find(brain->members, brain->node, &self))
         return;
     struct wire_member record = *self.record;
-    size_t count = record.taints_count < WIRE_MEMBER_TAINTS_COUNT_MAX
-                       ? record.taints_count
-                       : WIRE_MEMBER_TAINTS_COUNT_MAX - 1;
-    for (size_t i = 0; i < count; i++)
-        taints[i] = record.taints[i];
-    taints[count] = (struct wire_taint){.name = text_bytes(PLACE_TAINT_LEAVING),
-                                        .value = text_bytes(""),
-                                        .effect = text_bytes("NoExecute")};
+    for (size_t i = 0; i < record.taints_count; i++)
+        if (!is_leaving_taint(&record.taints[i]))
+            taints[count++] = record.taints[i];
+    if (effect != NULL) {
+        count -= count == WIRE_MEMBER_TAINTS_COUNT_MAX;
+        taints[count++] = (struct wire_taint){.name = text_bytes(PLACE_TAINT_LEAVING),
+                                              .value = text_bytes(""),
+                                              .effect = text_bytes(effect)};
+    }
     record.taints = taints;
-    record.taints_count = count + 1;
-    record.unschedulable = true;
+    record.taints_count = count;
+    record.unschedulable = record.unschedulable || brain->leave.step == LEAVE_MOVING;
     member_update_self(brain->members, brain->now, &record, &brain->member_output);
     swim_carry_out(brain);
     brain->candidates_stale = true;
     records_mark_holder(brain, brain->node);
+}
+
+static void begin_moving(struct brain *brain)
+{
+    bool alone = member_live_count(brain->members) <= 1;
+    brain->leave.step = LEAVE_MOVING;
+    brain->leave.until_boot_ms = brain->now.boot_ms + (alone ? 0 : brain->leave.move_ms);
+    if (!alone)
+        set_taint(brain, "NoExecute");
+}
+
+/* ---- handing the vote over (proto/registers.md 4.7) */
+
+/* The other nodes, as far as the vote is concerned. */
+struct census {
+    size_t staying_count;    /* have not left, and are not leaving */
+    size_t successors_count; /* those of them that are up */
+    size_t voters_up_count;  /* this node included */
+    bool is_announced;       /* this node has the taint */
+};
+
+static struct census take_census(const struct brain *brain)
+{
+    const struct register_roster *roster = registers_roster(brain->registers);
+    struct census census = {.staying_count = 0};
+    for (size_t i = 0; i < member_count(brain->members); i++) {
+        struct member_view view;
+        member_at(brain->members, i, &view);
+        bool up = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+        bool leaving = leaving_is_announced(view.record);
+        census.voters_up_count += up && register_roster_is_voter(roster, view.node);
+        if (view.node == brain->node) {
+            census.is_announced = leaving;
+        } else if (view.status != MEMBER_LEFT && !(up && leaving) &&
+                   !brain_is_banned(brain, view.node)) {
+            census.staying_count++;
+            census.successors_count += up;
+        }
+    }
+    return census;
+}
+
+/* Returns why the handover has failed, or NULL while it can still succeed. */
+static const char *find_obstacle(const struct brain *brain, const struct census *census)
+{
+    const struct register_roster *roster = registers_roster(brain->registers);
+    bool votes = register_roster_has(roster, brain->node);
+    if (votes && census->successors_count == 0)
+        return "all other nodes are down";
+    if (votes && census->voters_up_count <= roster->voters_count / 2)
+        return "most of the voters are down";
+    return brain->leave.until_boot_ms <= brain->now.boot_ms ? "the other voters did not respond"
+                                                            : NULL;
+}
+
+static void stay(struct brain *brain, const char *obstacle)
+{
+    effects_reply(brain->effects, brain->leave.request, ERROR_UNAVAILABLE,
+                  (struct bytes){.data = NULL},
+                  "this node stays, because it cannot hand over its vote: %s. Start the nodes that "
+                  "are down (see `shoal lease list`), or leave with --force and then run `shoal "
+                  "lease reset --voters-are-lost` on a node that remains",
+                  obstacle);
+    brain->leave = (struct leave){.step = LEAVE_NOT};
+    set_taint(brain, NULL);
+}
+
+void leaving_roster_confirmed(struct brain *brain, bool confirmed)
+{
+    struct leave *leave = &brain->leave;
+    leave->asking = false;
+    /* A node without a vote asks only to learn the current roster. It needs no majority. */
+    leave->confirmed = confirmed || !leave->voted;
+    if (leave->confirmed)
+        leave->check_boot_ms = brain->now.boot_ms;
+}
+
+static void hand_over(struct brain *brain)
+{
+    struct leave *leave = &brain->leave;
+    const struct census census = take_census(brain);
+    const char *obstacle = find_obstacle(brain, &census);
+    bool votes = register_roster_has(registers_roster(brain->registers), brain->node);
+    leave->check_boot_ms = brain->now.boot_ms + HANDOVER_CHECK_MS;
+    leave->voted = leave->voted || votes;
+    leave->confirmed = leave->confirmed && !votes;
+    if (leave->confirmed || census.staying_count == 0 || (obstacle != NULL && leave->force)) {
+        begin_moving(brain);
+        return;
+    }
+    if (obstacle != NULL) {
+        stay(brain, obstacle);
+        return;
+    }
+    if (!census.is_announced)
+        set_taint(brain, "NoSchedule");
+    if (votes) {
+        registers_review_roster(brain->registers, brain->now);
+    } else if (!leave->asking) {
+        leave->asking = true;
+        strong_confirm_roster(brain);
+    }
 }
 
 void leaving_begin(struct brain *brain, const struct brain_request *request)
@@ -49,15 +170,15 @@ void leaving_begin(struct brain *brain, const struct brain_request *request)
                       "%s", "this node is leaving already");
         return;
     }
-    bool alone = member_live_count(brain->members) <= 1;
-    brain->leave = (struct leave){
-        .step = LEAVE_MOVING,
-        .request = request->id,
-        .until_boot_ms = brain->now.boot_ms + (alone ? 0 : request->ack_timeout_ms),
-    };
-    if (!alone)
-        repel_pods(brain);
+    brain->leave = (struct leave){.step = LEAVE_HANDOVER,
+                                  .request = request->id,
+                                  .until_boot_ms = brain->now.boot_ms + HANDOVER_MS,
+                                  .move_ms = request->ack_timeout_ms,
+                                  .force = request->force};
+    hand_over(brain);
 }
+
+/* ---- stopping */
 
 static void stop_rest(struct brain *brain)
 {
@@ -75,6 +196,8 @@ static void stop_rest(struct brain *brain)
 void leaving_tend(struct brain *brain)
 {
     struct leave *leave = &brain->leave;
+    if (leave->step == LEAVE_HANDOVER && leave->check_boot_ms <= brain->now.boot_ms)
+        hand_over(brain);
     bool late = leave->until_boot_ms <= brain->now.boot_ms;
     if (leave->step == LEAVE_MOVING && (late || control_running(brain->control) == 0))
         stop_rest(brain);
@@ -96,5 +219,7 @@ void leaving_done(struct brain *brain)
 
 boot_ms_t leaving_deadline(const struct brain *brain)
 {
+    if (brain->leave.step == LEAVE_HANDOVER)
+        return brain->leave.check_boot_ms;
     return brain->leave.step == LEAVE_NOT ? BOOT_MS_NEVER : brain->leave.until_boot_ms;
 }

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "brain_internal.h"
+#include "shoal/volume_moves.h"
 
 /* proto/registers.md 4.3. Stable: longer than the start of an agent and the end of a flapping link.
  * Gone: longer than a reboot, after which the voter would be back with what it promised. */
@@ -84,7 +85,7 @@ static const struct register_member *list_members(void *context, size_t *ret_cou
             .zone_hash = zone.size_bytes == 0 ? 0 : hash64(zone.data, zone.size_bytes, 0),
             .live = live,
             .stable = view.status == MEMBER_ALIVE && for_ms >= VOTER_STABLE_MS,
-            .gone = view.status == MEMBER_LEFT ||
+            .gone = view.status == MEMBER_LEFT || (live && leaving_is_announced(view.record)) ||
                     (view.status == MEMBER_DEAD && for_ms >= VOTER_GONE_MS),
         };
     }
@@ -130,6 +131,7 @@ static void put_answer(struct brain *brain, const struct register_result *result
  */
 #define OWN_QUESTION (UINT64_C(1) << 63)
 #define OWN_LEASE    (UINT64_C(1) << 62)
+#define OWN_ROSTER   (OWN_QUESTION | OWN_LEASE)
 
 static void answer_own(struct brain *brain, const struct register_result *result)
 {
@@ -185,6 +187,10 @@ static void answer_lease(struct brain *brain, const struct register_result *resu
 static void reply(void *context, const struct register_result *result)
 {
     struct brain *brain = context;
+    if (result->id == OWN_ROSTER) {
+        leaving_roster_confirmed(brain, result->outcome == REGISTER_DONE);
+        return;
+    }
     if ((result->id & OWN_QUESTION) != 0) {
         answer_own(brain, result);
         return;
@@ -274,6 +280,28 @@ void strong_lease(struct brain *brain, const struct control_lease_request *reque
                                            .duration_ms = request->duration_ms,
                                            .timeout_ms = CONTROL_TIMEOUT_MS};
     registers_submit(brain->registers, brain->now, &asked, &output);
+}
+
+void strong_confirm_roster(struct brain *brain)
+{
+    static const char key[] = REGISTER_PROBE_KEY;
+    struct register_output output = output_of(brain);
+    const struct register_request asked = {.id = OWN_ROSTER,
+                                           .verb = REGISTER_READ,
+                                           .key = {(const uint8_t *)key, sizeof(key) - 1},
+                                           .timeout_ms = CONTROL_TIMEOUT_MS};
+    registers_submit(brain->registers, brain->now, &asked, &output);
+}
+
+uint64_t brain_roster_lineage(const struct brain *brain)
+{
+    const struct register_roster *roster = registers_roster(brain->registers);
+    return roster->resets == 0 ? 0 : hash64_pair(roster->origin, roster->resets) | 1;
+}
+
+bool brain_is_voter(const struct brain *brain)
+{
+    return register_roster_is_voter(registers_roster(brain->registers), brain->node);
 }
 
 void strong_request(struct brain *brain, const struct brain_request *request)

@@ -252,7 +252,7 @@ void swim_marked(struct brain *brain, struct bytes encoded)
     struct wire_arena arena;
     struct wire_member marked;
     wire_arena_init(&arena, (size_t)1 << 20);
-    if (brain->leave.step == LEAVE_NOT && member_find(brain->members, brain->node, &self) &&
+    if (brain->leave.step <= LEAVE_HANDOVER && member_find(brain->members, brain->node, &self) &&
         wire_member_decode(encoded, &arena, &marked) == WIRE_OK) {
         struct wire_member record = *self.record;
         record.labels = marked.labels;

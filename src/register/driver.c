@@ -235,6 +235,13 @@ static void take_keys(struct registers *registers, const struct operation *opera
         driver->keys[driver->keys_count++] = bytes_own(records[i].key);
     }
     mem_free(records);
+    /* 4.2: the new voters must answer at least once, or the vote could go to nodes that are down.
+     */
+    if (count == 0) {
+        MEM_GROW(driver->keys, driver->keys_count, driver->keys_capacity);
+        driver->keys[driver->keys_count++] = bytes_own(
+            (struct bytes){(const uint8_t *)REGISTER_PROBE_KEY, sizeof(REGISTER_PROBE_KEY) - 1});
+    }
     driver->phase = DRIVER_COPYING;
     copy_some(registers);
     copies_over(registers);
@@ -314,12 +321,15 @@ static void list_keys(struct registers *registers)
     operation_begin(registers, operation);
 }
 
-/* 4.3: of the voters that live, as far as we see, the first drives. Two of them at once do no harm.
- */
+/* 4.3: the first live voter drives, and so does a voter that is leaving, because the first one may
+ * run a version that does not know about that. Two drivers at once do no harm. */
 static bool drives(const struct registers *registers, const struct register_member *members,
                    size_t members_count)
 {
     const struct register_roster *roster = &registers->roster;
+    for (size_t i = 0; i < members_count; i++)
+        if (members[i].node == registers->config.node && members[i].gone)
+            return true;
     for (size_t i = 0; i < roster->voters_count; i++)
         for (size_t j = 0; j < members_count; j++)
             if (members[j].node == roster->voters[i] && members[j].live)
@@ -398,6 +408,14 @@ void roster_timer(struct registers *registers)
     r->driver.due_boot_ms = now_ms + (idle   ? DRIVER_IDLE_MS
                                       : soon ? DRIVER_PERIOD_MS
                                              : DRIVER_LOOK_MS);
+}
+
+void registers_review_roster(struct registers *registers, struct instant now)
+{
+    if (registers->driver.due_boot_ms <= now.boot_ms + DRIVER_PERIOD_MS)
+        return;
+    registers->driver.due_boot_ms = now.boot_ms;
+    registers->driver.rests = false;
 }
 
 boot_ms_t roster_deadline(const struct registers *registers)

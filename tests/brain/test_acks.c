@@ -128,7 +128,7 @@ START_TEST(who_left_is_not_counted)
                      &(struct event){
                          .kind = EVENT_REQUEST,
                          .request = {.verb = BRAIN_LEAVE, .ack_timeout_ms = 10000, .id = 60 + i}});
-        cluster_run(&c, 500);
+        cluster_run(&c, 10000);
         cluster_kill(&c, i);
     }
     uint64_t request = apply(BRAIN_ACK_ALL);

@@ -31,6 +31,8 @@
 #define REGISTER_LEASE_MS_MIN       1000
 #define REGISTER_LEASE_MS_MAX       600000
 #define REGISTER_TIMEOUT_MS_DEFAULT 5000
+/* A register that never gets a value. Asking for it shows whether a quorum answers. */
+#define REGISTER_PROBE_KEY "probe"
 
 struct registers_config {
     uint64_t node;
@@ -136,6 +138,10 @@ boot_ms_t registers_deadline(const struct registers *registers);
  * has (proto/registers.md 4.6). */
 void registers_reset(struct registers *registers, struct instant now,
                      struct register_output *output);
+
+/* Makes the next registers_timer check whether the roster should change, unless that is due within
+ * a second anyway. */
+void registers_review_roster(struct registers *registers, struct instant now);
 
 const struct register_roster *registers_roster(const struct registers *registers);
 

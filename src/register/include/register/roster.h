@@ -68,7 +68,7 @@ struct register_member {
     uint64_t zone_hash; /* 0: none */
     bool live;          /* alive as far as we see */
     bool stable;        /* and has been so for long enough */
-    bool gone;          /* left, or dead for so long that its vote goes to another */
+    bool gone;          /* is leaving, has left, or is dead for so long that it loses its vote */
 };
 
 /* The voters that `roster` should have, given the members in node id order. Returns their count;
