@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 #include "brain_internal.h"
+#include "control/mounts.h"
+#include "shoal/volume_moves.h"
 #include "store/revision.h"
 
 /* Handed out as they are: the structs have the same members in the same order. */
@@ -172,6 +174,16 @@ json_t *brain_explain(struct brain *brain, const uint8_t workload_uid[static 16]
 {
     struct control_view view = control_view_of(brain);
     return control_explain(brain->control, &view, workload_uid, pod);
+}
+
+bool brain_claim_can_move(struct brain *brain, const char *claim_key, uint64_t node,
+                          void (*companion)(void *context, const char *claim_key), void *context,
+                          struct buf *why)
+{
+    struct control_view view = control_view_of(brain);
+    const struct control_claim_move move = {
+        .claim_key = claim_key, .node = node, .companion = companion, .context = context};
+    return control_claim_can_move(brain->control, &view, &move, why);
 }
 
 json_t *brain_plan(struct brain *brain, const char *key, struct bytes body)

@@ -1,0 +1,18 @@
+/* Whether the pods that mount a PersistentVolumeClaim could follow its data to another node. */
+#ifndef SHOAL_CONTROL_MOUNTS_H
+#define SHOAL_CONTROL_MOUNTS_H
+
+#include "control/control.h"
+
+struct control_claim_move {
+    const char *claim_key;
+    uint64_t node;
+    void (*companion)(void *context, const char *claim_key);
+    void *context;
+};
+
+/* See brain_claim_can_move (shoal/volume_moves.h). */
+bool control_claim_can_move(const struct control *control, const struct control_view *view,
+                            const struct control_claim_move *move, struct buf *why);
+
+#endif
