@@ -73,6 +73,7 @@ struct api {
     size_t shown_next;
     struct event_ring *events;
     struct recorder *recorder;
+    struct volumes_review *volumes_review;
     struct trace *traces;
     size_t traces_count;
     uint64_t names_made_count; /* for metadata.generateName */
@@ -420,6 +421,7 @@ json_t *last_of(struct api *api, const struct resource_path *path,
                 const struct journal_entry *entry);
 
 void net_handle(struct api_connection *connection);
+void leave_check(struct api_connection *connection);
 void leave_handle(struct api_connection *connection);
 void leases_handle(struct api_connection *connection);
 void roster_reset_handle(struct api_connection *connection);
@@ -468,10 +470,6 @@ void requests_here(struct api_connection *connection);
 /* ---- volumes_list.c: the data of claims on all machines, and on this one */
 void volumes_list(struct api_connection *connection);
 void volumes_here(struct api_connection *connection);
-/* ---- volumes_move.c */
-void volumes_move(struct api_connection *connection);
-void volumes_copy(struct api_connection *connection);
-void volumes_data(struct api_connection *connection);
 /* ---- usage.c: of this node's pods, and of all */
 void usage_handle(struct api_connection *connection);
 void usage_all_handle(struct api_connection *connection);

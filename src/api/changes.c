@@ -13,6 +13,7 @@
 #include "recorder.h"
 #include "spec/owner.h"
 #include "spec/scaling.h"
+#include "volumes_review.h"
 
 /* Members that are away at once, of which it is known in which generation. Of more, each that comes
  * back counts as one that had been cut off. */
@@ -153,6 +154,7 @@ void api_changed(struct api *api, const struct effect *effect)
         note_node(api, node_of(effect->key));
     } else if (effect->key.size_bytes < sizeof(key)) {
         accesses_note(api, effect->key);
+        volumes_review_changed(api->volumes_review, effect->key);
         memcpy(key, effect->key.data, effect->key.size_bytes);
         key[effect->key.size_bytes] = '\0';
         (void)change_note(api, key,

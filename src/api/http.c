@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "event_ring.h"
 #include "recorder.h"
+#include "volumes_review.h"
 
 _Static_assert(API_HEADERS_BYTES_MAX == HTTP_HEAD_BYTES_MAX, "the parser enforces the limit");
 
@@ -303,6 +304,7 @@ struct api *api_new(const struct api_host *host)
     wire_arena_init(&api->arena, 0);
     api->events = event_ring_new(host->node_name);
     api->recorder = recorder_new();
+    api->volumes_review = volumes_review_new(api);
     return api;
 }
 
@@ -313,6 +315,7 @@ void api_free(struct api *api)
     ASSERT(api->connections == NULL);
     event_ring_free(api->events);
     recorder_free(api->recorder);
+    volumes_review_free(api->volumes_review);
     accesses_fini(&api->accesses);
     journal_free(api->journal);
     keyset_fini(&api->endpoints);
@@ -333,6 +336,8 @@ boot_ms_t api_deadline(const struct api *api)
         deadline_boot_ms = watches_boot_ms;
     if (recorder_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = recorder_deadline(api);
+    if (volumes_review_deadline(api->volumes_review) < deadline_boot_ms)
+        deadline_boot_ms = volumes_review_deadline(api->volumes_review);
     for (const struct api_connection *connection = api->connections; connection != NULL;
          connection = connection->next) {
         boot_ms_t due_boot_ms = connection->busy_since_boot_ms + REQUEST_TIMEOUT_MS + 1;
@@ -384,5 +389,6 @@ void api_tick(struct api *api)
     traces_tick(api);
     work_tick(api);
     recorder_tick(api);
+    volumes_review_tick(api->volumes_review);
     watches_tick(api);
 }

@@ -1,8 +1,11 @@
-/* /shoal/v1/leave: this node leaves the cluster, and its agent ends. */
+/* /shoal/v1/leave. POST: this node leaves the cluster, and its agent exits. GET: which volumes that
+ * would strand. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "api_internal.h"
 #include "base/memory.h"
+#include "stranded.h"
 
 /* For its pods to start elsewhere: images may have to be pulled. */
 #define MOVE_S_DEFAULT 120
@@ -12,6 +15,7 @@ struct leaving {
     struct api *api;
     struct api_connection *connection; /* NULL: the client is gone */
     uint32_t move_ms;
+    bool force, keeps_volumes;
 };
 
 static void abandon(void *state)
@@ -45,28 +49,92 @@ static void on_left(void *user, enum error_code code, const char *message, struc
         host->stays(host->context);
 }
 
+/* Returns true, after calling `reply`, if leaving would strand volumes. Takes `disk`. */
+static bool refuses(struct leaving *leaving, json_t *disk,
+                    void (*reply)(void *user, enum error_code code, const char *message,
+                                  struct bytes object))
+{
+    struct buf why = BUF_INIT;
+    json_decref(stranded_find(leaving->api, disk, &why));
+    json_decref(disk);
+    bool refused = why.size_bytes > 0 && !leaving->keeps_volumes;
+    if (refused)
+        reply(leaving, ERROR_CONFLICT, buf_text(&why), (struct bytes){0});
+    buf_fini(&why);
+    return refused;
+}
+
 static void on_last_request(void *user)
 {
     struct leaving *leaving = user;
     const struct api_host *host = &leaving->api->host;
-    const struct brain_request request = {.verb = BRAIN_LEAVE, .ack_timeout_ms = leaving->move_ms};
-    host->submit(host->context, &request, on_left, leaving);
+    const struct brain_request request = {
+        .verb = BRAIN_LEAVE, .ack_timeout_ms = leaving->move_ms, .force = leaving->force};
+    if (!refuses(leaving, NULL, on_left)) /* a claim may have been bound here meanwhile */
+        host->submit(host->context, &request, on_left, leaving);
+}
+
+static void on_measured(void *user, json_t *disk)
+{
+    struct leaving *leaving = user;
+    const struct api_host *host = &leaving->api->host;
+    if (leaving->connection == NULL) {
+        json_decref(disk);
+        mem_free(leaving);
+    } else if (!refuses(leaving, disk, on_reply) &&
+               !host->await_last_requests(host->context, on_last_request, leaving)) {
+        on_reply(leaving, ERROR_CONFLICT, "this node is leaving already", (struct bytes){0});
+    }
+}
+
+static void on_checked(void *user, json_t *disk)
+{
+    struct leaving *leaving = user;
+    struct buf why = BUF_INIT;
+    if (leaving->connection != NULL) {
+        json_t *volumes = stranded_find(leaving->api, disk, &why);
+        leaving->connection->ongoing = (struct ongoing){.state = NULL};
+        respond_json(leaving->connection, 200,
+                     json_pack("{s:s, s:o, s:s*}", "node", leaving->api->host.node_name, "volumes",
+                               volumes, "refusal", why.size_bytes > 0 ? buf_text(&why) : NULL));
+    }
+    buf_fini(&why);
+    json_decref(disk);
+    mem_free(leaving);
+}
+
+static bool is_set(const struct api_connection *connection, const char *name)
+{
+    const char *value = request_query(&connection->request, name);
+    return value != NULL && strcmp(value, "true") == 0;
+}
+
+static void begin(struct api_connection *connection, uint32_t move_ms,
+                  void (*measured)(void *user, json_t *disk))
+{
+    struct api *api = connection->api;
+    struct leaving *leaving = MEM_NEW(struct leaving);
+    *leaving = (struct leaving){.api = api,
+                                .connection = connection,
+                                .move_ms = move_ms,
+                                .force = is_set(connection, "force"),
+                                .keeps_volumes = is_set(connection, "keepVolumes")};
+    connection->ongoing = (struct ongoing){.state = leaving, .abandon = abandon};
+    api->host.volumes_measure(api->host.context, measured, leaving);
+}
+
+void leave_check(struct api_connection *connection)
+{
+    begin(connection, 0, on_checked);
 }
 
 void leave_handle(struct api_connection *connection)
 {
-    struct api *api = connection->api;
     const char *text = request_query(&connection->request, "timeoutSeconds");
     long seconds = text != NULL ? strtol(text, NULL, 10) : MOVE_S_DEFAULT;
-    if (seconds < 0 || seconds > MOVE_S_MAX) {
+    if (seconds < 0 || seconds > MOVE_S_MAX)
         respond_failure(connection, 400, "BadRequest", NULL, "timeoutSeconds must be 0 to %d",
                         MOVE_S_MAX);
-        return;
-    }
-    struct leaving *leaving = MEM_NEW(struct leaving);
-    *leaving =
-        (struct leaving){.api = api, .connection = connection, .move_ms = (uint32_t)seconds * 1000};
-    connection->ongoing = (struct ongoing){.state = leaving, .abandon = abandon};
-    if (!api->host.await_last_requests(api->host.context, on_last_request, leaving))
-        on_reply(leaving, ERROR_CONFLICT, "this node is leaving already", (struct bytes){0});
+    else
+        begin(connection, (uint32_t)seconds * 1000, on_measured);
 }

@@ -8,6 +8,7 @@
 #include "route.h"
 #include "spec/absent.h"
 #include "spec/name.h"
+#include "volumes_move.h"
 
 static const struct route routes[] = {
     {HTTP_GET, "/healthz", health_handle, NULL, RULE_PUBLIC},
@@ -62,6 +63,7 @@ static const struct route routes[] = {
     {HTTP_POST, "/shoal/v1/images/pull", images_pull, NULL, RULE_OWNER},
     {HTTP_GET, "/shoal/v1/keys", keys_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP_POST, "/shoal/v1/keys", keys_step, NULL, RULE_OWNER},
+    {HTTP_GET, "/shoal/v1/leave", leave_check, NULL, RULE_OWNER},
     {HTTP_POST, "/shoal/v1/leave", leave_handle, NULL, RULE_OWNER},
     {HTTP_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL, RULE_OWNER},
     {HTTP_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL, RULE_OWNER},
@@ -75,7 +77,10 @@ static const struct route routes[] = {
     {HTTP_GET, "/shoal/v1/usage", usage_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP_GET, "/shoal/v1/volumes", volumes_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP_GET, "/shoal/v1/volumes/here", volumes_here, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
+    {HTTP_GET, "/shoal/v1/volumes/move", volumes_move_check, NULL, RULE_OWNER},
     {HTTP_POST, "/shoal/v1/volumes/move", volumes_move, NULL, RULE_OWNER},
+    {HTTP_DELETE, "/shoal/v1/volumes/move", volumes_move_cancel, NULL, RULE_OWNER},
+    {HTTP_POST, "/shoal/v1/volumes/renew", volumes_move_renew, NULL, RULE_OWNER},
     {HTTP_POST, "/shoal/v1/volumes/copy", volumes_copy, NULL, RULE_OWNER},
     {HTTP_GET, "/shoal/v1/volumes/data", volumes_data, NULL, RULE_OWNER_OR_NODE},
     {HTTP_GET, "/shoal/v1/ended", logs_ended_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},

@@ -1,54 +1,52 @@
 /*
- * Moving the data of a claim to another machine, in two requests. The claim's register decides; the
- * VolumeBinding, which everybody sees, follows it (spec/volume.h).
+ * Moves the data of a PVC to another node (proto/placement.md 11). All paths begin with
+ * /shoal/v1/volumes, and take namespace=N&claim=C.
  *
- *     POST /shoal/v1/volumes/move?namespace=N&claim=C&machine=M
- *         Notes that the data goes to M: from now on no pod with the claim starts. The machine that
- *         has the data ends a move.
- *     POST /shoal/v1/volumes/copy?namespace=N&claim=C
- *         M gets the data and binds the claim to itself. Whatever breaks before that leaves the
- *         claim and its data where they were.
- *     GET /shoal/v1/volumes/data?claim=KEY&to=NODE
- *         The data, for M alone.
+ *     GET /move?machine=M      Checks whether the move can start. Changes nothing.
+ *     POST /move?machine=M     Marks the claim: from now on none of its pods starts.
+ *     DELETE /move             Cancels a move, and responds with the node that has the data.
+ *     POST /renew?machine=M    Keeps M from canceling its moves while the pods stop.
+ *     POST /copy               M gets the data, verifies it, and binds the claim to itself.
+ *     GET /data?claim=KEY&to=NODE&format=1      The data, for M alone.
  */
-#include <inttypes.h>
+#include "volumes_move.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
+#include "bindings.h"
 #include "kinds.h"
 #include "outflow.h"
-#include "spec/canonical.h"
+#include "shoal/volume_moves.h"
 #include "spec/field.h"
-#include "spec/quantity.h"
-#include "spec/stored.h"
-#include "spec/volume.h"
+#include "volumes_review.h"
 
-#define ARENA_BYTES_MAX ((size_t)64 << 10)
-/* Tells the client that the copy goes on, and the connection that it is in use. */
+/* Tells the client that the copy continues, and keeps the connection in use. */
 #define PROGRESS_MS 500
+/* Older agents send and receive tar streams, which lose hard links and extended attributes. */
+#define MOVE_SCHEMA 10
 
 struct move {
-    struct api *api;
+    struct binding_change change;      /* first: its callbacks get the move from it */
     struct api_connection *connection; /* NULL: the client is gone */
-    char claim[SPEC_KEY_TEXT_BYTES_MAX], binding_key[SPEC_KEY_TEXT_BYTES_MAX];
-    uint8_t claim_uid[16];
-    char name[SPEC_BINDING_REGISTER_BYTES]; /* of the register */
     uint64_t to;
     char to_name[SPEC_NAMESPACE_CHARS_MAX + 1];
-    bool copies;
-    void *copy;                  /* while data comes */
-    bool streams;                /* the answer has begun */
-    struct spec_binding binding; /* what the register says, or is to say */
-    uint64_t sequence;           /* of what it said */
+    void *copy;   /* while data arrives */
+    bool streams; /* the response has begun */
 };
 
 static const struct api_host *host_of(const struct move *move)
 {
-    return &move->api->host;
+    return &move->change.api->host;
 }
 
-/* ---- the answer; frees */
+static struct brain *brain_of(const struct move *move)
+{
+    return host_of(move)->brain(host_of(move)->context);
+}
+
+/* ---- the response */
 
 static void tell(const struct move *move, json_t *line)
 {
@@ -59,12 +57,10 @@ static void tell(const struct move *move, json_t *line)
     free(text);
 }
 
-static void end(struct move *move, enum error_code code, const char *message)
+/* Takes `json`, and frees the move. */
+static void finish(struct move *move, enum error_code code, const char *message, json_t *json)
 {
     struct api_connection *connection = move->connection;
-    json_t *json = code == ERROR_NONE ? json_pack("{s:s, s:s}", "machine", move->binding.node_name,
-                                                  "movingTo", move->binding.moving_to_name)
-                                      : json_pack("{s:s}", "error", message);
     if (connection != NULL)
         connection->ongoing = (struct ongoing){.state = NULL};
     if (connection != NULL && move->streams) {
@@ -79,275 +75,97 @@ static void end(struct move *move, enum error_code code, const char *message)
     mem_free(move);
 }
 
+static void end(struct binding_change *change, enum error_code code, const char *message)
+{
+    const struct spec_binding *binding = &change->binding;
+    finish((struct move *)change, code, message,
+           code == ERROR_NONE ? json_pack("{s:s, s:s}", "machine", binding->node_name, "movingTo",
+                                          binding->moving_to_name)
+                              : json_pack("{s:s}", "error", message));
+}
+
 static void abandon(void *state)
 {
     struct move *move = state;
     move->connection = NULL;
     if (move->copy == NULL)
-        return; /* an answer of the brain is on its way */
+        return; /* the core's reply is on its way */
     host_of(move)->volume_copy_cancel(host_of(move)->context, move->copy);
     mem_free(move);
 }
 
-static void wait_for_brain(struct move *move)
+static void wait_for_core(struct move *move)
 {
     move->connection->ongoing =
         (struct ongoing){.state = move, .abandon = abandon, .times_out = !move->streams};
 }
 
-/* ---- telling everybody what the register says */
-
-static void on_volume_told(void *user, enum error_code code, const char *message,
-                           struct bytes object)
+/* Returns false, after ending the move, if the register was not read or the client is gone. */
+static bool proceeds(struct binding_change *change, enum error_code code, const char *message)
 {
-    (void)user, (void)code, (void)message, (void)object; /* it is for people only */
+    if (code == ERROR_NONE && ((struct move *)change)->connection != NULL)
+        return true;
+    end(change, code, message);
+    return false;
 }
 
-static void replace(const struct move *move, const struct brain_object *object, const json_t *json,
-                    void (*reply)(void *user, enum error_code code, const char *message,
-                                  struct bytes object),
-                    void *user)
-{
-    size_t size_bytes = 0;
-    char *text = spec_dump_made(json, &size_bytes);
-    const struct brain_request request = {.verb = BRAIN_REPLACE,
-                                          .key = object->key,
-                                          .body = {(const uint8_t *)text, size_bytes},
-                                          .precondition_hlc = object->version.hlc,
-                                          .ack = BRAIN_ACK_SHOWN};
-    host_of(move)->submit(host_of(move)->context, &request, reply, user);
-    mem_free(text);
-}
+/* ---- what a request names */
 
-/* The PersistentVolume names the machine, too. */
-static void tell_volume(const struct move *move)
+/* Directories that a user has described by a PersistentVolume are not Shoal's to move. */
+static bool is_managed(const struct move *move)
 {
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    const struct spec_binding *binding = &move->change.binding;
+    char own[SPEC_NAME_CHARS_MAX + 1], text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
     struct brain_object object;
-    if (!spec_binding_volume_key(move->binding_key, key) ||
-        !brain_object(host_of(move)->brain(host_of(move)->context), key, &object))
-        return;
-    json_t *json = present_body(move->api, &object);
-    json_t *terms = field_at(json, "spec.nodeAffinity.required.nodeSelectorTerms");
-    json_t *expressions = field_at(json_array_get(terms, 0), "matchExpressions");
-    json_t *values = field_at(json_array_get(expressions, 0), "values");
-    const char *now = json_string_value(json_array_get(values, 0));
-    if (now != NULL && strcmp(now, move->binding.node_name) != 0) {
-        (void)json_array_set_new(values, 0, json_string(move->binding.node_name));
-        replace(move, &object, json, on_volume_told, NULL);
-    }
-    json_decref(json);
+    spec_binding_volume_name(binding->claim_uid, own);
+    if (strcmp(binding->volume, own) == 0)
+        return true;
+    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", binding->volume) ||
+        !brain_object(brain_of(move), spec_key_format(&key, text), &object))
+        return false;
+    json_t *volume = present_body(move->change.api, &object);
+    bool managed = strcmp(field_text(volume, "spec.csi.driver"), SPEC_VOLUME_DRIVER) == 0;
+    json_decref(volume);
+    return managed;
 }
 
-/* A machine that does not show it within a while hears of it later: it does not send the data
- * before, nor does it start a pod that has no data there. */
-static void on_told(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    (void)object;
-    end(user, code == ERROR_TIMEOUT ? ERROR_NONE : code, message);
-}
-
-static void tell_all(struct move *move)
-{
-    struct brain_object object;
-    if (!brain_object(host_of(move)->brain(host_of(move)->context), move->binding_key, &object)) {
-        end(move, ERROR_NOT_FOUND, "the claim was deleted meanwhile");
-        return;
-    }
-    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
-    json_t *wanted = spec_binding_encode(&move->binding);
-    bool same = json_equal(json_object_get(json, "spec"), wanted);
-    (void)json_object_set_new(json, "spec", wanted);
-    if (!same) {
-        wait_for_brain(move);
-        tell_volume(move);
-        /* Writing steps the brain: the object may have moved. */
-        if (brain_object(host_of(move)->brain(host_of(move)->context), move->binding_key, &object))
-            replace(move, &object, json, on_told, move);
-        else
-            end(move, ERROR_NOT_FOUND, "the claim was deleted meanwhile");
-    } else {
-        end(move, ERROR_NONE, NULL);
-    }
-    json_decref(json);
-}
-
-/* ---- the register */
-
-static void ask_register(struct move *move, const struct brain_register_request *strong,
-                         struct bytes body,
-                         void (*reply)(void *user, enum error_code code, const char *message,
-                                       struct bytes answer))
-{
-    const struct brain_request request = {
-        .verb = BRAIN_REGISTER, .key = move->name, .body = body, .strong = strong};
-    wait_for_brain(move);
-    host_of(move)->submit(host_of(move)->context, &request, reply, move);
-}
-
-static void on_written(void *user, enum error_code code, const char *message, struct bytes answer)
-{
-    struct move *move = user;
-    (void)answer;
-    if (move->connection == NULL)
-        mem_free(move);
-    else if (code == ERROR_CONFLICT)
-        end(move, code, "somebody else moves this claim, or has ended this move");
-    else if (code != ERROR_NONE)
-        end(move, code, message);
-    else
-        tell_all(move);
-}
-
-/* Only if nobody has written since it was read. */
-static void write_binding(struct move *move)
-{
-    size_t size_bytes = 0;
-    json_t *json = spec_binding_encode(&move->binding);
-    char *text = spec_dump_made(json, &size_bytes);
-    ask_register(move,
-                 &(struct brain_register_request){.verb = BRAIN_REGISTER_WRITE,
-                                                  .check_sequence = true,
-                                                  .sequence = move->sequence},
-                 (struct bytes){(const uint8_t *)text, size_bytes}, on_written);
-    mem_free(text);
-    json_decref(json);
-}
-
-/* ---- copying: on the machine that gets the data */
-
-static void on_copied(void *user, const struct error *error)
-{
-    struct move *move = user;
-    move->copy = NULL;
-    if (error != NULL) {
-        end(move, error->code, error->message);
-        return;
-    }
-    move->binding.node = move->binding.moving_to;
-    memcpy(move->binding.node_name, move->binding.moving_to_name, sizeof(move->binding.node_name));
-    move->binding.moving_to = 0;
-    move->binding.moving_to_name[0] = '\0';
-    write_binding(move);
-}
-
-static void on_progress(void *state)
-{
-    struct move *move = state;
-    const struct api_host *host = host_of(move);
-    move->connection->ongoing.due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS;
-    tell(move, json_pack("{s:I}", "copiedBytes",
-                         (json_int_t)host->volume_copied_bytes(host->context, move->copy)));
-}
-
-static void copy(struct move *move)
-{
-    const struct api_host *host = host_of(move);
-    struct error error = ERROR_INIT;
-    const struct api_volume_copy wanted = {.claim = move->claim,
-                                           .claim_uid = move->claim_uid,
-                                           .volume = move->binding.volume,
-                                           .from = move->binding.node};
-    if (host->volume_copy(host->context, &wanted, on_copied, move, &move->copy, &error) < 0) {
-        end(move, error.code, error.message);
-        return;
-    }
-    move->connection->ongoing =
-        (struct ongoing){.state = move,
-                         .abandon = abandon,
-                         .due = on_progress,
-                         .due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS};
-    host->wake(host->context);
-    move->streams = true;
-    respond_begin(move->connection, 200, "application/json");
-}
-
-/* ---- what the register says first */
-
-static void decide(struct move *move)
-{
-    struct spec_binding *binding = &move->binding;
-    uint64_t to = binding->node == move->to ? 0 : move->to;
-    char own[SPEC_NAME_CHARS_MAX + 1];
-    spec_binding_volume_name(move->claim_uid, own);
-    if (strcmp(binding->volume, own) != 0) {
-        end(move, ERROR_INVALID,
-            "its PersistentVolume was not made for this claim, and stays where it is; a snapshot "
-            "of the claim can be moved");
-    } else if (move->copies && binding->moving_to == relay_self(move->api)) {
-        copy(move);
-    } else if (move->copies && binding->node != relay_self(move->api)) {
-        end(move, ERROR_CONFLICT, "its data is not to be moved to this machine any more");
-    } else if (move->copies || binding->moving_to == to) {
-        tell_all(move); /* that broke off the last time */
-    } else {
-        binding->moving_to = to;
-        memcpy(binding->moving_to_name, to != 0 ? move->to_name : "",
-               to != 0 ? strlen(move->to_name) + 1 : 1);
-        write_binding(move);
-    }
-}
-
-static void on_read(void *user, enum error_code code, const char *message, struct bytes encoded)
-{
-    struct move *move = user;
-    struct wire_arena arena;
-    struct wire_register_answer answer = {.records_count = 0};
-    wire_arena_init(&arena, ARENA_BYTES_MAX);
-    bool decoded =
-        code == ERROR_NONE && wire_register_answer_decode(encoded, &arena, &answer) == WIRE_OK;
-    json_t *json = NULL;
-    if (decoded && answer.records_count == 1 && answer.records[0].has_value) {
-        const struct wire_register_value *value = &answer.records[0].value;
-        json = spec_stored_parse(value->body.data, value->body.size_bytes);
-        move->sequence = value->sequence;
-    }
-    if (move->connection == NULL)
-        mem_free(move);
-    else if (code != ERROR_NONE)
-        end(move, code, message);
-    else if (json == NULL || !spec_binding_decode(json, &move->binding) ||
-             memcmp(move->binding.claim_uid, move->claim_uid, sizeof(move->claim_uid)) != 0)
-        end(move, ERROR_CONFLICT, "it has no data yet: the first pod that uses it decides where");
-    else
-        decide(move);
-    json_decref(json);
-    wire_arena_fini(&arena);
-}
-
-/* ---- requests */
-
-/* The claim that is asked for, and what everybody knows of it; NULL: it was answered. */
-static struct move *begin(struct api_connection *connection, struct spec_binding *ret_binding)
+/* Returns NULL after responding. */
+static struct move *begin(struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
     const char *namespace_name = request_query(&connection->request, "namespace");
     const char *name = request_query(&connection->request, "claim");
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
     struct spec_key key;
-    struct brain_object object;
-    struct move *move = MEM_NEW(struct move);
-    *move = (struct move){.api = connection->api, .connection = connection};
+    struct brain_object claim;
     if (name == NULL ||
         !spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM,
                       namespace_name != NULL ? namespace_name : "default", name) ||
-        !brain_object(host->brain(host->context), spec_key_format(&key, move->claim), &object)) {
+        !brain_object(host->brain(host->context), spec_key_format(&key, text), &claim)) {
         respond_not_found(connection, &spec_kind_persistentvolumeclaim, name != NULL ? name : "");
-        mem_free(move);
         return NULL;
     }
-    memcpy(move->claim_uid, object.uid, sizeof(move->claim_uid));
-    (void)spec_binding_register(move->claim, move->name);
-    if (!spec_binding_key(move->claim, object.uid, move->binding_key) ||
-        !brain_object(host->brain(host->context), move->binding_key, &object) ||
-        !spec_binding_read(object.body, ret_binding)) {
-        end(move, ERROR_CONFLICT, "it has no data yet: the first pod that uses it decides where");
-        return NULL;
-    }
-    if (ret_binding->anywhere) {
-        end(move, ERROR_INVALID, "its data is on a server, which every machine reaches");
-        return NULL;
-    }
-    return move;
+    struct move *move = MEM_NEW(struct move);
+    move->connection = connection;
+    if (!binding_find(connection->api, &claim, &move->change))
+        end(&move->change, ERROR_CONFLICT,
+            "it has no data yet: the first pod that uses it decides where");
+    else if (move->change.binding.anywhere)
+        end(&move->change, ERROR_INVALID, "its data is on a server, which every node reaches");
+    else if (!is_managed(move))
+        end(&move->change, ERROR_INVALID,
+            "its PersistentVolume describes a directory of the node, which stays where it is; a "
+            "snapshot of the claim can be moved");
+    else
+        return move;
+    return NULL;
+}
+
+static void read_binding(struct move *move, binding_done done)
+{
+    wait_for_core(move);
+    binding_read(&move->change, done);
 }
 
 struct search {
@@ -368,62 +186,233 @@ static bool match(void *context, const struct brain_member *member)
     return !search->found;
 }
 
-/* The size that the claim asks for fits on the machine's disk. */
+/* Returns the live node that the request names, or 0 after responding. */
+static uint64_t find_target(struct api_connection *connection)
+{
+    const struct api_host *host = &connection->api->host;
+    const char *machine = request_query(&connection->request, "machine");
+    struct search search = {.name = machine != NULL ? machine : ""};
+    brain_each_member(host->brain(host->context), match, &search);
+    if (search.found)
+        return search.member.node;
+    respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
+                    search.name);
+    return 0;
+}
+
+/* ---- starting and canceling */
+
+/* The size that the claim requests fits on the node's disk. */
 static bool has_room(const struct move *move, const struct brain_member *member)
 {
     struct brain_object object;
     struct spec_claim claim = {.size_bytes = 0};
     uint64_t disk_bytes = member->record->capacity.ephemeral_bytes;
-    bool known = brain_object(host_of(move)->brain(host_of(move)->context), move->claim, &object) &&
+    bool known = brain_object(brain_of(move), move->change.claim, &object) &&
                  spec_claim_decode(object.body, &claim);
     bool fits = !known || disk_bytes == 0 || claim.size_bytes <= disk_bytes;
     spec_claim_fini(&claim);
     return fits;
 }
 
-void volumes_move(struct api_connection *connection)
+static int check_nodes(const struct move *move, struct error *error)
 {
-    const struct api_host *host = &connection->api->host;
-    const char *machine = request_query(&connection->request, "machine");
-    struct search search = {.name = machine != NULL ? machine : ""};
-    struct spec_binding binding;
-    brain_each_member(host->brain(host->context), match, &search);
-    if (!search.found) {
-        respond_failure(connection, 404, "NotFound", NULL, "there is no living machine \"%s\"",
-                        search.name);
+    const struct spec_binding *binding = &move->change.binding;
+    struct brain_member from, to;
+    if (binding->node == move->to)
+        return 0;
+    if (!brain_member(brain_of(move), binding->node, &from) || from.status != BRAIN_MEMBER_ALIVE)
+        return error_set(error, ERROR_CONFLICT,
+                         "node %s, which has the data, is down: start it and try again",
+                         binding->node_name);
+    if (!brain_member(brain_of(move), move->to, &to) || to.status != BRAIN_MEMBER_ALIVE)
+        return error_set(error, ERROR_CONFLICT, "node %s is down", move->to_name);
+    if (from.record->schema < MOVE_SCHEMA || to.record->schema < MOVE_SCHEMA)
+        return error_set(error, ERROR_CONFLICT,
+                         "node %s runs an older version of Shoal, which would lose hard links and "
+                         "extended attributes: upgrade it first",
+                         to.record->schema < MOVE_SCHEMA ? move->to_name : binding->node_name);
+    if (!has_room(move, &to))
+        return error_set(error, ERROR_NO_SPACE, "the disk of node %s is smaller than the claim",
+                         move->to_name);
+    return 0;
+}
+
+static void add_companion(void *context, const char *claim_key)
+{
+    struct spec_key key;
+    if (spec_key_parse(claim_key, &key))
+        (void)json_object_set_new(context, key.name, json_true());
+}
+
+static void on_checked(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct move *move = (struct move *)change;
+    struct buf why = BUF_INIT;
+    if (!proceeds(change, code, message))
         return;
-    }
-    struct move *move = begin(connection, &binding);
+    json_t *companions = json_object();
+    (void)brain_claim_can_move(brain_of(move), change->claim, move->to, add_companion, companions,
+                               &why);
+    finish(move, ERROR_NONE, NULL,
+           json_pack("{s:s, s:s, s:o, s:s*}", "machine", change->binding.node_name, "volume",
+                     change->binding.volume, "companions", companions, "obstacle",
+                     why.size_bytes > 0 ? buf_text(&why) : NULL));
+    buf_fini(&why);
+}
+
+static void on_start_read(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct move *move = (struct move *)change;
+    struct error error = ERROR_INIT;
+    if (!proceeds(change, code, message))
+        return;
+    if (check_nodes(move, &error) < 0)
+        end(change, error.code, error.message);
+    else
+        binding_set_target(change, change->binding.node == move->to ? 0 : move->to, move->to_name,
+                           end);
+}
+
+static void begin_with_target(struct api_connection *connection, binding_done done)
+{
+    struct error error = ERROR_INIT;
+    uint64_t to = find_target(connection);
+    struct move *move = to != 0 ? begin(connection) : NULL;
     if (move == NULL)
         return;
-    move->to = search.member.node;
-    (void)snprintf(move->to_name, sizeof(move->to_name), "%s", search.name);
-    if (binding.node != move->to && !has_room(move, &search.member))
-        end(move, ERROR_NO_SPACE, "the disk of that machine is smaller than the claim");
+    move->to = to;
+    (void)snprintf(move->to_name, sizeof(move->to_name), "%s",
+                   request_query(&connection->request, "machine"));
+    if (check_nodes(move, &error) < 0)
+        end(&move->change, error.code, error.message);
     else
-        ask_register(move, &(struct brain_register_request){.verb = BRAIN_REGISTER_READ},
-                     (struct bytes){.data = NULL}, on_read);
+        read_binding(move, done);
+}
+
+void volumes_move_check(struct api_connection *connection)
+{
+    begin_with_target(connection, on_checked);
+}
+
+void volumes_move(struct api_connection *connection)
+{
+    begin_with_target(connection, on_start_read);
+}
+
+static void on_cancel_read(struct binding_change *change, enum error_code code, const char *message)
+{
+    if (code != ERROR_NONE)
+        end(change, code, message);
+    else
+        binding_set_target(change, 0, NULL, end);
+}
+
+void volumes_move_cancel(struct api_connection *connection)
+{
+    struct move *move = begin(connection);
+    if (move != NULL)
+        read_binding(move, on_cancel_read);
+}
+
+void volumes_move_renew(struct api_connection *connection)
+{
+    uint64_t to = find_target(connection);
+    if (to == relay_self(connection->api)) {
+        volumes_review_renew(connection->api->volumes_review);
+        respond_json(connection, 200, json_object());
+    } else if (to != 0) {
+        relay(connection, to, "the node that is to get the data");
+    }
+}
+
+/* ---- copying, on the node that gets the data */
+
+static void on_copied(void *user, uint64_t digest, const struct error *error)
+{
+    struct move *move = user;
+    struct spec_binding *binding = &move->change.binding;
+    move->copy = NULL;
+    if (error != NULL) {
+        end(&move->change, error->code, error->message);
+        return;
+    }
+    binding->moved_from = binding->node;
+    binding->moved_digest = digest;
+    binding->node = binding->moving_to;
+    memcpy(binding->node_name, binding->moving_to_name, sizeof(binding->node_name));
+    binding->moving_to = 0;
+    binding->moving_to_name[0] = '\0';
+    wait_for_core(move);
+    binding_write(&move->change, end);
+}
+
+static void on_progress(void *state)
+{
+    struct move *move = state;
+    const struct api_host *host = host_of(move);
+    volumes_review_renew(move->change.api->volumes_review);
+    move->connection->ongoing.due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS;
+    tell(move, json_pack("{s:I}", "copiedBytes",
+                         (json_int_t)host->volume_copied_bytes(host->context, move->copy)));
+}
+
+static void copy(struct move *move)
+{
+    const struct api_host *host = host_of(move);
+    const struct spec_binding *binding = &move->change.binding;
+    struct error error = ERROR_INIT;
+    const struct api_volume_copy wanted = {.claim = move->change.claim,
+                                           .claim_uid = binding->claim_uid,
+                                           .volume = binding->volume,
+                                           .from = binding->node};
+    if (host->volume_copy(host->context, &wanted, on_copied, move, &move->copy, &error) < 0) {
+        end(&move->change, error.code, error.message);
+        return;
+    }
+    volumes_review_renew(move->change.api->volumes_review);
+    move->connection->ongoing =
+        (struct ongoing){.state = move,
+                         .abandon = abandon,
+                         .due = on_progress,
+                         .due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS};
+    host->wake(host->context);
+    move->streams = true;
+    respond_begin(move->connection, 200, "application/json");
+}
+
+static void on_copy_read(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct move *move = (struct move *)change;
+    struct error error = ERROR_INIT;
+    if (!proceeds(change, code, message))
+        return;
+    if (change->binding.node == move->to)
+        binding_publish(change, end); /* an earlier attempt stopped before that */
+    else if (change->binding.moving_to != move->to)
+        end(change, ERROR_CONFLICT, "this move was canceled, or another one has begun");
+    else if (check_nodes(move, &error) < 0)
+        end(change, error.code, error.message);
+    else
+        copy(move);
 }
 
 void volumes_copy(struct api_connection *connection)
 {
-    struct spec_binding binding;
-    struct move *move = begin(connection, &binding);
+    struct move *move = begin(connection);
     if (move == NULL)
         return;
-    uint64_t target = binding.moving_to != 0 ? binding.moving_to : binding.node;
-    if (target != relay_self(connection->api)) {
-        if (connection->from_peer) {
-            end(move, ERROR_UNAVAILABLE, "that machine has not heard of the move yet: try again");
-        } else {
-            mem_free(move);
-            relay(connection, target, "the machine that is to have the data");
-        }
-        return;
+    const struct spec_binding *binding = &move->change.binding;
+    uint64_t to = move->to = binding->moving_to != 0 ? binding->moving_to : binding->node;
+    memcpy(move->to_name, binding->moving_to_name, sizeof(move->to_name));
+    if (to == relay_self(connection->api)) {
+        read_binding(move, on_copy_read);
+    } else if (connection->from_peer) {
+        end(&move->change, ERROR_UNAVAILABLE, "that node has not heard of the move yet: try again");
+    } else {
+        mem_free(move);
+        relay(connection, to, "the node that is to get the data");
     }
-    move->copies = true;
-    ask_register(move, &(struct brain_register_request){.verb = BRAIN_REGISTER_READ},
-                 (struct bytes){.data = NULL}, on_read);
 }
 
 void volumes_data(struct api_connection *connection)
@@ -433,6 +422,11 @@ void volumes_data(struct api_connection *connection)
     const char *to = request_query(&connection->request, "to");
     struct error error = ERROR_INIT;
     void *volume = NULL;
+    if (request_query(&connection->request, "format") == NULL) {
+        respond_error(connection, ERROR_UNSUPPORTED,
+                      "the receiving node runs an older version of Shoal: upgrade it first");
+        return;
+    }
     struct outflow *outflow =
         outflow_new(connection, &(struct outflow_source){.read = host->volume_read,
                                                          .close = host->volume_close});

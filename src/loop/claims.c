@@ -12,7 +12,9 @@
 #include "spec/podsecurity.h"
 #include "spec/stored.h"
 #include "spec/volume.h"
+#include "volume/receipt.h"
 #include "volume/volume.h"
+#include "volumesend.h"
 
 /* How often it is looked which volumes have lost their claims. */
 #define REVIEW_MS 30000
@@ -188,6 +190,8 @@ static int read_claim(struct agent *agent, const struct spec_pod *spec, const ch
     if (binding.moving_to != 0)
         return error_set(error, ERROR_CONFLICT, "the data of its claim \"%s\" is being moved to %s",
                          name, binding.moving_to_name);
+    if (volume_receipt_revoke(agent->options->data_dir, binding.volume, error) < 0)
+        return -1;
     json_t *text = claims_data(agent, claim_key, &binding, error);
     if (text == NULL && error->code == ERROR_NONE)
         (void)begin_making(agent, claim_key, &binding, error);
@@ -215,17 +219,6 @@ struct question {
     bool moved;   /* another machine has the data now, and no pod here uses it */
     bool retains; /* its PersistentVolume says so, or did so last */
 };
-
-/* A machine that is still to get the data keeps what it has of it. */
-static bool is_elsewhere(const struct agent *agent, const char *claim_key, const uint8_t uid[16])
-{
-    char key[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object object;
-    struct spec_binding binding;
-    return spec_binding_key(claim_key, uid, key) && brain_object(agent->brain, key, &object) &&
-           spec_binding_read(object.body, &binding) && binding.node != agent->identity.id &&
-           binding.moving_to != agent->identity.id;
-}
 
 /* A later claim may have taken the volume. */
 static bool note_binding(void *context, const struct brain_object *object)
@@ -262,7 +255,7 @@ static void answer(void *owner, void *context)
         if (question->gone)
             brain_each_object(agent->brain, spec_key_prefix(&spec_kind_volumebinding, NULL, text),
                               note_binding, question);
-        question->moved = there && !used && is_elsewhere(agent, claim, uid);
+        question->moved = there && !used && volumesend_has_moved(agent, question->name);
         buf_fini(&path);
     }
     if (brain_hidden_count(agent->brain) != hidden_count) /* quarantined is not deleted */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "api/volumes.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "blobs.h"
@@ -465,6 +466,9 @@ static void on_image_timer(uv_timer_t *timer)
     stepfiles_review(timer->data);
     claims_review(timer->data);
     volumeclone_look(timer->data);
+    struct agent *agent = timer->data;
+    if (agent->api != NULL)
+        api_review_volumes(agent->api);
     prune_if_full(timer->data);
 }
 

@@ -5,7 +5,9 @@
 #include "base/memory.h"
 #include "spec/field.h"
 #include "spec/when.h"
+#include "volume/import.h"
 #include "volume/volume.h"
+#include "volumesend.h"
 
 /* For all volumes together: whoever gathers the answers of all members waits for 1.5 s. */
 #define MEASURE_MS_MAX 800
@@ -15,6 +17,7 @@ struct volumelist {
     struct agent *agent;
     boot_ms_t until_boot_ms;
     json_t *volumes, *discarded;
+    uint64_t available_bytes;
     void (*done)(void *user, json_t *volumes);
     void *user;
 };
@@ -43,7 +46,10 @@ static json_t *add(const struct volumelist *volumelist, json_t *list, const char
 static bool add_volume(void *context, const char *name, struct bytes about)
 {
     const struct volumelist *volumelist = context;
-    (void)add(volumelist, volumelist->volumes, name, 0, about);
+    struct buf path = BUF_INIT;
+    if (volume_find(volumelist->agent->options->data_dir, name, &path))
+        (void)add(volumelist, volumelist->volumes, name, 0, about);
+    buf_fini(&path);
     return true;
 }
 
@@ -62,6 +68,7 @@ static void work(uv_work_t *request)
     const char *data_dir = volumelist->agent->options->data_dir;
     struct error ignored = ERROR_INIT; /* what cannot be read is missing from the list */
     (void)volume_each(data_dir, add_volume, volumelist, &ignored);
+    volumelist->available_bytes = volume_available_bytes(data_dir);
     (void)volume_each_discarded(data_dir, add_discarded, volumelist, &ignored);
 }
 
@@ -71,9 +78,15 @@ static void on_worked(uv_work_t *request, int status)
 {
     struct volumelist *volumelist = request->data;
     (void)status;
+    for (size_t i = 0; i < json_array_size(volumelist->volumes); i++) {
+        json_t *volume = json_array_get(volumelist->volumes, i);
+        if (volumesend_has_moved(volumelist->agent, field_text(volume, "name")))
+            (void)json_object_set_new(volume, "state", json_string("Moved"));
+    }
     volumelist->done(volumelist->user,
-                     json_pack("{s:s, s:o, s:o}", "node", volumelist->agent->name, "volumes",
-                               volumelist->volumes, "discarded", volumelist->discarded));
+                     json_pack("{s:s, s:o, s:o, s:I}", "node", volumelist->agent->name, "volumes",
+                               volumelist->volumes, "discarded", volumelist->discarded,
+                               "availableBytes", (json_int_t)volumelist->available_bytes));
     mem_free(volumelist);
 }
 

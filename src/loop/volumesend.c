@@ -7,15 +7,18 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "dirtree/stream.h"
 #include "jobs.h"
 #include "spec/volume.h"
-#include "tarball/tarball.h"
+#include "volume/receipt.h"
 #include "volume/volume.h"
 
 /* Invariant: freed when the thread has ended and the loop's side is closed. */
 struct volumesend {
     struct agent *agent;
     char *path;
+    char volume[SPEC_NAME_CHARS_MAX + 1];
+    struct volume_receipt receipt;
     int out_fd; /* the thread's end of the pipe */
     int in_fd;
     struct error error; /* the thread's, until it has ended */
@@ -27,17 +30,21 @@ struct volumesend {
 
 /* ---- packing: in a thread */
 
-/* What cannot be copied at all, such as a socket, is no data. */
-static void ignore_note(void *user, const char *text)
-{
-    (void)user, (void)text;
-}
-
+/* The receipt is on the disk before the stream ends. Without one, the move still completes, and the
+ * copy here becomes an orphaned volume. */
 static void pack(void *context)
 {
     struct volumesend *send = context;
-    const struct tarball_notes notes = {.say = ignore_note};
-    (void)tarball_pack(send->out_fd, send->path, &notes, &send->error);
+    const char *data_dir = send->agent->options->data_dir;
+    struct error ignored = ERROR_INIT;
+    int fd = open(send->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        (void)error_set_errno(&send->error, errno, "volume %s", send->volume);
+    else if (volume_receipt_revoke(data_dir, send->volume, &send->error) == 0 &&
+             dirtree_send(fd, send->out_fd, &send->receipt.digest, &send->error) == 0)
+        (void)volume_receipt_write(data_dir, send->volume, &send->receipt, &ignored);
+    if (fd >= 0)
+        (void)close(fd);
     (void)close(send->out_fd);
 }
 
@@ -71,7 +78,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 /* The path of the claim's data, which is to go to that node and which nobody uses. */
 static int find_data(struct agent *agent, const char *claim_key, uint64_t to, struct buf *path,
-                     struct error *error)
+                     struct spec_binding *ret_binding, struct error *error)
 {
     char key[SPEC_KEY_TEXT_BYTES_MAX];
     struct brain_object claim, object;
@@ -88,6 +95,7 @@ static int find_data(struct agent *agent, const char *claim_key, uint64_t to, st
                          binding.volume, agent->name);
     if (runtime_uses_path(agent->runtime, buf_text(path)))
         return error_set(error, ERROR_UNAVAILABLE, "a pod on %s still uses the data", agent->name);
+    *ret_binding = binding;
     return 0;
 }
 
@@ -116,14 +124,17 @@ int volumesend_open(void *context, const char *claim, uint64_t to, void (*on_mor
 {
     struct agent *agent = context;
     struct buf path = BUF_INIT;
-    int result = find_data(agent, claim, to, &path, error);
+    struct spec_binding binding = {.node = 0};
+    int result = find_data(agent, claim, to, &path, &binding, error);
     if (result == 0) {
         struct volumesend *send = MEM_NEW(struct volumesend);
         *send = (struct volumesend){.agent = agent,
                                     .path = mem_strdup(buf_text(&path)),
+                                    .receipt = {.revision = binding.revision},
                                     .error = ERROR_INIT,
                                     .on_more = on_more,
                                     .user = user};
+        memcpy(send->volume, binding.volume, sizeof(send->volume));
         result = begin(send, error);
         *ret_volume = send;
         if (result < 0) {
@@ -172,4 +183,38 @@ void volumesend_close(void *context, void *volume)
     (void)context;
     send->closed = true;
     uv_close((uv_handle_t *)&send->poll, on_poll_closed);
+}
+
+/* ---- afterward */
+
+struct proof {
+    const char *volume;
+    struct spec_binding binding;
+    size_t count; /* of the bindings that name the volume */
+};
+
+static bool find_binding(void *context, const struct brain_object *object)
+{
+    struct proof *proof = context;
+    struct spec_binding binding;
+    if (memmem(object->body.data, object->body.size_bytes, proof->volume, strlen(proof->volume)) !=
+            NULL &&
+        spec_binding_read(object->body, &binding) && strcmp(binding.volume, proof->volume) == 0) {
+        proof->binding = binding;
+        proof->count++;
+    }
+    return true;
+}
+
+bool volumesend_has_moved(const struct agent *agent, const char *volume)
+{
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    struct volume_receipt receipt;
+    struct proof proof = {.volume = volume};
+    if (!volume_receipt_read(agent->options->data_dir, volume, &receipt))
+        return false;
+    brain_each_object(agent->brain, spec_key_prefix(&spec_kind_volumebinding, NULL, prefix),
+                      find_binding, &proof);
+    return proof.count == 1 && spec_binding_confirms_move(&proof.binding, agent->identity.id,
+                                                          receipt.revision, receipt.digest);
 }

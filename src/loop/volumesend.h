@@ -11,4 +11,8 @@ int volumesend_read(void *context, void *volume, struct buf *out, size_t size_by
                     enum api_log_state *ret_state, struct error *error);
 void volumesend_close(void *context, void *volume);
 
+/* Returns true if the volume's receipt (volume/receipt.h) and its binding prove that another node
+ * has verified a copy of the data as it is here. O(bindings) if there is a receipt. */
+bool volumesend_has_moved(const struct agent *agent, const char *volume);
+
 #endif

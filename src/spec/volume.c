@@ -68,6 +68,14 @@ json_t *spec_binding_encode(const struct spec_binding *binding)
         (void)json_object_set_new(json, "movingTo", json_string(node));
         (void)json_object_set_new(json, "movingToName", json_string(binding->moving_to_name));
     }
+    if (binding->revision != 0)
+        (void)json_object_set_new(json, "revision", json_integer(binding->revision));
+    if (binding->moved_from != 0) {
+        (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->moved_from);
+        (void)json_object_set_new(json, "movedFrom", json_string(node));
+        (void)snprintf(node, sizeof(node), "%016" PRIx64, binding->moved_digest);
+        (void)json_object_set_new(json, "movedDigest", json_string(node));
+    }
     if (binding->anywhere)
         (void)json_object_set_new(json, "anywhere", json_true());
     return spec_json_made(json);
@@ -96,6 +104,10 @@ bool spec_binding_decode(const json_t *spec, struct spec_binding *ret_binding)
                    field_text(spec, "volume"));
     (void)snprintf(ret_binding->moving_to_name, sizeof(ret_binding->moving_to_name), "%s",
                    field_text(spec, "movingToName"));
+    ret_binding->revision = (uint32_t)field_number(spec, "revision", 0);
+    if (!parse_node(field_text(spec, "movedFrom"), &ret_binding->moved_from) ||
+        !parse_node(field_text(spec, "movedDigest"), &ret_binding->moved_digest))
+        ret_binding->moved_from = ret_binding->moved_digest = 0;
     if (json_object_get(spec, "movingTo") != NULL &&
         !parse_node(field_text(spec, "movingTo"), &ret_binding->moving_to))
         return false;
@@ -110,6 +122,27 @@ bool spec_binding_read(struct bytes canonical, struct spec_binding *ret_binding)
     bool valid = spec_binding_decode(json_object_get(json, "spec"), ret_binding);
     json_decref(json);
     return valid;
+}
+
+bool spec_binding_is_current(const struct spec_binding *stored, const struct spec_binding *known)
+{
+    if (memcmp(stored->claim_uid, known->claim_uid, sizeof(known->claim_uid)) != 0)
+        return false;
+    if (stored->revision != known->revision)
+        return stored->revision > known->revision;
+    /* Earlier versions of Shoal moved volumes without counting revisions. */
+    return stored->node == known->node || stored->node == known->moving_to;
+}
+
+bool spec_binding_confirms_move(const struct spec_binding *binding, uint64_t node,
+                                uint32_t revision, uint64_t digest)
+{
+    if (binding->node == node || binding->moving_to == node || binding->moved_from == 0)
+        return false;
+    if (binding->moved_from == node)
+        return binding->revision > revision && binding->moved_digest == digest;
+    /* The data has moved again since: one revision completed the first move, two made the next. */
+    return binding->revision >= (uint64_t)revision + 3;
 }
 
 void spec_cell_access_modes(const json_t *modes, struct spec_cell *cell)

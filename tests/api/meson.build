@@ -2,14 +2,14 @@ api_test_lib = static_library('api_test', files('client.c', 'rig.c'), include_di
   dependencies: [api_dep, effect_dep, jansson_dep, check_dep], c_args: gnu_source)
 api_test_dep = declare_dependency(link_with: api_test_lib, include_directories: include_directories('.'),
   dependencies: [api_dep, effect_dep, jansson_dep, check_dep, cc.find_library('m')])
-foreach name : ['access', 'budgets', 'delete', 'events', 'http', 'inspect', 'keys', 'kubernetes', 'leases', 'objects', 'pipelines', 'pods', 'quarantine', 'quotas', 'rights', 'secrets', 'volumes', 'watch']
+foreach name : ['access', 'budgets', 'delete', 'events', 'http', 'inspect', 'keys', 'kubernetes', 'leases', 'objects', 'pipelines', 'pods', 'quarantine', 'quotas', 'rights', 'secrets', 'watch']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep, c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach
 test('api/journal',
   executable('test_api_journal', 'test_journal.c', dependencies: api_test_dep, include_directories: include_directories('../../src/api'),
     c_args: gnu_source), suite: 'property', timeout: 120)
-foreach name : ['escalation', 'matrix', 'relay', 'streams']
+foreach name : ['escalation', 'matrix', 'relay', 'streams', 'volumes']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
       link_args: name == 'escalation' ? ['-Wl,--wrap=hash64'] : [],

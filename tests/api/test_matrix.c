@@ -98,6 +98,7 @@ static const struct {
     {"POST /shoal/v1/images/pull", OWNER},
     {"GET /shoal/v1/keys", CLUSTER},
     {"POST /shoal/v1/keys", OWNER},
+    {"GET /shoal/v1/leave", OWNER},
     {"POST /shoal/v1/leave", OWNER},
     {"GET /shoal/v1/nodes/{name}/net", OWNER},
     {"PUT /shoal/v1/nodes/{name}/ban", OWNER},
@@ -111,7 +112,10 @@ static const struct {
     {"GET /shoal/v1/usage", CLUSTER "p"},
     {"GET /shoal/v1/volumes", CLUSTER},
     {"GET /shoal/v1/volumes/here", CLUSTER "p"},
+    {"GET /shoal/v1/volumes/move", OWNER},
     {"POST /shoal/v1/volumes/move", OWNER},
+    {"DELETE /shoal/v1/volumes/move", OWNER},
+    {"POST /shoal/v1/volumes/renew", OWNER},
     {"POST /shoal/v1/volumes/copy", OWNER},
     {"GET /shoal/v1/volumes/data", OWNER "p"},
 };

@@ -3,7 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api_internal.h"
+#include "bindings.h"
 #include "client.h"
+#include "volumes_review.h"
 
 #define CLAIMS "/api/v1/namespaces/default/persistentvolumeclaims"
 #define MOVE   "/shoal/v1/volumes/move?claim=data&machine="
@@ -52,12 +55,151 @@ START_TEST(a_claim_moves_once_it_has_data)
 }
 END_TEST
 
+/* ---- a bound claim, whose register and VolumeBinding the tests change separately */
+
+static struct binding_change known;
+static enum error_code replied;
+
+static void pass(int seconds)
+{
+    for (int i = 0; i < seconds * 10; i++)
+        rig_turn(&rig, 100);
+}
+
+static const struct spec_binding *look(void)
+{
+    struct brain_object claim;
+    ck_assert(brain_object(rig.brain, "persistentvolumeclaims/default/data", &claim));
+    ck_assert(binding_find(rig.api, &claim, &known));
+    return &known.binding;
+}
+
+static void bind_claim(void)
+{
+    again("POST", CLAIMS, CLAIM, 201);
+    again("POST", "/api/v1/namespaces/default/pods", POD, 201);
+    pass(5);
+    ck_assert_uint_eq(look()->node, RIG_NODE);
+}
+
+static void on_changed(struct binding_change *change, enum error_code code, const char *message)
+{
+    (void)change, (void)message;
+    replied = code;
+}
+
+static void await_change(void)
+{
+    replied = ERROR_INTERNAL;
+    pass(1);
+    ck_assert_int_eq(replied, ERROR_NONE);
+}
+
+/* Writes both the register and the object. */
+static void rebind(uint64_t node, uint64_t moving_to)
+{
+    (void)look();
+    binding_read(&known, on_changed);
+    await_change();
+    known.binding.node = node;
+    known.binding.moving_to = moving_to;
+    binding_write(&known, on_changed);
+    await_change();
+}
+
+/* Writes the object alone, as if the register had missed a move. */
+static void publish(uint64_t node, uint32_t revision)
+{
+    (void)look();
+    known.binding.node = node;
+    known.binding.revision = revision;
+    binding_publish(&known, on_changed);
+    await_change();
+}
+
+#define OTHER_NODE UINT64_C(0x77)
+
+/* This node is the source of a move whose target is gone, or a target that nobody talks to. */
+START_TEST(an_interrupted_move_is_canceled)
+{
+    uint64_t source = _i == 0 ? RIG_NODE : OTHER_NODE;
+    bind_claim();
+    rebind(source, _i == 0 ? OTHER_NODE : RIG_NODE);
+    for (int i = 0; i < 30 && _i == 1; i++) {
+        again("POST", "/shoal/v1/volumes/renew?machine=n1", "", 200);
+        pass(1);
+    }
+    ck_assert_uint_ne(look()->moving_to, 0);
+    pass(15);
+    ck_assert_uint_eq(look()->moving_to, 0);
+    ck_assert_uint_eq(look()->node, source);
+}
+END_TEST
+
+START_TEST(a_move_from_a_node_that_is_down_changes_nothing)
+{
+    bind_claim();
+    rebind(OTHER_NODE, 0);
+    again("POST", MOVE "n1", "", 409);
+    ck_assert_ptr_nonnull(strstr(at(&answer, "message"), "which has the data, is down"));
+    ck_assert_uint_eq(look()->revision, 1);
+}
+END_TEST
+
+/* The voter that survives a reset may hold a value from before the last move. */
+START_TEST(a_stale_register_does_not_undo_a_move)
+{
+    bind_claim();
+    publish(OTHER_NODE, _i == 0 ? 2 : 0); /* earlier versions do not count revisions */
+    again("DELETE", "/shoal/v1/volumes/move?claim=data", NULL, 200);
+    ck_assert_uint_eq(look()->node, OTHER_NODE);
+}
+END_TEST
+
+START_TEST(registers_are_restored_after_a_reset)
+{
+    bind_claim();
+    publish(OTHER_NODE, 2);
+    again("POST", "/shoal/v1/roster/reset?voters-are-lost=true", "", 200);
+    api_review_volumes(rig.api);
+    pass(2);
+    uint64_t submits_count = rig.submits_made_count;
+    binding_read(&known, on_changed);
+    await_change();
+    ck_assert_uint_eq(rig.submits_made_count, submits_count + 1); /* it had nothing to write */
+    ck_assert_uint_eq(known.binding.node, OTHER_NODE);
+}
+END_TEST
+
+static void measure(void *context, void (*done)(void *user, json_t *volumes), void *user)
+{
+    (void)context;
+    done(user, json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "volumes", "name", "pvc-lost", "claim",
+                         "persistentvolumeclaims/shop/old", "name", "pvc-sent", "state", "Moved"));
+}
+
+START_TEST(the_agent_refuses_to_strand_volumes)
+{
+    rig.api->host.volumes_measure = measure;
+    bind_claim();
+    again("POST", "/shoal/v1/leave?force=true", "", 409);
+    const char *message = at(&answer, "message");
+    ck_assert_ptr_nonnull(strstr(message, "persistentvolumeclaim default/data, unbound volume "
+                                          "pvc-lost (formerly of shop/old)."));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api volumes");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_claim_moves_once_it_has_data);
+    tcase_add_loop_test(tcase, an_interrupted_move_is_canceled, 0, 2);
+    tcase_add_test(tcase, a_move_from_a_node_that_is_down_changes_nothing);
+    tcase_add_loop_test(tcase, a_stale_register_does_not_undo_a_move, 0, 2);
+    tcase_add_test(tcase, registers_are_restored_after_a_reset);
+    tcase_add_test(tcase, the_agent_refuses_to_strand_volumes);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

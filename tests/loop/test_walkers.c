@@ -16,6 +16,7 @@
 
 #include "build_internal.h"
 #include "dirtree/dirtree.h"
+#include "dirtree/stream.h"
 #include "image/make.h"
 #include "stepfiles.h"
 #include "tarball/tarball.h"
@@ -178,23 +179,51 @@ static void *pack(void *context)
     return result < 0 ? context : NULL;
 }
 
-static int through_tar(int (*unpack)(int in_fd))
+static void *send_tree(void *context)
+{
+    const int *fd = context;
+    struct error ignored = ERROR_INIT;
+    uint64_t digest = 0;
+    int tree_fd = open_directory(AT_FDCWD, "tree");
+    int result = dirtree_send(tree_fd, *fd, &digest, &ignored);
+    (void)close(tree_fd);
+    (void)close(*fd);
+    return result < 0 ? context : NULL;
+}
+
+static int through_pipe(void *(*produce)(void *context), int (*unpack)(int in_fd))
 {
     int fds[2];
     void *failed = NULL;
     ck_assert_int_eq(pipe(fds), 0);
-    pthread_t thread = start_on_small_stack(pack, &fds[1]);
+    pthread_t thread = start_on_small_stack(produce, &fds[1]);
     int result = unpack(fds[0]);
     (void)close(fds[0]);
     ck_assert_int_eq(pthread_join(thread, &failed), 0);
     return failed != NULL ? -1 : result;
 }
 
+static int read_piece(void *context, struct bytes *ret_piece, struct error *ignored)
+{
+    static uint8_t data[1 << 16];
+    ssize_t count = read(*(int *)context, data, sizeof(data));
+    (void)ignored;
+    *ret_piece = (struct bytes){data, count > 0 ? (size_t)count : 0};
+    return 0;
+}
+
 static int unpack_volume(int in_fd)
 {
-    const struct tarball_target target = {
-        .path = "to/data", .all_links = true, .exact = true, .free_percent_min = 1};
-    return tarball_unpack(in_fd, &target, &notes, &error);
+    uint64_t sent = 0, stored = 0;
+    const struct dirtree_receiving receiving = {.read = read_piece,
+                                                .context = &in_fd,
+                                                .to_fd = open_directory(AT_FDCWD, "to"),
+                                                .links_fd = open_directory(AT_FDCWD, "links")};
+    bool same = dirtree_receive(&receiving, &sent, &error) == 0 &&
+                dirtree_digest(receiving.to_fd, NULL, &stored, &error) == 0 && sent == stored;
+    (void)close(receiving.to_fd);
+    (void)close(receiving.links_fd);
+    return same ? 0 : -1;
 }
 
 static int unpack_layer(int in_fd)
@@ -208,13 +237,13 @@ static int unpack_layer(int in_fd)
 static int walk_move(int tree_fd)
 {
     (void)tree_fd;
-    return through_tar(unpack_volume);
+    return through_pipe(send_tree, unpack_volume);
 }
 
 static int walk_layer(int tree_fd)
 {
     (void)tree_fd;
-    return through_tar(unpack_layer);
+    return through_pipe(pack, unpack_layer);
 }
 
 static int walk_step_files(int tree_fd)
@@ -252,7 +281,7 @@ static const struct {
     {"measure", walk_measure, 0},
     {"fsGroup", walk_hand_over, 0},
     {"copy", walk_copy, 0},
-    {"volume move", walk_move, TAR},
+    {"volume move", walk_move, 0},
     {"layer unpacking", walk_layer, TAR},
     {"step files", walk_step_files, STEP},
     {"build context", walk_build_context, BUILD},

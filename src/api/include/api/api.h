@@ -220,21 +220,23 @@ struct api_host {
     void (*net_check)(void *context, void (*done)(void *user, json_t *probes), void *user);
     /* What the volumes of claims take of this node's disk; `done` as above, with an object that it
      * takes:
-     * {"node", "volumes": [{"name", "claim", "bytes", "incomplete"}], "discarded": [... "since"]}.
+     * {"node", "volumes": [{"name", "claim", "bytes", "incomplete"}], "discarded": [... "since"],
+     * "availableBytes"}.
      */
     void (*volumes_measure)(void *context, void (*done)(void *user, json_t *volumes), void *user);
-    /* The data of a claim that is being moved to the node `to`, as a tar stream; like logs.
+    /* The data of a claim that is being moved to the node `to`, as a stream of a tree; like logs.
      * ERROR_UNAVAILABLE: not yet, because a pod uses it or this node has not heard of the move. */
     int (*volume_open)(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
                        void *user, void **ret_volume, struct error *error);
     int (*volume_read)(void *context, void *volume, struct buf *out, size_t size_bytes_max,
                        enum api_log_state *ret_state, struct error *error);
     void (*volume_close)(void *context, void *volume);
-    /* Gets that stream onto this node. `done` comes later from the loop, exactly once, with NULL
-     * when all of it is on the disk; but not after volume_copy_cancel(). */
+    /* Gets that stream onto this node. `done` comes later from the loop, exactly once, but not
+     * after volume_copy_cancel(). `error` NULL: the data is on the disk, and has the sender's
+     * `digest`. */
     int (*volume_copy)(void *context, const struct api_volume_copy *wanted,
-                       void (*done)(void *user, const struct error *error), void *user,
-                       void **ret_copy, struct error *error);
+                       void (*done)(void *user, uint64_t digest, const struct error *error),
+                       void *user, void **ret_copy, struct error *error);
     uint64_t (*volume_copied_bytes)(void *context, void *copy);
     void (*volume_copy_cancel)(void *context, void *copy);
     /* Randomness for secrets. */

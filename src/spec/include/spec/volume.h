@@ -32,7 +32,21 @@ struct spec_binding {
     uint64_t moving_to;
     char moving_to_name[SPEC_NAMESPACE_CHARS_MAX + 1];
     bool anywhere; /* the data is on a server: `node` says only who bound the claim */
+    /* Rises with each step of a move, so that a stale copy of the binding can be recognized. */
+    uint32_t revision;
+    /* The last completed move: `node` received the data from `moved_from`, and found this digest
+     * (dirtree/stream.h) on its own disk. 0: there was none. */
+    uint64_t moved_from, moved_digest;
 };
+
+/* Returns true if `stored`, the value of the claim's register, is current: it is `known`, the
+ * VolumeBinding, or comes after it. Otherwise the register has lost writes in a reset of the voters
+ * (proto/registers.md 4.6), and must be restored from `known`. */
+bool spec_binding_is_current(const struct spec_binding *stored, const struct spec_binding *known);
+/* Returns true if the binding shows that the move has completed for which `node` sent data with
+ * this digest at this revision, and that the data is not on its way back. */
+bool spec_binding_confirms_move(const struct spec_binding *binding, uint64_t node,
+                                uint32_t revision, uint64_t digest);
 
 /* The register for the key of a claim, or of a volume. Returns `text`. */
 #define SPEC_BINDING_REGISTER_BYTES 48

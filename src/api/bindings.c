@@ -1,0 +1,240 @@
+#include "bindings.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "kinds.h"
+#include "spec/canonical.h"
+#include "spec/field.h"
+#include "spec/stored.h"
+
+#define ARENA_BYTES_MAX ((size_t)64 << 10)
+#define DELETED         "the claim was deleted meanwhile"
+
+typedef void (*reply_fn)(void *user, enum error_code code, const char *message,
+                         struct bytes answer);
+
+static struct brain *brain_of(const struct binding_change *change)
+{
+    return change->api->host.brain(change->api->host.context);
+}
+
+static bool read_object(const struct binding_change *change, struct brain_object *ret_object,
+                        struct spec_binding *ret_binding)
+{
+    return brain_object(brain_of(change), change->key, ret_object) &&
+           spec_binding_read(ret_object->body, ret_binding);
+}
+
+bool binding_find(struct api *api, const struct brain_object *claim,
+                  struct binding_change *ret_change)
+{
+    struct brain_object object;
+    *ret_change = (struct binding_change){.api = api};
+    (void)snprintf(ret_change->claim, sizeof(ret_change->claim), "%s", claim->key);
+    return spec_binding_key(claim->key, claim->uid, ret_change->key) &&
+           read_object(ret_change, &object, &ret_change->binding);
+}
+
+/* ---- the objects */
+
+static void replace(struct binding_change *change, const char *key, uint64_t hlc,
+                    const json_t *json, reply_fn reply)
+{
+    size_t size_bytes = 0;
+    char *text = spec_dump_made(json, &size_bytes);
+    const struct brain_request request = {.verb = BRAIN_REPLACE,
+                                          .key = key,
+                                          .body = {(const uint8_t *)text, size_bytes},
+                                          .precondition_hlc = hlc,
+                                          .ack = BRAIN_ACK_SHOWN};
+    change->api->host.submit(change->api->host.context, &request, reply, change);
+    mem_free(text);
+}
+
+/* The change may be freed by now. */
+static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)user, (void)code, (void)message, (void)object;
+}
+
+/* The PersistentVolume names the node, too. */
+static void publish_volume(struct binding_change *change)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    struct brain_object object;
+    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", change->binding.volume) ||
+        !brain_object(brain_of(change), spec_key_format(&key, text), &object))
+        return;
+    json_t *json = present_body(change->api, &object);
+    json_t *terms = field_at(json, "spec.nodeAffinity.required.nodeSelectorTerms");
+    json_t *expressions = field_at(json_array_get(terms, 0), "matchExpressions");
+    json_t *values = field_at(json_array_get(expressions, 0), "values");
+    const char *now = json_string_value(json_array_get(values, 0));
+    if (now != NULL && field_at(json, "spec.csi") != NULL &&
+        strcmp(now, change->binding.node_name) != 0) {
+        (void)json_array_set_new(values, 0, json_string(change->binding.node_name));
+        replace(change, text, object.version.hlc, json, ignore_reply);
+    }
+    json_decref(json);
+}
+
+/* A node that does not confirm in time gets the binding later. Until then it neither sends the data
+ * nor starts a pod without it. */
+static void on_published(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    struct binding_change *change = user;
+    (void)object;
+    change->done(change, code == ERROR_TIMEOUT ? ERROR_NONE : code, message);
+}
+
+void binding_publish(struct binding_change *change, binding_done done)
+{
+    struct brain_object object;
+    struct spec_binding known;
+    change->done = done;
+    if (read_object(change, &object, &known) && known.revision <= change->binding.revision)
+        publish_volume(change);
+    /* Writing steps the core, which invalidates the object. */
+    if (!read_object(change, &object, &known)) {
+        done(change, ERROR_NOT_FOUND, DELETED);
+        return;
+    }
+    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
+    json_t *wanted = spec_binding_encode(&change->binding);
+    bool same = json_equal(json_object_get(json, "spec"), wanted);
+    (void)json_object_set_new(json, "spec", wanted);
+    if (same || known.revision > change->binding.revision)
+        done(change, ERROR_NONE, "");
+    else
+        replace(change, change->key, object.version.hlc, json, on_published);
+    json_decref(json);
+}
+
+/* ---- the register */
+
+static void ask_register(struct binding_change *change, const struct brain_register_request *strong,
+                         struct bytes body, reply_fn reply)
+{
+    char name[SPEC_BINDING_REGISTER_BYTES];
+    const struct brain_request request = {.verb = BRAIN_REGISTER,
+                                          .key = spec_binding_register(change->claim, name),
+                                          .body = body,
+                                          .strong = strong};
+    change->api->host.submit(change->api->host.context, &request, reply, change);
+}
+
+static void write_register(struct binding_change *change, reply_fn reply)
+{
+    size_t size_bytes = 0;
+    json_t *json = spec_binding_encode(&change->binding);
+    char *text = spec_dump_made(json, &size_bytes);
+    const struct brain_register_request write = {
+        .verb = BRAIN_REGISTER_WRITE, .check_sequence = true, .sequence = change->sequence};
+    ask_register(change, &write, (struct bytes){(const uint8_t *)text, size_bytes}, reply);
+    mem_free(text);
+    json_decref(json);
+}
+
+/* Takes the sequence from an answer. False: the register holds no binding. */
+static bool take_answer(struct binding_change *change, struct bytes encoded,
+                        struct spec_binding *ret_binding)
+{
+    struct wire_arena arena;
+    struct wire_register_answer answer = {.records_count = 0};
+    json_t *json = NULL;
+    wire_arena_init(&arena, ARENA_BYTES_MAX);
+    change->sequence = 0;
+    if (wire_register_answer_decode(encoded, &arena, &answer) == WIRE_OK &&
+        answer.records_count == 1 && answer.records[0].has_value) {
+        const struct wire_register_value *value = &answer.records[0].value;
+        json = spec_stored_parse(value->body.data, value->body.size_bytes);
+        change->sequence = value->sequence;
+    }
+    bool valid = json != NULL && spec_binding_decode(json, ret_binding);
+    json_decref(json);
+    wire_arena_fini(&arena);
+    return valid;
+}
+
+static void on_restored(void *user, enum error_code code, const char *message, struct bytes answer)
+{
+    struct binding_change *change = user;
+    struct spec_binding stored;
+    if (code == ERROR_NONE)
+        (void)take_answer(change, answer, &stored);
+    if (code == ERROR_CONFLICT) /* another node was faster */
+        binding_read(change, change->done);
+    else
+        change->done(change, code, message);
+}
+
+/* The register may belong to a later claim of the same name, which this node has yet to hear of. */
+static bool is_superseded(const struct binding_change *change, const struct spec_binding *stored)
+{
+    return memcmp(stored->claim_uid, change->binding.claim_uid, sizeof(stored->claim_uid)) != 0 &&
+           stored->claim_created_wall_ms > change->binding.claim_created_wall_ms &&
+           !brain_is_deleted(brain_of(change), change->claim, stored->claim_uid);
+}
+
+static void on_read(void *user, enum error_code code, const char *message, struct bytes answer)
+{
+    struct binding_change *change = user;
+    struct brain_object object;
+    struct spec_binding stored;
+    bool has_value = code == ERROR_NONE && take_answer(change, answer, &stored);
+    if (code != ERROR_NONE) {
+        change->done(change, code, message);
+    } else if (!read_object(change, &object, &change->binding) ||
+               (has_value && is_superseded(change, &stored))) {
+        change->done(change, ERROR_NOT_FOUND, DELETED);
+    } else if (has_value && spec_binding_is_current(&stored, &change->binding)) {
+        change->binding = stored;
+        change->done(change, ERROR_NONE, "");
+    } else if (!brain_synced(brain_of(change))) {
+        change->done(change, ERROR_UNAVAILABLE, "this node is still synchronizing: try again");
+    } else {
+        write_register(change, on_restored);
+    }
+}
+
+void binding_read(struct binding_change *change, binding_done done)
+{
+    change->done = done;
+    ask_register(change, &(struct brain_register_request){.verb = BRAIN_REGISTER_READ},
+                 (struct bytes){.data = NULL}, on_read);
+}
+
+static void on_written(void *user, enum error_code code, const char *message, struct bytes answer)
+{
+    struct binding_change *change = user;
+    (void)answer;
+    if (code == ERROR_CONFLICT)
+        change->done(change, code, "this move was canceled, or another one has begun");
+    else if (code != ERROR_NONE)
+        change->done(change, code, message);
+    else
+        binding_publish(change, change->done);
+}
+
+void binding_write(struct binding_change *change, binding_done done)
+{
+    change->done = done;
+    change->binding.revision++;
+    write_register(change, on_written);
+}
+
+void binding_set_target(struct binding_change *change, uint64_t node, const char *name,
+                        binding_done done)
+{
+    struct spec_binding *binding = &change->binding;
+    if (binding->moving_to == node) {
+        binding_publish(change, done); /* an earlier attempt may have stopped before that */
+        return;
+    }
+    binding->moving_to = node;
+    (void)snprintf(binding->moving_to_name, sizeof(binding->moving_to_name), "%s",
+                   node != 0 ? name : "");
+    binding_write(change, done);
+}

@@ -1,0 +1,243 @@
+/*
+ * A move keeps pods from starting, so it must not outlast the command that drives it. The target
+ * cancels a move that nobody renews, and the source cancels one whose target is down. Canceling is
+ * a compare-and-set on the register, so a move that has completed stays completed.
+ */
+#include "volumes_review.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "bindings.h"
+#include "shoal/problems.h"
+#include "shoal/quarantine.h"
+#include "shoal/volume_moves.h"
+
+#define REVIEW_MS 1000
+/* Clients renew a move several times a second. */
+#define IDLE_MS 10000
+
+struct volumes_review {
+    struct api *api;
+    boot_ms_t due_boot_ms;
+    bool busy; /* `change` is under way */
+    struct binding_change change;
+
+    uint64_t newest_hlc;      /* of the moves that this node may cancel */
+    boot_ms_t active_boot_ms; /* when that rose, or a client renewed a move */
+    uint32_t revision;        /* of the move that is being canceled */
+
+    uint64_t restored_lineage, lineage;  /* of the roster: restored; being restored */
+    char after[SPEC_KEY_TEXT_BYTES_MAX]; /* the last PVC whose register was restored */
+};
+
+static struct brain *brain_of(const struct volumes_review *review)
+{
+    return review->api->host.brain(review->api->host.context);
+}
+
+static boot_ms_t now_of(const struct volumes_review *review)
+{
+    return review->api->host.now(review->api->host.context).boot_ms;
+}
+
+static void schedule(struct volumes_review *review, uint32_t delay_ms)
+{
+    boot_ms_t due_boot_ms = now_of(review) + delay_ms;
+    if (due_boot_ms >= review->due_boot_ms)
+        return;
+    review->due_boot_ms = due_boot_ms;
+    review->api->host.wake(review->api->host.context);
+}
+
+static struct volumes_review *review_of(const struct binding_change *change)
+{
+    return change->api->volumes_review;
+}
+
+/* ---- interrupted moves */
+
+static void on_canceled(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct volumes_review *review = review_of(change);
+    struct spec_key key;
+    struct buf text = BUF_INIT;
+    (void)message;
+    (void)spec_key_parse(change->claim, &key);
+    buf_printf(&text, "the move of persistentvolumeclaim %.63s/%.63s was interrupted",
+               key.namespace_name, key.name);
+    if (code == ERROR_NONE) {
+        buf_printf(&text, "; its data is on %s", change->binding.node_name);
+        review->api->host.log(review->api->host.context, buf_text(&text));
+    } else if (code == ERROR_UNAVAILABLE || code == ERROR_TIMEOUT) {
+        buf_append_text(&text, "; its pods wait until a majority of the voters is up (see `shoal "
+                               "lease list`)");
+        (void)brain_set_problem(brain_of(review), "VolumeMoveStuck", PROBLEM_ERROR,
+                                buf_text(&text));
+    }
+    buf_fini(&text);
+    review->busy = false;
+    schedule(review, code == ERROR_NONE ? 0 : REVIEW_MS);
+}
+
+static void on_move_read(struct binding_change *change, enum error_code code, const char *message)
+{
+    if (code != ERROR_NONE)
+        on_canceled(change, code, message);
+    else if (change->binding.revision == review_of(change)->revision)
+        binding_set_target(change, 0, NULL, on_canceled);
+    else
+        binding_publish(change, on_canceled);
+}
+
+struct search {
+    struct volumes_review *review;
+    uint64_t self;
+    uint64_t newest_hlc;
+    size_t count; /* of the moves from or to this node */
+    bool found;   /* `review->change` is one that this node may cancel */
+};
+
+static bool is_down(const struct brain *brain, uint64_t node)
+{
+    struct brain_member member;
+    return !brain_member(brain, node, &member) ||
+           (member.status != BRAIN_MEMBER_ALIVE && member.status != BRAIN_MEMBER_SUSPECT);
+}
+
+static bool find_move(void *context, const struct brain_object *object)
+{
+    struct search *search = context;
+    struct volumes_review *review = search->review;
+    struct spec_binding binding;
+    struct spec_owner owners[SPEC_OWNERS_MAX];
+    struct brain_object claim;
+    if (memmem(object->body.data, object->body.size_bytes, "\"movingTo\"", 10) == NULL ||
+        !spec_binding_read(object->body, &binding) ||
+        (binding.node != search->self && binding.moving_to != search->self) ||
+        spec_owners_of(object->body, owners) == 0 ||
+        !brain_object(brain_of(review), owners[0].key, &claim) ||
+        memcmp(claim.uid, binding.claim_uid, sizeof(claim.uid)) != 0)
+        return true;
+    search->count++;
+    if (binding.moving_to != search->self && !is_down(brain_of(review), binding.moving_to))
+        return true;
+    search->newest_hlc =
+        object->version.hlc > search->newest_hlc ? object->version.hlc : search->newest_hlc;
+    search->found = binding_find(review->api, &claim, &review->change);
+    return true;
+}
+
+/* Returns true if a change has begun. */
+static bool cancel_interrupted(struct volumes_review *review)
+{
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    struct search search = {.review = review, .self = relay_self(review->api)};
+    brain_each_object(brain_of(review), spec_key_prefix(&spec_kind_volumebinding, NULL, prefix),
+                      find_move, &search);
+    if (search.newest_hlc > review->newest_hlc)
+        review->active_boot_ms = now_of(review);
+    review->newest_hlc = search.newest_hlc;
+    if (search.count > 0)
+        schedule(review, REVIEW_MS);
+    if (!search.found || now_of(review) < review->active_boot_ms + IDLE_MS) {
+        (void)brain_set_problem(brain_of(review), "VolumeMoveStuck", PROBLEM_ERROR, NULL);
+        return false;
+    }
+    review->busy = true;
+    review->revision = review->change.binding.revision;
+    binding_read(&review->change, on_move_read);
+    return true;
+}
+
+/* ---- after a reset of the voters */
+
+static void on_restored(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct volumes_review *review = review_of(change);
+    bool again = code != ERROR_NONE && code != ERROR_NOT_FOUND;
+    (void)message;
+    if (!again)
+        memcpy(review->after, change->claim, sizeof(review->after));
+    review->busy = false;
+    schedule(review, again ? REVIEW_MS : 0);
+}
+
+static bool find_bound(void *context, const struct brain_object *claim)
+{
+    struct volumes_review *review = context;
+    review->busy = binding_find(review->api, claim, &review->change);
+    return !review->busy;
+}
+
+/* Without its register, a bound PVC could be bound again by a node that lacks the VolumeBinding.
+ * Each voter checks every register once after a reset, and again after its own restart. */
+static void restore_registers(struct volumes_review *review)
+{
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    uint64_t lineage = brain_roster_lineage(brain_of(review));
+    if (lineage == review->restored_lineage || !brain_is_voter(brain_of(review)))
+        return;
+    if (lineage != review->lineage)
+        review->after[0] = '\0';
+    review->lineage = lineage;
+    brain_each_object_after(brain_of(review),
+                            spec_key_prefix(&spec_kind_persistentvolumeclaim, NULL, prefix),
+                            review->after, find_bound, review);
+    if (review->busy)
+        binding_read(&review->change, on_restored);
+    else
+        review->restored_lineage = lineage;
+}
+
+/* ---- when */
+
+void api_review_volumes(struct api *api)
+{
+    struct volumes_review *review = api->volumes_review;
+    review->due_boot_ms = BOOT_MS_NEVER;
+    if (review->busy || !brain_synced(brain_of(review)) || brain_is_in_safe_mode(brain_of(review)))
+        return;
+    /* Restoring a register does not scan all bindings again. */
+    bool restoring = review->lineage != review->restored_lineage && review->newest_hlc == 0 &&
+                     brain_is_voter(brain_of(review));
+    if (restoring || !cancel_interrupted(review))
+        restore_registers(review);
+}
+
+struct volumes_review *volumes_review_new(struct api *api)
+{
+    struct volumes_review *review = MEM_NEW(struct volumes_review);
+    review->api = api;
+    review->due_boot_ms = BOOT_MS_NEVER;
+    return review;
+}
+
+void volumes_review_free(struct volumes_review *review)
+{
+    mem_free(review);
+}
+
+void volumes_review_renew(struct volumes_review *review)
+{
+    review->active_boot_ms = now_of(review);
+}
+
+void volumes_review_changed(struct volumes_review *review, struct bytes key)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    const char *prefix = spec_key_prefix(&spec_kind_volumebinding, NULL, text);
+    if (key.size_bytes >= strlen(prefix) && memcmp(key.data, prefix, strlen(prefix)) == 0)
+        schedule(review, REVIEW_MS);
+}
+
+boot_ms_t volumes_review_deadline(const struct volumes_review *review)
+{
+    return review->due_boot_ms;
+}
+
+void volumes_review_tick(struct volumes_review *review)
+{
+    if (review->due_boot_ms <= now_of(review))
+        api_review_volumes(review->api);
+}

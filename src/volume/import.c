@@ -1,0 +1,84 @@
+#include "volume/import.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "dirtree/stream.h"
+#include "volume/receipt.h"
+
+static int make_directory(const char *path, struct error *error)
+{
+    int fd = mkdir(path, 0700) < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd >= 0 ? fd : error_set_errno(error, errno, "%s", path);
+}
+
+static int receive(const struct volume_arrival *arrival, const char *path, int to_fd,
+                   uint64_t *ret_digest, struct error *error)
+{
+    struct buf links = BUF_INIT;
+    buf_printf(&links, "%s-links", path);
+    const struct dirtree_receiving receiving = {.read = arrival->read,
+                                                .context = arrival->context,
+                                                .to_fd = to_fd,
+                                                .links_fd = make_directory(buf_text(&links), error),
+                                                .free_percent_min = VOLUME_FREE_PERCENT_MIN};
+    buf_fini(&links);
+    if (receiving.links_fd < 0)
+        return -1;
+    int result = dirtree_receive(&receiving, ret_digest, error);
+    if (result == 0 && dirtree_remove_contents(receiving.links_fd, 0) < 0)
+        result = error_set_errno(error, errno, "cannot remove temporary links");
+    (void)close(receiving.links_fd);
+    return result;
+}
+
+static int verify(const struct volume_arrival *arrival, int fd, uint64_t sent_digest,
+                  struct error *error)
+{
+    uint64_t digest = 0;
+    if (syncfs(fd) < 0)
+        return error_set_errno(error, errno, "cannot write the data");
+    if (dirtree_digest(fd, arrival->cancelled, &digest, error) < 0)
+        return error_prefix(error, "cannot verify the copy");
+    if (digest == sent_digest)
+        return 0;
+    return error_set(error, ERROR_CORRUPT,
+                     "the copy differs from the original: the target's disk is faulty, or its file "
+                     "system cannot store the timestamps or attributes of the files");
+}
+
+int volume_import(const char *data_dir, const char *name, const struct volume_arrival *arrival,
+                  uint64_t *ret_digest, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    int fd = volume_receive(data_dir, name, &path, error) < 0
+                 ? -1
+                 : make_directory(buf_text(&path), error);
+    bool imported = fd >= 0 && receive(arrival, buf_text(&path), fd, ret_digest, error) == 0 &&
+                    verify(arrival, fd, *ret_digest, error) == 0 &&
+                    volume_receipt_revoke(data_dir, name, error) == 0 &&
+                    volume_accept(data_dir, name, arrival->about, arrival->now_seconds, error) == 0;
+    if (fd >= 0)
+        (void)close(fd);
+    volume_forget_received(data_dir);
+    buf_fini(&path);
+    return imported ? 0 : -1;
+}
+
+uint64_t volume_available_bytes(const char *data_dir)
+{
+    struct statvfs disk;
+    struct buf path = BUF_INIT;
+    buf_printf(&path, "%s/volumes", data_dir);
+    bool known = statvfs(buf_text(&path), &disk) == 0 || statvfs(data_dir, &disk) == 0;
+    buf_fini(&path);
+    if (!known)
+        return 0;
+    if (disk.f_blocks == 0) /* a tmpfs without a limit */
+        return INT64_MAX;
+    uint64_t reserved_count = disk.f_blocks / 100 * VOLUME_FREE_PERCENT_MIN;
+    return disk.f_bavail > reserved_count ? (disk.f_bavail - reserved_count) * disk.f_frsize : 0;
+}
