@@ -6,6 +6,7 @@
 #include "spec/field.h"
 #include "spec/when.h"
 #include "table.h"
+#include "volume_move.h"
 
 static int change(struct cli *cli, const struct cli_arguments *arguments, const char *method,
                   const char *reason, struct error *error)
@@ -55,6 +56,21 @@ static void show_bans(struct cli *cli, const json_t *list)
     table_fini(&table);
 }
 
+/* A ban cannot wait for data to move, but the operator must know what it leaves behind. */
+static void warn_of_volumes(struct cli *cli, struct client *client, const char *node)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *claims = NULL;
+    (void)volume_claims_on(client, node, &claims, &ignored);
+    for (size_t i = 0; i < json_array_size(claims); i++)
+        (void)fprintf(cli->io.err,
+                      "Warning: the only copy of persistentvolumeclaim %s/%s is on %s; its pods "
+                      "wait until that node is unbanned\n",
+                      field_text(json_array_get(claims, i), "metadata.namespace"),
+                      field_text(json_array_get(claims, i), "metadata.name"), node);
+    json_decref(claims);
+}
+
 static int run_ban(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -68,6 +84,8 @@ static int run_ban(struct cli *cli, const struct cli_arguments *arguments)
             return cli_fail(cli, &error);
         cli_print(cli, "banned; it still holds the cluster's key and can read what is sent: run "
                        "`shoal key rotate`");
+        if (cli_connect(cli, arguments, &client, &error) == 0)
+            warn_of_volumes(cli, client, cli_operand(arguments, 0));
         return CLI_OK;
     }
     if (cli_connect(cli, arguments, &client, &error) < 0 ||

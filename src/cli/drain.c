@@ -9,6 +9,7 @@
 #include "spec/budget.h"
 #include "spec/field.h"
 #include "spec/when.h"
+#include "volume_move.h"
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "5m"
@@ -17,6 +18,7 @@ static const struct cli_option options[] = {{.name = NULL}};
 static const struct cli_option drain_options[] = {
     {.name = "timeout", .value = "DURATION", .help = "give up after this [" TIMEOUT_TEXT "]"},
     {.name = "force", .help = "delete also pods that were applied by themselves"},
+    {.name = "move-volumes", .help = "first move the node's volumes to other nodes"},
     {.name = "grace-period",
      .value = "SECONDS",
      .help = "how long pods have to end [as their specs say]"},
@@ -100,6 +102,7 @@ static bool drains(const struct drain *drain, const json_t *pod)
 /* One drain under way. */
 struct draining {
     const struct drain *drain;
+    const char *node;
     json_t *told;    /* uid of a pod -> what was said of it last */
     struct buf wait; /* why the last pod that was put off stays; empty: none was */
 };
@@ -115,6 +118,27 @@ static void tell(struct draining *draining, const json_t *pod, const char *what)
     (void)fprintf(out, "%s\n", what);
     (void)fflush(out);
     (void)json_object_set_new(draining->told, uid, json_string(what));
+}
+
+/* Warns if the pod cannot start elsewhere, because the data of one of its claims is here. */
+static void warn_of_volumes(const struct draining *draining, const json_t *pod)
+{
+    const json_t *volumes = field_at(pod, "spec.volumes");
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        const char *name =
+            field_text(json_array_get(volumes, i), "persistentVolumeClaim.claimName");
+        struct error ignored = ERROR_INIT; /* the user may not be allowed to read claims */
+        json_t *claim = NULL;
+        if (name[0] != '\0' &&
+            resource_get(draining->drain->client, &spec_kind_persistentvolumeclaim,
+                         field_text(pod, "metadata.namespace"), name, &claim, &ignored) == 0 &&
+            strcmp(field_text(claim, "status.shoal.node"), draining->node) == 0)
+            (void)fprintf(draining->drain->cli->io.out,
+                          "pod/%s will wait for node %s, which has its volume "
+                          "persistentvolumeclaim/%s; --move-volumes moves the data\n",
+                          field_text(pod, "metadata.name"), draining->node, name);
+        json_decref(claim);
+    }
 }
 
 /* The budget says more than the answer's message does. */
@@ -151,6 +175,8 @@ static int evict(struct draining *draining, const json_t *pod, struct error *err
     struct buf text = BUF_INIT;
     const char *name = field_text(pod, "metadata.name");
     char *body = eviction_of(pod, draining->drain->grace_s);
+    if (json_object_get(draining->told, field_text(pod, "metadata.uid")) == NULL)
+        warn_of_volumes(draining, pod);
     resource_path(&spec_kind_pod, field_text(pod, "metadata.namespace"), name, &text);
     buf_append_text(&text, "/eviction");
     const struct client_request request = {.method = "POST",
@@ -203,7 +229,8 @@ static int evict_all(struct draining *draining, const char *query, size_t *ret_l
 
 int drain_node(const struct drain *drain, const char *node, struct error *error)
 {
-    struct draining draining = {.drain = drain, .told = json_object(), .wait = BUF_INIT};
+    struct draining draining = {
+        .drain = drain, .node = node, .told = json_object(), .wait = BUF_INIT};
     struct buf query = BUF_INIT;
     size_t left_count = 1;
     int result = 0;
@@ -242,6 +269,11 @@ static int run_drain(struct cli *cli, const struct cli_arguments *arguments)
         return code;
     if (cli_connect(cli, arguments, &drain.client, &error) < 0)
         return cli_fail(cli, &error);
+    const struct volume_mover mover = {
+        .cli = cli, .client = drain.client, .timeout_ms = timeout_ms};
+    for (size_t i = 0; i < nodes.count && cli_flag(arguments, "move-volumes", false); i++)
+        if (volume_move_all(&mover, nodes.items[i].name, &error) < 0)
+            return cli_fail(cli, &error);
     drain.until_ms = client_now_ms(drain.client) + timeout_ms;
     for (size_t i = 0; i < nodes.count && code == CLI_OK; i++)
         if (drain_node(&drain, nodes.items[i].name, &error) < 0)
@@ -279,7 +311,9 @@ const struct cli_command command_drain = {
     .summary = "move all pods off machines, to work on them",
     .description =
         "Cordons the machines, ends their pods, which start elsewhere, and waits until all are\n"
-        "gone. Pods of DaemonSets stay. A pod waits while its PodDisruptionBudget needs it.",
+        "gone. Pods of DaemonSets stay. A pod waits while its PodDisruptionBudget needs it.\n"
+        "A pod whose volume is on the node cannot start elsewhere, and waits until the node is\n"
+        "uncordoned. With --move-volumes, the data moves first, as in `shoal volume move`.",
     .examples = "shoal drain m3 && ssh m3 reboot\n"
                 "shoal uncordon m3",
     .options = drain_options,

@@ -1,13 +1,16 @@
 /* shoal leave */
 #include <string.h>
 
+#include "base/jsontext.h"
 #include "drain.h"
 #include "resource.h"
 #include "spec/field.h"
 #include "spec/when.h"
+#include "volume_move.h"
 
-/* Besides the time to move: 30 s for the last requests of the Ingress, 40 s for pods to stop. */
-#define STOP_MS     90000
+/* Besides the time to move: 30 s for the last requests of the Ingress, 75 s to hand over the vote,
+ * 40 s for pods to stop. */
+#define STOP_MS     165000
 #define MOVE_MS     120000
 #define MOVE_MS_MAX 3600000
 
@@ -15,9 +18,46 @@ static const struct cli_option options[] = {
     {.name = "timeout",
      .value = "DURATION",
      .help = "for its pods to start elsewhere; then those that are left stop [2m]"},
-    {.name = "force", .help = "do not wait for PodDisruptionBudgets"},
+    {.name = "move-volumes", .help = "first move the node's volumes to other nodes"},
+    {.name = "keep-volumes", .help = "leave even though volumes stay on the node's disk"},
+    {.name = "force",
+     .help = "ignore PodDisruptionBudgets, and leave even if no node can take over the vote"},
     {.name = NULL},
 };
+
+/* ---- volumes */
+
+/* Fails before any pod is evicted if the agent would refuse to strand volumes. */
+static int check_volumes(const struct volume_mover *mover, bool moves, bool keeps,
+                         struct error *error)
+{
+    struct error failure = ERROR_INIT;
+    json_t *answer = NULL;
+    int result = client_get(mover->client, "/shoal/v1/leave", &answer, &failure);
+    if (result == 0 && moves) {
+        result = volume_move_all(mover, field_text(answer, "node"), &failure);
+        if (result < 0 && keeps)
+            (void)cli_fail(mover->cli, &failure);
+        json_decref(answer);
+        answer = NULL;
+        if (result == 0 || keeps)
+            result = client_get(mover->client, "/shoal/v1/leave", &answer, &failure);
+    } else if (result < 0) {
+        (void)error_prefix(&failure, "cannot check for volumes on the node (--keep-volumes leaves "
+                                     "without the check)");
+    }
+    if (result == 0 && field_text(answer, "refusal")[0] != '\0')
+        result = error_set(&failure, ERROR_CONFLICT, "%s", field_text(answer, "refusal"));
+    const json_t *volumes = field_at(answer, "volumes");
+    for (size_t i = 0; i < json_array_size(volumes) && keeps; i++)
+        (void)fprintf(mover->cli->io.err, "Warning: %s stays on this node's disk\n",
+                      json_text(json_array_get(volumes, i)));
+    json_decref(answer);
+    if (result == 0 || keeps)
+        return 0;
+    *error = failure;
+    return -1;
+}
 
 /* ---- pods with a budget go first, as it allows */
 
@@ -97,11 +137,19 @@ static int run_leave(struct cli *cli, const struct cli_arguments *arguments)
     if (move_ms > MOVE_MS_MAX)
         return cli_misused(cli, arguments, "--timeout is at most 1h");
     struct buf path = BUF_INIT;
-    buf_printf(&path, "/shoal/v1/leave?timeoutSeconds=%llu", (unsigned long long)(move_ms / 1000));
+    bool force = cli_flag(arguments, "force", false);
+    bool keeps = cli_flag(arguments, "keep-volumes", false);
+    buf_printf(&path, "/shoal/v1/leave?timeoutSeconds=%llu%s%s",
+               (unsigned long long)(move_ms / 1000), force ? "&force=true" : "",
+               keeps ? "&keepVolumes=true" : "");
     const struct client_request request = {
         .method = "POST", .path = buf_text(&path), .silence_ms_max = (uint32_t)(move_ms + STOP_MS)};
     int result = cli_connect(cli, arguments, &client, &error);
-    if (result == 0 && !cli_flag(arguments, "force", false))
+    if (result == 0)
+        result = check_volumes(
+            &(struct volume_mover){.cli = cli, .client = client, .timeout_ms = move_ms},
+            cli_flag(arguments, "move-volumes", false), keeps, &error);
+    if (result == 0 && !force)
         result = drain_budgets(cli, client, move_ms, &error);
     if (result == 0)
         result = client_request(client, &request, &response, &error);
@@ -121,6 +169,8 @@ const struct cli_command command_leave = {
     .synopsis = "",
     .summary = "take this node out of the cluster without a gap",
     .description =
+        "The node stays if it has the only copy of a volume: see --move-volumes and\n"
+        "--keep-volumes. If it votes on leases, it hands its vote to another node first.\n"
         "Its Ingress closes its ports and finishes the requests under way, for 30 s at most.\n"
         "Its pods start on other nodes, as in a rolling update; only then they stop here,\n"
         "the other members are told, and the agent ends and takes its interfaces, routes\n"
@@ -128,7 +178,8 @@ const struct cli_command command_leave = {
         "node of that agent.\n"
         "Pods with a PodDisruptionBudget go before, as it allows. If some may not go in time,\n"
         "the node stays; --force does not ask.",
-    .examples = "shoal leave --timeout 10m",
+    .examples = "shoal leave --move-volumes\n"
+                "shoal leave --timeout 10m",
     .options = options,
     .operands = CLI_OPERANDS_NONE,
     .remote = true,

@@ -1,5 +1,7 @@
-/* shoal volume move: the agents copy and bind (src/api/volumes_move.c); here the pods are stopped
- * first, and what breaks off is taken back. */
+/* shoal volume move: the agents copy the data and bind the claim (src/api/volumes_move.c). This
+ * command stops the pods first, and cancels a move that fails. */
+#include "volume_move.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,66 +11,29 @@
 #include "spec/amount.h"
 #include "spec/field.h"
 #include "spec/when.h"
-#include "volume.h"
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "5m"
-/* An agent says twice a second how far it is. */
+/* An agent reports its progress twice a second, in one line. */
 #define LINE_BYTES_MAX 4096
 
-struct moving {
-    struct cli *cli;
-    struct client *client;
-    const char *namespace_name, *name, *machine;
-    uint64_t until_ms; /* for the pods to end */
-};
-
-/* ---- where the data is to be */
-
-static int mark(const struct moving *moving, const char *machine, struct error *error)
+static const char *name_at(const struct volume_plan *plan, size_t index)
 {
-    struct buf path = BUF_INIT;
-    json_t *answer = NULL;
-    buf_append_text(&path, "/shoal/v1/volumes/move?namespace=");
-    resource_escape(&path, moving->namespace_name);
-    buf_append_text(&path, "&claim=");
-    resource_escape(&path, moving->name);
-    buf_append_text(&path, "&machine=");
-    resource_escape(&path, machine);
-    int result = access_ask(moving->client, "POST", buf_text(&path), NULL, &answer, error);
-    json_decref(answer);
-    buf_fini(&path);
-    return result;
+    return field_text(json_array_get(plan->claims, index), "metadata.name");
 }
 
 /* ---- its pods */
 
-static int list_users(const struct moving *moving, const json_t *claim, json_t **ret_users,
-                      struct error *error)
-{
-    json_t *pods = NULL;
-    if (resource_list(moving->client, &spec_kind_pod, moving->namespace_name, &pods, error) < 0)
-        return -1;
-    *ret_users = json_array();
-    for (size_t i = 0; i < json_array_size(pods); i++) {
-        json_t *pod = json_array_get(pods, i);
-        if (volume_is_used(claim, pod) && field_text(pod, "spec.nodeName")[0] != '\0')
-            (void)json_array_append(*ret_users, pod);
-    }
-    json_decref(pods);
-    return 0;
-}
-
 /* `ret_refusal`: a budget puts it off, and this says which. A pod that is gone is fine. */
-static int evict(const struct moving *moving, const json_t *pod, struct error *ret_refusal,
+static int evict(const struct volume_mover *mover, const json_t *pod, struct error *ret_refusal,
                  struct error *error)
 {
     struct buf path = BUF_INIT;
     json_t *answer = NULL;
     const char *name = field_text(pod, "metadata.name");
-    resource_path(&spec_kind_pod, moving->namespace_name, name, &path);
+    resource_path(&spec_kind_pod, field_text(pod, "metadata.namespace"), name, &path);
     buf_append_text(&path, "/eviction");
-    int result = access_ask(moving->client, "POST", buf_text(&path),
+    int result = access_ask(mover->client, "POST", buf_text(&path),
                             json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "policy/v1", "kind",
                                       "Eviction", "metadata", "name", name),
                             &answer, error);
@@ -82,54 +47,48 @@ static int evict(const struct moving *moving, const json_t *pod, struct error *r
     return 0;
 }
 
-/* A pod that nobody starts again would be gone for good. */
-static int check_users(const struct moving *moving, const json_t *claim, struct error *error)
+/* Evicts the pods that are still there, and counts them. `told` has the UIDs of earlier ones. */
+static int evict_users(const struct volume_mover *mover, const struct volume_plan *plan,
+                       json_t *told, struct error *ret_refusal, struct error *error)
 {
     json_t *users = NULL;
-    int result = list_users(moving, claim, &users, error);
-    for (size_t i = 0; i < json_array_size(users) && result == 0; i++)
-        if (json_array_size(field_at(json_array_get(users, i), "metadata.ownerReferences")) == 0)
-            result = error_set(error, ERROR_INVALID,
-                               "pod/%s uses it and was applied by itself: delete it first, and "
-                               "apply it again afterwards",
-                               field_text(json_array_get(users, i), "metadata.name"));
+    int result = volume_list_users(mover, plan, &users, error);
+    size_t count = json_array_size(users);
+    for (size_t i = 0; i < count && result == 0; i++) {
+        const json_t *pod = json_array_get(users, i);
+        const char *uid = field_text(pod, "metadata.uid");
+        if (field_at(pod, "metadata.deletionTimestamp") == NULL)
+            result = evict(mover, pod, ret_refusal, error);
+        if (json_object_get(told, uid) == NULL)
+            (void)fprintf(mover->cli->io.out, "stopping pod/%s\n",
+                          field_text(pod, "metadata.name"));
+        (void)json_object_set_new(told, uid, json_null());
+    }
     json_decref(users);
-    return result;
+    (void)fflush(mover->cli->io.out);
+    return result < 0 ? -1 : (int)count;
 }
 
-static int stop_users(const struct moving *moving, const json_t *claim, struct error *error)
+static int stop_users(const struct volume_mover *mover, const struct volume_plan *plan,
+                      struct error *error)
 {
     json_t *told = json_object();
     struct error refusal = ERROR_INIT;
-    size_t left = 1;
-    int result = 0;
-    while (result == 0 && left > 0) {
-        json_t *users = NULL;
-        result = list_users(moving, claim, &users, error);
-        left = json_array_size(users);
-        for (size_t i = 0; i < left && result == 0; i++) {
-            const json_t *pod = json_array_get(users, i);
-            const char *uid = field_text(pod, "metadata.uid");
-            if (field_at(pod, "metadata.deletionTimestamp") == NULL)
-                result = evict(moving, pod, &refusal, error);
-            if (json_object_get(told, uid) == NULL)
-                (void)fprintf(moving->cli->io.out, "stopping pod/%s\n",
-                              field_text(pod, "metadata.name"));
-            (void)json_object_set_new(told, uid, json_null());
-        }
-        json_decref(users);
-        (void)fflush(moving->cli->io.out);
-        if (result == 0 && client_is_interrupted(moving->client))
-            result = error_set(error, ERROR_DENIED, "interrupted");
-        else if (result == 0 && left > 0 && client_now_ms(moving->client) >= moving->until_ms)
-            result = error_set(error, ERROR_TIMEOUT, "%zu pod%s still use%s it%s%s", left,
-                               left > 1 ? "s" : "", left > 1 ? "" : "s",
-                               refusal.code != ERROR_NONE ? ": " : "", refusal.message);
-        else if (result == 0 && left > 0)
-            client_sleep(moving->client, POLL_MS);
+    uint64_t until_ms = client_now_ms(mover->client) + mover->timeout_ms;
+    int left = 0;
+    while ((left = evict_users(mover, plan, told, &refusal, error)) > 0) {
+        client_sleep(mover->client, POLL_MS);
+        if (client_is_interrupted(mover->client))
+            left = error_set(error, ERROR_DENIED, "interrupted");
+        else if (client_now_ms(mover->client) >= until_ms)
+            left = error_set(error, ERROR_TIMEOUT, "%d pod%s still use%s it%s%s", left,
+                             left > 1 ? "s" : "", left > 1 ? "" : "s",
+                             refusal.code != ERROR_NONE ? ": " : "", refusal.message);
+        if (left < 0 || volume_ask(mover, plan, "POST", "renew", name_at(plan, 0), NULL, error) < 0)
+            break;
     }
     json_decref(told);
-    return result;
+    return left == 0 ? 0 : -1;
 }
 
 /* ---- its data */
@@ -168,20 +127,21 @@ static bool on_body(void *context, struct bytes data)
     return true;
 }
 
-static int copy(const struct moving *moving, struct error *error)
+static int copy(const struct volume_mover *mover, const char *namespace_name, const char *name,
+                struct error *error)
 {
-    struct copying copying = {.cli = moving->cli, .error = ERROR_INIT};
+    struct copying copying = {.cli = mover->cli, .error = ERROR_INIT};
     struct client_response response;
     struct buf path = BUF_INIT;
     buf_init(&copying.line, LINE_BYTES_MAX);
     buf_append_text(&path, "/shoal/v1/volumes/copy?namespace=");
-    resource_escape(&path, moving->namespace_name);
+    resource_escape(&path, namespace_name);
     buf_append_text(&path, "&claim=");
-    resource_escape(&path, moving->name);
+    resource_escape(&path, name);
     const struct client_request request = {
         .method = "POST", .path = buf_text(&path), .on_body = on_body, .context = &copying};
-    int result = client_request(moving->client, &request, &response, error);
-    output_progress_end(moving->cli);
+    int result = client_request(mover->client, &request, &response, error);
+    output_progress_end(mover->cli);
     if (result == 0) {
         result = client_response_check(&response, error);
         client_response_fini(&response);
@@ -192,44 +152,163 @@ static int copy(const struct moving *moving, struct error *error)
         *error = copying.error;
         result = error->code != ERROR_NONE
                      ? -1
-                     : error_set(error, ERROR_UNAVAILABLE, "the agent broke off");
+                     : error_set(error, ERROR_UNAVAILABLE, "the connection to the target was lost");
     }
     buf_fini(&copying.line);
     buf_fini(&path);
     return result;
 }
 
-/* ---- the command */
+/* ---- one move */
 
-/* Its pods go on with the data where it was. */
-static int take_back(const struct moving *moving, const char *from, struct error *error)
+static void print_moved(const struct volume_mover *mover, const char *name, const char *node)
 {
-    struct error second = ERROR_INIT;
-    if (mark(moving, from, &second) == 0)
-        return error_prefix(error, "the data stays on %s", from);
-    return error_prefix(error,
-                        "no pod with the claim starts until `shoal volume move %s %s` goes on with "
-                        "this or `shoal volume move %s %s` ends it",
-                        moving->name, moving->machine, moving->name, from);
+    (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s moved to %s\n", name, node);
 }
 
-static int move(const struct moving *moving, struct error *error)
+/* Cancels the moves of the claims from `first` on, and adds to `error` what became of them. Returns
+ * 0 if they had all completed, and only the response was lost. */
+static int cancel(const struct volume_mover *mover, const struct volume_plan *plan, size_t first,
+                  struct error *error)
+{
+    const struct volume_plan anywhere = {.namespace_name = plan->namespace_name};
+    const char *stays = NULL;
+    bool unknown = false;
+    for (size_t i = first; i < json_array_size(plan->claims); i++) {
+        struct error ignored = ERROR_INIT;
+        json_t *answer = NULL;
+        if (volume_ask(mover, &anywhere, "DELETE", "move", name_at(plan, i), &answer, &ignored) < 0)
+            unknown = true;
+        else if (strcmp(field_text(answer, "machine"), plan->node) == 0)
+            print_moved(mover, name_at(plan, i), plan->node);
+        else
+            stays = field_text(json_array_get(plan->claims, i), "status.shoal.node");
+        json_decref(answer);
+    }
+    if (unknown)
+        return error_prefix(error, "the move was interrupted; the agents cancel it as soon as they "
+                                   "can, and `shoal volume list` shows where the data is");
+    if (stays != NULL && first > 0)
+        return error_prefix(error,
+                            "the data of persistentvolumeclaim/%s stays on %s, and its pods wait "
+                            "until all their volumes are on one node",
+                            name_at(plan, first), stays);
+    if (stays != NULL)
+        return error_prefix(error, "the data stays on %s", stays);
+    *error = ERROR_INIT;
+    return 0;
+}
+
+/* The claims are marked before their pods stop, so that no pod starts again before the copy. */
+static int carry_out(const struct volume_mover *mover, const struct volume_plan *plan,
+                     struct error *error)
+{
+    size_t count = json_array_size(plan->claims);
+    for (size_t i = 0; i < count; i++) {
+        if (i > 0)
+            (void)fprintf(mover->cli->io.out,
+                          "persistentvolumeclaim/%s moves too, because pods mount them together\n",
+                          name_at(plan, i));
+        if (volume_ask(mover, plan, "POST", "move", name_at(plan, i), NULL, error) < 0)
+            return cancel(mover, plan, 0, error);
+    }
+    if (stop_users(mover, plan, error) < 0)
+        return cancel(mover, plan, 0, error);
+    for (size_t i = 0; i < count; i++) {
+        if (copy(mover, plan->namespace_name, name_at(plan, i), error) < 0)
+            return cancel(mover, plan, i, error);
+        print_moved(mover, name_at(plan, i), plan->node);
+    }
+    return 0;
+}
+
+/* `node` NULL: any that will do. */
+static int move(const struct volume_mover *mover, json_t *claim, const char *node,
+                struct error *error)
+{
+    struct volume_plan plan = {.namespace_name = field_text(claim, "metadata.namespace"),
+                               .node = node};
+    json_t *disks = NULL;
+    int result = client_get(mover->client, "/shoal/v1/volumes", &disks, error);
+    if (result == 0)
+        result = node != NULL ? volume_plan(mover, claim, disks, &plan, error)
+                              : volume_plan_anywhere(mover, claim, disks, &plan, error);
+    if (result == 0)
+        result = carry_out(mover, &plan, error);
+    else
+        (void)error_prefix(error, "cannot move persistentvolumeclaim/%s",
+                           field_text(claim, "metadata.name"));
+    json_decref(plan.claims);
+    json_decref(disks);
+    return result;
+}
+
+/* ---- all volumes of a node */
+
+static bool is_on(const json_t *claim, const char *node)
+{
+    return strcmp(field_text(claim, "status.shoal.node"), node) == 0;
+}
+
+int volume_claims_on(struct client *client, const char *node, json_t **ret_claims,
+                     struct error *error)
+{
+    if (resource_list(client, &spec_kind_persistentvolumeclaim, NULL, ret_claims, error) < 0)
+        return -1;
+    for (size_t i = json_array_size(*ret_claims); i > 0; i--)
+        if (!is_on(json_array_get(*ret_claims, i - 1), node))
+            (void)json_array_remove(*ret_claims, i - 1);
+    return 0;
+}
+
+/* The claim may have moved together with an earlier one. */
+static int move_off(const struct volume_mover *mover, const json_t *listed, const char *node,
+                    struct error *error)
 {
     json_t *claim = NULL;
-    if (resource_get(moving->client, &spec_kind_persistentvolumeclaim, moving->namespace_name,
-                     moving->name, &claim, error) < 0)
-        return -1;
-    const char *from = field_text(claim, "status.shoal.node");
-    bool goes = strcmp(from, moving->machine) != 0;
-    int result = goes ? check_users(moving, claim, error) : 0;
-    if (result == 0)
-        result = mark(moving, moving->machine, error);
-    if (result == 0 && goes && (stop_users(moving, claim, error) < 0 || copy(moving, error) < 0))
-        result = take_back(moving, from, error);
-    if (result == 0)
-        (void)fprintf(moving->cli->io.out, "persistentvolumeclaim/%s %s %s\n", moving->name,
-                      goes ? "moved to" : "is on", moving->machine);
+    int result = resource_get(mover->client, &spec_kind_persistentvolumeclaim,
+                              field_text(listed, "metadata.namespace"),
+                              field_text(listed, "metadata.name"), &claim, error);
+    if (result == 0 && is_on(claim, node))
+        result = move(mover, claim, NULL, error);
     json_decref(claim);
+    return result;
+}
+
+int volume_move_all(const struct volume_mover *mover, const char *node, struct error *error)
+{
+    json_t *claims = NULL;
+    int result = volume_claims_on(mover->client, node, &claims, error);
+    for (size_t i = 0; i < json_array_size(claims); i++) {
+        struct error failure = ERROR_INIT;
+        if (move_off(mover, json_array_get(claims, i), node, &failure) == 0)
+            continue;
+        if (result < 0)
+            (void)cli_fail(mover->cli, &failure);
+        else
+            *error = failure;
+        result = -1;
+    }
+    json_decref(claims);
+    return result;
+}
+
+/* ---- the command */
+
+/* Moving a claim to the node that has its data cancels a move. */
+static int stay(const struct volume_mover *mover, const json_t *claim, const char *node,
+                struct error *error)
+{
+    const struct volume_plan plan = {.namespace_name = field_text(claim, "metadata.namespace")};
+    const char *name = field_text(claim, "metadata.name");
+    json_t *answer = NULL;
+    int result = volume_ask(mover, &plan, "DELETE", "move", name, &answer, error);
+    if (result == 0 && strcmp(field_text(answer, "machine"), node) != 0)
+        result = error_set(error, ERROR_CONFLICT, "it has just moved to %s: try again",
+                           field_text(answer, "machine"));
+    if (result == 0)
+        (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s is on %s\n", name, node);
+    json_decref(answer);
     return result;
 }
 
@@ -238,28 +317,34 @@ static const struct cli_option options[] = {
     {.name = "timeout",
      .value = "DURATION",
      .help = "how long its pods have to end [" TIMEOUT_TEXT "]"},
+    {.name = "force", .help = "move it even if its pods cannot run on that node"},
     {.name = NULL},
 };
 
 static int run_move(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct moving moving = {.cli = cli, .namespace_name = resource_namespace(arguments)};
+    struct volume_mover mover = {.cli = cli, .force = cli_flag(arguments, "force", false)};
     const char *timeout = cli_value(arguments, "timeout");
-    uint64_t timeout_ms = 0;
+    json_t *claim = NULL;
     if (cli_operands_count(arguments) != 2)
         return cli_misused(cli, arguments, "name a claim and a machine");
-    if (when_parse_duration(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, &error) < 0)
+    if (when_parse_duration(timeout != NULL ? timeout : TIMEOUT_TEXT, &mover.timeout_ms, &error) <
+        0)
         return cli_misused(cli, arguments, "--timeout: %s", error.message);
-    moving.name = cli_operand(arguments, 0);
-    moving.machine = cli_operand(arguments, 1);
-    if (strncmp(moving.name, "pvc/", 4) == 0)
-        moving.name += 4;
-    if (cli_connect(cli, arguments, &moving.client, &error) < 0)
+    const char *name = cli_operand(arguments, 0), *node = cli_operand(arguments, 1);
+    if (strncmp(name, "pvc/", 4) == 0)
+        name += 4;
+    if (cli_connect(cli, arguments, &mover.client, &error) < 0)
         return cli_fail(cli, &error);
-    client_take_signals(moving.client);
-    moving.until_ms = client_now_ms(moving.client) + timeout_ms;
-    return move(&moving, &error) < 0 ? cli_fail(cli, &error) : CLI_OK;
+    client_take_signals(mover.client);
+    int result = resource_get(mover.client, &spec_kind_persistentvolumeclaim,
+                              resource_namespace(arguments), name, &claim, &error);
+    if (result == 0)
+        result = is_on(claim, node) ? stay(&mover, claim, node, &error)
+                                    : move(&mover, claim, node, &error);
+    json_decref(claim);
+    return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
 const struct cli_command command_volume_move = {
@@ -267,9 +352,10 @@ const struct cli_command command_volume_move = {
     .synopsis = "CLAIM MACHINE",
     .summary = "move the data of a claim to another machine",
     .description =
-        "Stops the pods that use the claim, copies its data and binds the claim there; then the\n"
-        "pods start on that machine. If anything fails or is interrupted, the data stays where\n"
-        "it was, and so do the pods. The old copy is kept for a day.",
+        "Stops the pods that use the claim, copies and verifies its data, and binds the claim\n"
+        "there; then the pods start on that node. Other claims of these pods move too. A move\n"
+        "that cannot start changes nothing. If one fails or is interrupted, the data stays where\n"
+        "it was, and the pods start there again. The old copy is kept for a day.",
     .examples = "shoal volume move data m3\n"
                 "shoal volume move data-db-0 m3 -n shop",
     .options = options,

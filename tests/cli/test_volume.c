@@ -60,8 +60,25 @@ START_TEST(machines_may_be_forbidden)
 }
 END_TEST
 
-#define MOVE "POST /shoal/v1/volumes/move?namespace=default&claim=db&machine="
-#define COPY "POST /shoal/v1/volumes/copy?namespace=default&claim=db"
+#define QUERY  "?namespace=default&claim=db"
+#define CHECK  "GET /shoal/v1/volumes/move" QUERY "&machine="
+#define MOVE   "POST /shoal/v1/volumes/move" QUERY "&machine="
+#define CANCEL "DELETE /shoal/v1/volumes/move" QUERY
+#define COPY   "POST /shoal/v1/volumes/copy" QUERY
+#define DISKS(others)                                                                              \
+    "{\"items\":[{\"node\":\"m2\",\"volumes\":[{\"name\":\"pvc-1\",\"bytes\":2097152}]}" others "]}"
+#define DISK(node, bytes) ",{\"node\":\"" node "\",\"availableBytes\":" #bytes "}"
+#define GET(path, text)                                                                            \
+    {                                                                                              \
+        .request = "GET " path, .status = 200, .body = text                                        \
+    }
+#define ASK(line, text)                                                                            \
+    {                                                                                              \
+        .request = line, .status = 200, .body = text                                               \
+    }
+#define PLANNED                                                                                    \
+    GET(CLAIMS "/db", CLAIM), GET("/shoal/v1/volumes", DISKS(DISK("m3", 9000000))),                \
+        ASK(CHECK "m3", "{}")
 #define OWNED                                                                                      \
     "{\"metadata\":{\"name\":\"db-0\",\"namespace\":\"default\",\"uid\":\"u1\","                   \
     "\"ownerReferences\":[{"                                                                       \
@@ -72,11 +89,12 @@ END_TEST
 START_TEST(move_stops_the_pods_and_copies)
 {
     static const struct fake_exchange script[] = {
-        {.request = "GET " CLAIMS "/db", .status = 200, .body = CLAIM},
+        PLANNED,
         {.request = "GET " PODS, .status = 200, .body = LIST(OWNED)},
         {.request = MOVE "m3", .status = 200, .body = "{\"machine\":\"m2\"}"},
         {.request = "GET " PODS, .status = 200, .body = LIST(OWNED)},
         {.request = "POST " PODS "/db-0/eviction", .status = 201, .body = "{}"},
+        ASK("POST /shoal/v1/volumes/renew" QUERY "&machine=m3", "{}"),
         {.request = "GET " PODS, .status = 200, .body = LIST("")},
         {.request = COPY,
          .status = 200,
@@ -91,15 +109,79 @@ END_TEST
 START_TEST(move_that_fails_is_taken_back)
 {
     static const struct fake_exchange script[] = {
-        {.request = "GET " CLAIMS "/db", .status = 200, .body = CLAIM},
+        PLANNED,
         {.request = "GET " PODS, .status = 200, .body = LIST("")},
         {.request = MOVE "m3", .status = 200, .body = "{\"machine\":\"m2\"}"},
         {.request = "GET " PODS, .status = 200, .body = LIST("")},
         {.request = COPY, .status = 200, .body = "{\"error\":\"the disk is full\"}\n"},
-        {.request = MOVE "m2", .status = 200, .body = "{\"machine\":\"m2\"}"}};
+        {.request = CANCEL, .status = 200, .body = "{\"machine\":\"m2\"}"}};
     struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
     ck_assert_int_eq(run.code, 1);
     ck_assert_str_eq(run.err, "shoal: the data stays on m2: the disk is full\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* Canceling must not start a move back. */
+START_TEST(move_whose_response_is_lost_has_succeeded)
+{
+    static const struct fake_exchange script[] = {PLANNED,
+                                                  GET(PODS, LIST("")),
+                                                  ASK(MOVE "m3", "{}"),
+                                                  GET(PODS, LIST("")),
+                                                  ASK(COPY, "{\"copiedBytes\":1}\n"),
+                                                  ASK(CANCEL, "{\"machine\":\"m3\"}")};
+    struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
+    ck_assert_int_eq(run.code, 0);
+    ck_assert_str_eq(run.out, "persistentvolumeclaim/db moved to m3\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+static const struct {
+    const char *disks, *check, *message;
+} obstacles[] = {
+    {DISKS(""), "{}", "node m3 does not respond"},
+    {"{\"items\":[{\"node\":\"m3\"}]}", "{}", "node m2 does not respond"},
+    {DISKS(DISK("m3", 1048576)), "{}", "the data takes 2Mi, and node m3 can spare 1Mi"},
+    {DISKS(DISK("m3", 9000000)), "{\"obstacle\":\"it is cordoned\"}", "it is cordoned"},
+};
+
+START_TEST(move_that_cannot_start_writes_nothing)
+{
+    const struct fake_exchange script[] = {GET(CLAIMS "/db", CLAIM),
+                                           GET("/shoal/v1/volumes", obstacles[_i].disks),
+                                           ASK(CHECK "m3", obstacles[_i].check)};
+    struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, obstacles[_i].message);
+    fake_run_fini(&run);
+}
+END_TEST
+
+#define NAMED(name) "{\"metadata\":{\"name\":\"" name "\"}}"
+
+/* m4 has the most space, but the pod cannot run there. */
+START_TEST(leave_moves_volumes_to_where_their_pods_can_run)
+{
+    static const struct fake_exchange script[] = {
+        GET("/shoal/v1/leave", "{\"node\":\"m2\",\"refusal\":\"it has db\"}"),
+        GET("/api/v1/persistentvolumeclaims", LIST(CLAIM "," PENDING)),
+        GET(CLAIMS "/db", CLAIM),
+        GET("/shoal/v1/volumes",
+            DISKS(DISK("m1", 5000000) DISK("m3", 7000000) DISK("m4", 9000000))),
+        GET("/api/v1/nodes", LIST(NAMED("m1") "," NAMED("m2") "," NAMED("m3") "," NAMED("m4"))),
+        ASK(CHECK "m4", "{\"obstacle\":\"a taint\"}"),
+        ASK(CHECK "m3", "{}"),
+        GET(PODS, LIST("")),
+        ASK(MOVE "m3", "{}"),
+        GET(PODS, LIST("")),
+        ASK(COPY, "{\"machine\":\"m3\"}\n"),
+        GET("/shoal/v1/leave", "{\"node\":\"m2\"}"),
+        ASK("POST /shoal/v1/leave?timeoutSeconds=120&force=true", "{}")};
+    struct fake_run run = FAKE_RUN(script, "leave", "--move-volumes", "--force");
+    ck_assert_msg(run.code == 0, "%s", run.err);
+    EXPECT_HAS(run.out, "persistentvolumeclaim/db moved to m3\n");
     fake_run_fini(&run);
 }
 END_TEST
@@ -108,7 +190,7 @@ END_TEST
 START_TEST(move_refuses_to_end_a_pod_for_good)
 {
     static const struct fake_exchange script[] = {
-        {.request = "GET " CLAIMS "/db", .status = 200, .body = CLAIM},
+        PLANNED,
         {.request = "GET " PODS,
          .status = 200,
          .body = LIST("{\"metadata\":{\"name\":\"db\",\"namespace\":\"default\"},\"spec\":{"
@@ -150,6 +232,10 @@ int main(void)
     tcase_add_test(tcase, machines_may_be_forbidden);
     tcase_add_test(tcase, move_stops_the_pods_and_copies);
     tcase_add_test(tcase, move_that_fails_is_taken_back);
+    tcase_add_test(tcase, move_whose_response_is_lost_has_succeeded);
+    tcase_add_loop_test(tcase, move_that_cannot_start_writes_nothing, 0,
+                        sizeof(obstacles) / sizeof(obstacles[0]));
+    tcase_add_test(tcase, leave_moves_volumes_to_where_their_pods_can_run);
     tcase_add_test(tcase, move_refuses_to_end_a_pod_for_good);
     tcase_add_test(tcase, a_copy_that_fails_is_taken_back);
     suite_add_tcase(suite, tcase);

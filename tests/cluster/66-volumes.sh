@@ -133,6 +133,39 @@ case_a_volume_moves_with_its_data() {
     then_clean
 }
 
+_diary_is_moving() { machine_exec m1 shoal get volumebindings -o json | grep -q movingTo; }
+
+case_a_node_is_emptied_and_an_interrupted_move_cancels_itself() {
+    local node other said
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    apply_diary 's/terminationGracePeriodSeconds: 0/terminationGracePeriodSeconds: 4/'
+    expect_soon 20 "the first pod" diary_says 1
+    node=$(diary_node)
+    other="m4"; [[ $node != m4 ]] || other="m3"
+    said=$(! machine_exec "$node" shoal leave --force 2>&1)
+    expect_match "the refusal" "only copy of persistentvolumeclaim default/diary" "$said"
+
+    machine_exec m1 shoal cordon "$other"
+    said=$(! machine_exec m1 shoal volume move diary "$other" 2>&1)
+    expect_match "the refusal" "deployment/diary cannot run on $other: it is cordoned" "$said"
+    machine_exec m1 shoal uncordon "$other"
+
+    machine_exec m1 timeout -s KILL 3 shoal volume move diary "$other" || true
+    expect_soon 5 "the claim is marked" _diary_is_moving
+    expect_soon 40 "the pod starts again where it was" diary_says 2
+    expect_equal "the node" "$node" "$(diary_node)"
+
+    expect_match "the drain" "pod/diary-.* will wait for node $node" "$(machine_exec m1 shoal drain "$node")"
+    expect_match "the drain" "diary moved to m" "$(machine_exec m1 shoal drain --move-volumes "$node")"
+    expect_soon 20 "the pod finds its data" diary_says 3
+    machine_exec m1 shoal uncordon "$node"
+    machine_exec m1 shoal volume move diary "$node"
+    expect_soon 20 "the pod does not get the old copy" diary_says 4
+    machine_exec m3 shoal delete deployment/diary pvc/diary
+    then_clean
+}
+
 case_a_claim_begins_with_the_data_of_a_snapshot() {
     local node
     given_cluster

@@ -1,0 +1,48 @@
+/* Moves the data of PVCs to other nodes, for `volume move`, `drain` and `leave`. */
+#ifndef SHOAL_CLI_VOLUME_MOVE_H
+#define SHOAL_CLI_VOLUME_MOVE_H
+
+#include "cli_internal.h"
+#include "client.h"
+
+struct volume_mover {
+    struct cli *cli;
+    struct client *client;
+    uint64_t timeout_ms; /* for the pods of each PVC to stop */
+    bool force;          /* move even if the pods cannot run on the target */
+};
+
+/* Claims that move together, because pods mount them together. */
+struct volume_plan {
+    const char *namespace_name;
+    const char *node; /* the target */
+    json_t *claims;   /* an array of the PVCs; owned */
+};
+
+/* ---- volume_plan.c */
+
+/* Sends a request about the PVC `name` to /shoal/v1/volumes/`action`. `plan->node` may be NULL, and
+ * so may `ret_answer`, which is a new reference. */
+int volume_ask(const struct volume_mover *mover, const struct volume_plan *plan, const char *method,
+               const char *action, const char *name, json_t **ret_answer, struct error *error);
+/* Lists the pods that mount a PVC of the plan and are on a node. */
+int volume_list_users(const struct volume_mover *mover, const struct volume_plan *plan,
+                      json_t **ret_pods, struct error *error);
+/* Fills `plan->claims` for moving `claim` to `plan->node`, or fails with the reason why that move
+ * cannot start. `disks` is the response to GET /shoal/v1/volumes. Changes nothing. */
+int volume_plan(const struct volume_mover *mover, json_t *claim, const json_t *disks,
+                struct volume_plan *plan, struct error *error);
+/* The same, but also chooses `plan->node`: of the nodes that will do, the one with the most free
+ * space. It points into `disks`. */
+int volume_plan_anywhere(const struct volume_mover *mover, json_t *claim, const json_t *disks,
+                         struct volume_plan *plan, struct error *error);
+
+/* ---- volume_move.c */
+
+/* Lists the PVCs of all namespaces whose data is on the node. */
+int volume_claims_on(struct client *client, const char *node, json_t **ret_claims,
+                     struct error *error);
+/* Moves all of them to other nodes. Continues after a failure, and then returns the first one. */
+int volume_move_all(const struct volume_mover *mover, const char *node, struct error *error);
+
+#endif
