@@ -103,36 +103,21 @@ int place_link(const struct place *place, const char *path, const char *to)
     return result;
 }
 
-int place_finish_file(int fd, const struct place_look *look)
+void place_finish_file(int fd, const struct place_look *look)
 {
     const struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, {.tv_sec = look->mtime_s}};
-    /* The mode comes after the owner: chown(2) clears the set-user-ID bit. */
-    int result = look->owned ? fchown(fd, look->uid, look->gid) : 0;
-    if (result == 0)
-        result = fchmod(fd, look->mode & (look->owned ? 07777 : 0777));
+    (void)fchmod(fd, look->mode & 0777);
     (void)futimens(fd, times);
-    return look->owned ? result : 0;
 }
 
-int place_finish_directory(const struct place *place, const char *path,
-                           const struct place_look *look)
+void place_finish_directory(const struct place *place, const char *path,
+                            const struct place_look *look)
 {
     int fd = open_below(place->root_fd, path, O_RDONLY | O_DIRECTORY);
-    int result = fd < 0 ? -1 : place_finish_file(fd, look);
-    if (fd >= 0)
-        close_quietly(fd);
-    return result;
-}
-
-int place_finish_link(const struct place *place, const char *path, const struct place_look *look)
-{
-    const char *name = NULL;
-    int dir_fd = look->owned ? open_parent(place, path, &name) : -1;
-    if (dir_fd < 0)
-        return look->owned ? -1 : 0;
-    int result = fchownat(dir_fd, name, look->uid, look->gid, AT_SYMLINK_NOFOLLOW);
-    close_quietly(dir_fd);
-    return result;
+    if (fd < 0)
+        return;
+    place_finish_file(fd, look);
+    close_quietly(fd);
 }
 
 /* ---- the target */

@@ -29,16 +29,11 @@ int place_link(const struct place *place, const char *path, const char *to);
 struct place_look {
     uint32_t mode;
     int64_t mtime_s;
-    bool owned; /* else the owner is who unpacks, and no file runs as another user */
-    uid_t uid;
-    gid_t gid;
 };
-/* -1 and errno: it cannot have that owner or mode. */
-int place_finish_file(int fd, const struct place_look *look);
+/* The owner stays whoever unpacks, so set-ID bits are dropped. */
+void place_finish_file(int fd, const struct place_look *look);
 /* Last: a directory may be closed to its owner. */
-int place_finish_directory(const struct place *place, const char *path,
-                           const struct place_look *look);
-/* Of a link its owner alone. */
-int place_finish_link(const struct place *place, const char *path, const struct place_look *look);
+void place_finish_directory(const struct place *place, const char *path,
+                            const struct place_look *look);
 
 #endif

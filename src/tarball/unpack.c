@@ -5,17 +5,11 @@
 #include <unistd.h>
 
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include "base/memory.h"
 #include "place.h"
 
 #define COPY_BYTES ((size_t)64 << 10)
-/* Free space is checked after this many bytes of the stream. */
-#define CHECK_BYTES ((uint64_t)16 << 20)
-/* Holes arrive as zeros. With this factor a stream of them ends in the time that it takes to fill
- * the disk a few times. */
-#define DISKS_MAX 8
 
 /* A directory that more may go into: its mode and time come last. */
 struct unfinished {
@@ -38,7 +32,6 @@ struct unpacker {
     struct tar_entry entry;
     char records[TAR_RECORDS_BYTES_MAX];
     size_t records_bytes;
-    uint64_t read_bytes, check_at_bytes; /* of the stream so far; when check_room looks next */
     char bytes[COPY_BYTES];
 };
 
@@ -65,7 +58,6 @@ static int cut_short(struct unpacker *unpacker)
 static int get(struct unpacker *unpacker, void *data, size_t size_bytes)
 {
     char *at = data;
-    unpacker->read_bytes += size_bytes;
     while (size_bytes > 0) {
         ssize_t count = read(unpacker->in_fd, at, size_bytes);
         if (count == 0)
@@ -85,16 +77,8 @@ static int skip_padding(struct unpacker *unpacker, uint64_t size_bytes)
     return get(unpacker, unpacker->bytes, tar_padding_bytes(size_bytes));
 }
 
-static bool is_zero(const char *bytes, size_t size_bytes)
-{
-    return bytes[0] == '\0' && memcmp(bytes, bytes + 1, size_bytes - 1) == 0;
-}
-
-/* `fd` is empty: what is skipped stays a hole. */
 static int put(struct unpacker *unpacker, int fd, size_t size_bytes)
 {
-    if (unpacker->target->exact && is_zero(unpacker->bytes, size_bytes))
-        return lseek(fd, (off_t)size_bytes, SEEK_CUR) < 0 ? -1 : 0;
     for (size_t at = 0; at < size_bytes;) {
         ssize_t count = write(fd, unpacker->bytes + at, size_bytes - at);
         if (count < 0 && errno != EINTR)
@@ -104,40 +88,17 @@ static int put(struct unpacker *unpacker, int fd, size_t size_bytes)
     return 0;
 }
 
-/* Enforces tarball_target.free_percent_min. `left_bytes` of the current file are still to come. */
-static int check_room(struct unpacker *unpacker, uint64_t left_bytes)
-{
-    struct statvfs disk;
-    uint32_t percent = unpacker->target->free_percent_min;
-    if (percent == 0 || unpacker->read_bytes < unpacker->check_at_bytes ||
-        fstatvfs(unpacker->place.parent_fd, &disk) < 0)
-        return 0;
-    unpacker->check_at_bytes = unpacker->read_bytes + CHECK_BYTES;
-    if (disk.f_bavail < disk.f_blocks / 100 * percent)
-        return error_set(unpacker->error, ERROR_NO_SPACE,
-                         "it would leave less than %u%% of the disk free", percent);
-    if (disk.f_blocks > 0 &&
-        (unpacker->read_bytes + left_bytes) / DISKS_MAX > disk.f_blocks * disk.f_frsize)
-        return error_set(unpacker->error, ERROR_NO_SPACE,
-                         "its files, holes included, are more than %d times as large as the disk",
-                         DISKS_MAX);
-    return 0;
-}
-
 /* `fd` -1: nobody wants it. */
 static int copy(struct unpacker *unpacker, int fd)
 {
     for (uint64_t left = unpacker->entry.size_bytes; left > 0;) {
         size_t size_bytes = left < COPY_BYTES ? (size_t)left : COPY_BYTES;
-        if (check_room(unpacker, left) < 0 || get(unpacker, unpacker->bytes, size_bytes) < 0)
+        if (get(unpacker, unpacker->bytes, size_bytes) < 0)
             return -1;
         if (fd >= 0 && put(unpacker, fd, size_bytes) < 0)
             return error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
         left -= size_bytes;
     }
-    /* It may end with a hole. */
-    if (fd >= 0 && unpacker->target->exact && ftruncate(fd, (off_t)unpacker->entry.size_bytes) < 0)
-        return error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
     return skip_padding(unpacker, unpacker->entry.size_bytes);
 }
 
@@ -146,20 +107,7 @@ static int copy(struct unpacker *unpacker, int fd)
 static struct place_look look_of(const struct unpacker *unpacker)
 {
     const struct tar_entry *entry = &unpacker->entry;
-    return (struct place_look){.mode = entry->mode,
-                               .mtime_s = entry->mtime_s,
-                               .owned = unpacker->target->exact,
-                               .uid = entry->uid,
-                               .gid = entry->gid};
-}
-
-static void miss_owner(struct unpacker *unpacker, const char *path)
-{
-    char text[TAR_PATH_BYTES_MAX + 128];
-    (void)snprintf(text, sizeof(text), "%s cannot have its owner or mode: %s", path,
-                   strerror(errno));
-    unpacker->missed_count++;
-    unpacker->notes->say(unpacker->notes->user, text);
+    return (struct place_look){.mode = entry->mode, .mtime_s = entry->mtime_s};
 }
 
 /* Directories that `path` is not in get their modes: NULL: all. */
@@ -171,9 +119,7 @@ static void leave_directories(struct unpacker *unpacker, const char *path)
             (last->length == 0 || path[last->length] == '/'))
             return;
         unpacker->inside[last->length] = '\0';
-        if (place_finish_directory(&unpacker->place, unpacker->inside, &last->look) < 0 &&
-            unpacker->target->exact)
-            miss_owner(unpacker, unpacker->inside);
+        place_finish_directory(&unpacker->place, unpacker->inside, &last->look);
         unpacker->depth--;
     }
 }
@@ -209,8 +155,7 @@ static int unpack_file(struct unpacker *unpacker, const char *path)
     int result = copy(unpacker, fd);
     if (fd < 0)
         return result;
-    if (place_finish_file(fd, &look) < 0)
-        miss_owner(unpacker, unpacker->entry.path);
+    place_finish_file(fd, &look);
     if (close(fd) < 0 && result == 0)
         result = error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
     return result;
@@ -244,12 +189,7 @@ static int unpack_link(struct unpacker *unpacker, const char *path)
         note(unpacker, "the link leads out of what is copied");
         return 0;
     }
-    const struct place_look look = look_of(unpacker);
-    if (place_link(&unpacker->place, path, to) < 0)
-        return refuse(unpacker);
-    if (place_finish_link(&unpacker->place, path, &look) < 0)
-        miss_owner(unpacker, unpacker->entry.path);
-    return 0;
+    return place_link(&unpacker->place, path, to) < 0 ? refuse(unpacker) : 0;
 }
 
 /* ---- entries */

@@ -214,33 +214,6 @@ START_TEST(a_broken_stream_says_so)
 }
 END_TEST
 
-/* As data of databases has it: owners, a file with a hole, a directory of another user. */
-START_TEST(an_exact_copy_keeps_owners_modes_and_holes)
-{
-    const struct tarball_target target = {.path = "to/data", .all_links = true, .exact = true};
-    struct error error = ERROR_INIT;
-    struct stat stat;
-    int fd = new_stream();
-    if (geteuid() != 0)
-        return;
-    shell(
-        "mkdir -p data/private && echo secret >data/private/key && ln -s /nowhere data/link &&"
-        " truncate -s 8M data/hole && printf end >>data/hole && truncate -s 9M data/hole &&"
-        " chmod 2770 data && chown 999:998 data data/private/key && chmod 4711 data/private/key &&"
-        " chown -h 3000000:3000001 data/link && chmod 500 data/private");
-    ck_assert_int_eq(tarball_pack(fd, "data", &notes, &error), 0);
-    ck_assert_int_eq(lseek(fd, 0, SEEK_SET), 0);
-    ck_assert_int_eq(tarball_unpack(fd, &target, &notes, &error), 0);
-    close(fd);
-    shell(
-        "test \"$(stat -c '%a %u %g' to/data to/data/private to/data/private/key to/data/link)\" ="
-        " \"$(stat -c '%a %u %g' data data/private data/private/key data/link)\"");
-    shell("cmp data/hole to/data/hole && test \"$(readlink to/data/link)\" = /nowhere");
-    ck_assert_int_eq(lstat("to/data/hole", &stat), 0);
-    ck_assert_int_lt(stat.st_blocks, (1 << 20) / 512);
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("tarball");
@@ -252,7 +225,6 @@ int main(void)
     tcase_add_test(tcase, what_is_there_is_replaced);
     tcase_add_test(tcase, nothing_leads_out);
     tcase_add_test(tcase, a_broken_stream_says_so);
-    tcase_add_test(tcase, an_exact_copy_keeps_owners_modes_and_holes);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -1,7 +1,7 @@
 /*
  * A file or a tree of files as a tar stream (POSIX.1-2001 pax), packed on one machine and unpacked
- * on another. Files, directories and symbolic links travel, with their permissions and times, and
- * with their owners if the one who unpacks wants them. A file with several names arrives as several
+ * on another. Files, directories and symbolic links travel, with their permissions and times. A
+ * file with several names arrives as several
  * files, without extended attributes. Both functions block, use a fixed amount of memory, and trust
  * neither the tree nor the stream.
  */
@@ -34,12 +34,6 @@ struct tarball_target {
     bool into;
     /* Also links that lead out of the tree: for a container, whose links lead nowhere else. */
     bool all_links;
-    /* With owners, all mode bits and holes, for root: whatever cannot have them is a failure. */
-    bool exact;
-    /* If not 0, unpacking stops with ERROR_NO_SPACE before less than this share of the disk is
-     * free. Hard links arrive as copies, so a small tree can become a huge one. It also stops if
-     * the files, holes included, are many times as long as the whole disk. */
-    uint32_t free_percent_min;
 };
 
 /* Reads a stream as tarball_pack() writes it. Nothing outside of the target is touched, whatever
