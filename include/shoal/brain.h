@@ -283,6 +283,14 @@ void brain_each_version(const struct brain *brain, const char *key, brain_versio
 /* It knows what its peers know, as far as it can tell: false for a moment after the start of a
  * member that has peers. */
 bool brain_synced(const struct brain *brain);
+/* Returns false from the moment a node joins without any state until it has received the cluster's
+ * state from a synchronized peer, across restarts (proto/state.md 10). Meanwhile writes of objects
+ * and keys fail with ERROR_UNAVAILABLE and this message. */
+bool brain_has_synchronized(const struct brain *brain);
+#define BRAIN_UNSYNCHRONIZED_MESSAGE                                                               \
+    "this node has not received the cluster's state since it joined, and serves no objects until " \
+    "it has; "                                                                                     \
+    "if this lasts, check that it can reach a node that was in the cluster before"
 /* The newest version seen: a list's resourceVersion. */
 uint64_t brain_hlc(const struct brain *brain);
 

@@ -173,11 +173,12 @@ void gossip_handle(struct api_connection *connection)
     respond_json(
         connection, 200,
         json_pack(
-            "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
+            "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
             "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
             "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
             "holding", (int)stats.holding, "synced", (int)brain_synced(host->brain(host->context)),
-            "members", members.items, "protocol", protocol_of(&stats), "net", net, "refused",
+            "hasState", (int)brain_has_synchronized(host->brain(host->context)), "members",
+            members.items, "protocol", protocol_of(&stats), "net", net, "refused",
             refused_of(host, &stats), "keys", keys, "coordinate", coordinate_json(&coordinate),
             "clock", clock_of(host->brain(host->context)), "limits", limits_of(host)));
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "access.h"
+#include "bootstrap.h"
 #include "delete.h"
 #include "kinds.h"
 #include "quarantine.h"
@@ -401,7 +402,7 @@ void route_headers(struct api_connection *connection)
     resolve(&connection->request);
     const struct route *found = connection->request.route;
     if (found != NULL && found->begin != NULL && access_is_allowed(connection) &&
-        !safe_mode_excludes(connection))
+        !safe_mode_excludes(connection) && !bootstrap_excludes(connection))
         found->begin(connection);
 }
 
@@ -410,6 +411,10 @@ void route(struct api_connection *connection)
     struct request *request = &connection->request;
     resolve(request);
     const struct spec_kind_info *kind = kind_of(&request->url);
+    if (bootstrap_excludes(connection)) { /* first: credentials and roles are objects, too */
+        bootstrap_reject(connection);
+        return;
+    }
     if (!access_allows(connection))
         return;
     if (request->too_large)

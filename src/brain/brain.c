@@ -145,7 +145,10 @@ int brain_restore(struct brain *brain, enum effect_table table, struct bytes key
 {
     ASSERT(!brain->started);
     wire_arena_reset(&brain->arena);
+    bootstrap_restore(brain, table, key);
     switch (table) {
+    case EFFECT_TABLE_META:
+        return 0;
     case EFFECT_TABLE_OBJECT:
     case EFFECT_TABLE_HISTORY:
         return restore_object(brain, payload, error);
@@ -283,6 +286,7 @@ static void start(struct brain *brain)
 {
     ASSERT(!brain->started);
     brain->started = true;
+    bootstrap_start(brain);
     swim_start(brain);
     strong_start(brain);
     quarantine_apply(brain);
@@ -374,7 +378,7 @@ static void dispatch(struct brain *brain, const struct event *event)
  * part of it that comes. */
 static bool may_decide(const struct brain *brain)
 {
-    bool blank = brain->stranger && !brain->synced;
+    bool blank = brain->bootstrap.pending || (brain->stranger && !brain->synced);
     return brain->adoption_done && !blank;
 }
 

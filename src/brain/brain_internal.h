@@ -139,6 +139,14 @@ struct problems {
     bool unpublished;
 };
 
+/* See bootstrap.c. */
+struct bootstrap {
+    bool has_state;         /* the disk had records when the agent started */
+    bool pending;           /* the first synchronization is not complete */
+    uint64_t equal_buckets; /* bit i: bucket i has been equal to that of a synchronized peer */
+    uint64_t source;        /* the peer that replied since the last round; 0: none */
+};
+
 struct brain {
     struct brain_config config;
     uint64_t node;
@@ -219,6 +227,7 @@ struct brain {
     size_t unknown_count; /* members known from before that have not been heard yet */
 
     struct problems problems;
+    struct bootstrap bootstrap;
     struct keys keys;
     struct quarantines quarantines;
     struct quarantines unrecorded; /* this node's culprits that may have no record yet */
@@ -304,6 +313,15 @@ bool swim_start_hold_over(const struct brain *brain);
 bool swim_all_support(const struct brain *brain, uint16_t schema); /* see brain_all_support */
 bool swim_may_heal(const struct brain *brain);
 
+/* ---- bootstrap.c */
+/* Notes a record that is read from the disk. */
+void bootstrap_restore(struct brain *brain, enum effect_table table, struct bytes key);
+void bootstrap_start(struct brain *brain);
+/* Returns false if the digest must be ignored. */
+bool bootstrap_take_digest(struct brain *brain, uint64_t node, const struct wire_digest *digest);
+/* Returns the peer for this round of anti-entropy, or 0 for any. Reports a long wait. */
+uint64_t bootstrap_next_peer(struct brain *brain);
+
 /* ---- rounds.c */
 void rounds_sync_with(struct brain *brain, uint64_t node);
 /* Long enough without hearing what others know, or nobody to hear it from. */
@@ -384,6 +402,8 @@ void replies_release(struct brain *brain);
 /* True: it waits. `current`: what is under its key; NULL: nothing. */
 bool held_take(struct brain *brain, const struct brain_request *request,
                const struct store_object *current);
+/* Asks a few peers, `first` among them unless it is 0, for what they hold under the key hash. */
+void held_fetch(struct brain *brain, uint64_t key_hash, uint64_t first);
 void held_settle(struct brain *brain);
 boot_ms_t held_deadline(const struct brain *brain);
 void held_fini(struct brain *brain);

@@ -29,18 +29,19 @@ static bool knows(const struct brain_request *request, const struct store_object
            revision_names(request->precondition_hlc, current->version.hlc);
 }
 
-static void ask(struct brain *brain, const struct store_object *current)
+void held_fetch(struct brain *brain, uint64_t key_hash, uint64_t first)
 {
-    uint64_t hash = store_key_hash(current);
-    struct wire_want want = {.key_hashes = &hash, .key_hashes_count = 1, .hinted = true};
+    struct wire_want want = {.key_hashes = &key_hash, .key_hashes_count = 1, .hinted = true};
     struct buf packet = BUF_INIT;
     size_t asked_count = 0;
     wire_put_want(&packet, &want);
+    tell(brain, first, (struct bytes){packet.data, packet.size_bytes});
     for (size_t i = 0; i < member_count(brain->members) && asked_count < ASKED_MAX; i++) {
         struct member_view view;
         struct address address;
         member_at(brain->members, i, &view);
-        if (view.self || view.status != MEMBER_ALIVE || !swim_address(brain, view.node, &address))
+        if (view.self || view.node == first || view.status != MEMBER_ALIVE ||
+            !swim_address(brain, view.node, &address))
             continue;
         effects_datagram(brain->effects, view.node, &address,
                          (struct bytes){packet.data, packet.size_bytes});
@@ -63,7 +64,7 @@ bool held_take(struct brain *brain, const struct brain_request *request,
                           .until_boot_ms = brain->now.boot_ms + HELD_MS};
     if (request->precondition_uid != NULL)
         memcpy(held->uid, request->precondition_uid, sizeof(held->uid));
-    ask(brain, current);
+    held_fetch(brain, store_key_hash(current), 0);
     return true;
 }
 

@@ -17,8 +17,8 @@ static bool take_swim(struct brain *brain, uint64_t node, const struct address *
 
 static void take_offer(struct brain *brain, const struct wire_offer *offer)
 {
-    if (!brain->adoption_done)
-        return; /* what room there is, is not known yet; the peer goes on by itself */
+    if (!brain->adoption_done || brain->bootstrap.pending)
+        return; /* it cannot decide yet; the peer goes on by itself */
     struct control_view view = control_view_of(brain);
     struct control_output output = control_output_of(brain);
     control_offered(brain->control, &view, offer, &output);
@@ -57,6 +57,8 @@ static void take_anti_entropy(struct brain *brain, uint64_t node, const struct a
     struct buf stream = BUF_INIT;
     uint64_t root = store_digest(brain->store, NULL);
     if (message->type == WIRE_MESSAGE_DIGEST) {
+        if (!bootstrap_take_digest(brain, node, &message->as.digest))
+            return;
         brain->differs = message->as.digest.root != root;
         brain->synced = brain->synced || !brain->differs;
         brain->stranger = brain->stranger && brain->differs;

@@ -97,10 +97,11 @@ static bool write_object(void *context, const struct control_write *write)
         .spec_changed = current != NULL && write->body.size_bytes > 0 &&
                         spec_changed(current->body, write->body),
         .no_client = !spec_key_kind(write->key)->writable,
+        .reinstated_wall_ms = write->reinstated_wall_ms,
     };
     struct buf body = BUF_INIT;
     memcpy(request.new_uid, write->uid, sizeof(request.new_uid));
-    if (!quarantine_allows_controller(brain, write))
+    if (brain->bootstrap.pending || !quarantine_allows_controller(brain, write))
         return false;
     if (request.verb == STORE_DELETE && store_raw_object(brain->store, write->key) == NULL)
         return true;
@@ -179,6 +180,14 @@ static void send_usage(void *context, uint64_t node, const struct wire_usage *us
     buf_fini(&payload);
 }
 
+static void fetch_object(void *context, const char *key, const uint8_t uid[static 16],
+                         uint64_t node)
+{
+    struct store_object wanted = {.key = key};
+    memcpy(wanted.uid, uid, sizeof(wanted.uid));
+    held_fetch(context, store_key_hash(&wanted), node);
+}
+
 static void ask_lease(void *context, const struct control_lease_request *request)
 {
     strong_lease(context, request);
@@ -192,6 +201,7 @@ struct control_output control_output_of(struct brain *brain)
         .publish_claim = publish_claim,
         .keep_past = keep_past,
         .write_object = write_object,
+        .fetch_object = fetch_object,
         .write_register = strong_write,
         .ask_lease = ask_lease,
         .withdraw = withdrawals_begin,

@@ -89,7 +89,10 @@ static const struct register_member *list_members(void *context, size_t *ret_cou
                     (view.status == MEMBER_DEAD && for_ms >= VOTER_GONE_MS),
         };
     }
-    *ret_count = count;
+    /* Newcomers that have met only each other must not found a second roster. */
+    bool may_found_wrongly =
+        brain->bootstrap.pending && registers_roster(brain->registers)->epoch == 0;
+    *ret_count = may_found_wrongly ? 0 : count;
     return brain->voters_to_be;
 }
 

@@ -217,6 +217,12 @@ static void disown(struct brain *brain, const char *key, const uint8_t uid[stati
 void request_take(struct brain *brain, const struct brain_request *request)
 {
     ASSERT(request->id != 0);
+    bool needs_state = request->verb != BRAIN_LEAVE && request->verb != BRAIN_REGISTER;
+    if (brain->bootstrap.pending && needs_state) {
+        effects_reply(brain->effects, request->id, ERROR_UNAVAILABLE, (struct bytes){.data = NULL},
+                      "%s", BRAIN_UNSYNCHRONIZED_MESSAGE);
+        return;
+    }
     if (is_about_keys(request->verb)) {
         change_keys(brain, request);
         return;

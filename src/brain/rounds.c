@@ -65,7 +65,7 @@ void rounds_sync_with(struct brain *brain, uint64_t node)
  * to ask. */
 void rounds_assume_synced(struct brain *brain)
 {
-    if (brain->synced && !brain->stranger)
+    if ((brain->synced && !brain->stranger) || brain->bootstrap.pending)
         return;
     bool long_enough = brain->first_exchange_boot_ms != BOOT_MS_NEVER &&
                        brain->now.boot_ms >= brain->first_exchange_boot_ms + SYNC_ASSUMED_MS;
@@ -119,8 +119,11 @@ void rounds_due(struct brain *brain)
         return;
     /* The same peer can be asked for its records and for the time. */
     bool clock = clocks_query_due(brain);
-    if ((clock && member_pick(brain->members, 1, 0, clocks_unknown, brain, targets) == 1) ||
-        member_pick(brain->members, 1, 0, NULL, NULL, targets) == 1)
+    uint64_t source = bootstrap_next_peer(brain);
+    if (source != 0)
+        rounds_sync_with(brain, source);
+    else if ((clock && member_pick(brain->members, 1, 0, clocks_unknown, brain, targets) == 1) ||
+             member_pick(brain->members, 1, 0, NULL, NULL, targets) == 1)
         rounds_sync_with(brain, targets[0].node);
 }
 

@@ -41,7 +41,7 @@ struct member_table *swim_new_table(const struct brain_config *config, struct in
 void swim_start(struct brain *brain)
 {
     brain->alone_at_start = !brain->config.joining && brain->config.seeds_count == 0 &&
-                            member_count(brain->members) == 1;
+                            !brain->bootstrap.pending && member_count(brain->members) == 1;
     brain->stranger = !brain->alone_at_start && member_count(brain->members) == 1;
     brain->synced = brain->alone_at_start;
     brain->start_boot_ms = brain->now.boot_ms;

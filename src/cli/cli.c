@@ -271,6 +271,12 @@ static const char *environment(const struct cli *cli, const char *name)
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
+static void report_wait(void *context, const char *reason)
+{
+    const struct cli *cli = context;
+    (void)fprintf(cli->io.err, "Waiting: %s\n", reason);
+}
+
 int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct client **ret_client,
                 struct error *error)
 {
@@ -286,6 +292,8 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
         server.token_file = environment(cli, "SHOAL_TOKEN_FILE");
     if (cli->client == NULL)
         cli->client = client_new(cli->program->transport_make, &server, error);
+    if (cli->client != NULL)
+        client_on_wait(cli->client, report_wait, cli);
     *ret_client = cli->client;
     return cli->client != NULL ? 0 : -1;
 }

@@ -15,7 +15,14 @@
 #define WEBSOCKET_KEY           "c2hvYWwgZXhlYyBjbGllbg=="
 #define RESPONSE_BODY_BYTES_MAX ((size_t)256 << 20)
 
+/* How long a request is repeated while the agent responds with 503 and Retry-After. A node needs
+ * about a minute to receive the largest state at 100 Mbit/s. */
+#define RETRY_MS_MAX   300000
+#define RETRY_PAUSE_MS 250
+
 struct client {
+    void (*on_wait)(void *context, const char *reason);
+    void *on_wait_context;
     uv_loop_t loop;
     uv_timer_t silence;
     uv_timer_t pause;
@@ -316,8 +323,8 @@ static void take_response(struct client *client, struct client_response *respons
         response->warnings[response->warnings_count++] = warning_text(warning);
 }
 
-int client_request(struct client *client, const struct client_request *request,
-                   struct client_response *ret_response, struct error *error)
+static int request_once(struct client *client, const struct client_request *request,
+                        struct client_response *ret_response, struct error *error)
 {
     bool again = client->stream != NULL && strcmp(request->method, "GET") == 0;
     if (exchange(client, request, error) < 0) {
@@ -328,6 +335,38 @@ int client_request(struct client *client, const struct client_request *request,
     }
     take_response(client, ret_response);
     return 0;
+}
+
+/* The agent has not acted on such a request. A streamed body cannot be sent twice. */
+static bool is_to_be_repeated(const struct client *client, const struct client_request *request)
+{
+    return client->http.status == 503 && request->body_next == NULL &&
+           http_response_header(&client->http, "Retry-After", 0) != NULL;
+}
+
+int client_request(struct client *client, const struct client_request *request,
+                   struct client_response *ret_response, struct error *error)
+{
+    uint64_t until_ms = client_now_ms(client) + RETRY_MS_MAX;
+    for (bool first = true;; first = false) {
+        struct error reason = ERROR_INIT;
+        if (request_once(client, request, ret_response, error) < 0)
+            return -1;
+        if (!is_to_be_repeated(client, request) || client->interrupted ||
+            client_now_ms(client) >= until_ms)
+            return 0;
+        if (first && client->on_wait != NULL && client_response_check(ret_response, &reason) < 0)
+            client->on_wait(client->on_wait_context, reason.message);
+        client_response_fini(ret_response);
+        client_sleep(client, RETRY_PAUSE_MS);
+    }
+}
+
+void client_on_wait(struct client *client, void (*on_wait)(void *context, const char *reason),
+                    void *context)
+{
+    client->on_wait = on_wait;
+    client->on_wait_context = context;
 }
 
 void client_response_fini(struct client_response *response)

@@ -55,9 +55,13 @@ struct client *client_new(cli_transport_make make, const struct cli_server *serv
 void client_free(struct client *client);
 
 /* 0: an answer of any status is there, to be freed with client_response_fini. A GET on a connection
- * that had meanwhile been closed is sent again, once. */
+ * that had meanwhile been closed is sent again, once. After a 503 with Retry-After, any request is
+ * repeated for up to five minutes. */
 int client_request(struct client *client, const struct client_request *request,
                    struct client_response *ret_response, struct error *error);
+/* Sets the function that is called when a request begins to wait in that way. */
+void client_on_wait(struct client *client, void (*on_wait)(void *context, const char *reason),
+                    void *context);
 void client_response_fini(struct client_response *response);
 /* 0 for 2xx; else the agent's own message, with the code that its status stands for. */
 int client_response_check(const struct client_response *response, struct error *error);

@@ -251,6 +251,16 @@ static int show_json(const struct status *status)
     return text != NULL ? CLI_OK : CLI_FAILURE;
 }
 
+/* A node that has no state yet would keep the request waiting. Its problem is the thing to show. */
+static int read_objects(struct client *client, const struct status *status,
+                        const struct spec_kind_info *kind, json_t **ret_list, struct error *error)
+{
+    if (!json_is_false(json_object_get(status->gossip, "hasState")))
+        return resource_list(client, kind, NULL, ret_list, error);
+    *ret_list = json_pack("{s:[]}", "items");
+    return 0;
+}
+
 static int read_cluster(struct client *client, struct status *status, struct error *error)
 {
     if (client_get(client, "/shoal/v1/gossip", &status->gossip, error) < 0 ||
@@ -258,11 +268,11 @@ static int read_cluster(struct client *client, struct status *status, struct err
         return -1;
     for (size_t i = 0; i < STATUS_KINDS_COUNT; i++) {
         json_t *list = NULL;
-        if (resource_list(client, status_kinds[i], NULL, &list, error) < 0)
+        if (read_objects(client, status, status_kinds[i], &list, error) < 0)
             return -1;
         (void)json_object_set_new(status->lists, status_kinds[i]->plural, list);
     }
-    if (resource_list(client, &spec_kind_pod, NULL, &status->pods, error) < 0)
+    if (read_objects(client, status, &spec_kind_pod, &status->pods, error) < 0)
         return -1;
     return quarantine_read(client, &status->quarantines, error);
 }

@@ -51,7 +51,7 @@ static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_num
 static bool takes_writes(const struct sim_machine *machine)
 {
     struct brain_clocks clocks;
-    if (machine->brain == NULL || machine->stalled)
+    if (machine->brain == NULL || machine->stalled || !brain_has_synchronized(machine->brain))
         return false;
     brain_clocks(machine->brain, &clocks);
     return clocks.ahead_ms <= BRAIN_CLOCK_AHEAD_MAX_MS;

@@ -122,6 +122,20 @@ void store_each_version(const struct store *store, const char *key, store_object
     }
 }
 
+_Static_assert(UIDS_MAX == STORE_LIVE_UIDS_MAX, "the public limit is the real one");
+
+size_t store_live_objects(const struct store *store, const char *key,
+                          const struct store_object *ret_objects[static STORE_LIVE_UIDS_MAX])
+{
+    uint32_t ids[UIDS_MAX];
+    size_t count = entry_live(store, key, ids);
+    for (size_t i = 0; i < count; i++) {
+        const struct store_object *object = &entry_at(store, ids[i])->head->view;
+        ret_objects[i] = is_hidden(store, object) ? NULL : object;
+    }
+    return count;
+}
+
 uint64_t store_key_hash(const struct store_object *object)
 {
     return object_key_hash(object->key, object->uid);

@@ -82,6 +82,11 @@ static struct wire_object next_version(struct store *store, struct instant now,
         object.generation = before->view.generation + (request->spec_changed ? 1 : 0);
         object.created_wall_ms = before->view.created_wall_ms;
     }
+    if (request->reinstated_wall_ms != 0) {
+        memcpy(object.uid, request->new_uid, sizeof(object.uid));
+        if (request->reinstated_wall_ms <= hlc_wall_ms(object.version.hlc))
+            object.created_wall_ms = request->reinstated_wall_ms;
+    }
     object.deleted = request->verb == STORE_DELETE;
     if (!object.deleted)
         object.body = request->body;
@@ -108,10 +113,11 @@ int store_write(struct store *store, struct instant now, const struct store_requ
     if (check_request(store, request, error) != 0 ||
         check_preconditions(request, current, error) != 0)
         return -1;
-    if (current == NULL && store_is_deleted(store, request->key, request->new_uid))
+    bool keeps_uid = current != NULL && request->reinstated_wall_ms == 0;
+    if (!keeps_uid && store_is_deleted(store, request->key, request->new_uid))
         return error_set(error, ERROR_INVALID, "%s: a deleted UID cannot be used again",
                          request->key);
-    bool no_op = current != NULL && request->verb != STORE_DELETE && same_body(request, current);
+    bool no_op = keeps_uid && request->verb != STORE_DELETE && same_body(request, current);
     if (request->dry_run || no_op) {
         unchanged(store, current, ret_change);
         return 0;

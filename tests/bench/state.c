@@ -62,6 +62,7 @@ static void step_ended(const struct effects *effects)
         [EFFECT_TABLE_MEMBER] = DISK_MEMBERS,     [EFFECT_TABLE_OBJECT] = DISK_OBJECTS,
         [EFFECT_TABLE_HISTORY] = DISK_HISTORY,    [EFFECT_TABLE_CLAIM] = DISK_CLAIMS,
         [EFFECT_TABLE_REGISTER] = DISK_REGISTERS, [EFFECT_TABLE_KEYS] = DISK_META,
+        [EFFECT_TABLE_META] = DISK_META,
     };
     struct error error = ERROR_INIT;
     double took_us = cpu_us_since(&watch.begin);

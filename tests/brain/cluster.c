@@ -127,6 +127,10 @@ void cluster_step(struct cluster *cluster, size_t index, const struct event *eve
             continue;
         peer->written = effect->sequence;
         peer->records_written++;
+        if (effect->table == EFFECT_TABLE_META &&
+            effect->key.size_bytes == strlen(UNSYNCHRONIZED) &&
+            memcmp(effect->key.data, UNSYNCHRONIZED, effect->key.size_bytes) == 0)
+            peer->unsynchronized = effect->payload.size_bytes > 0;
     }
     persist(cluster, peer);
 }
@@ -142,6 +146,25 @@ void cluster_init(struct cluster *cluster, size_t peers_count, uint64_t start_ms
     effects_init(&cluster->effects);
     for (size_t i = 0; i < peers_count; i++)
         cluster->peers[i].node = 0x1000 + i;
+}
+
+static void restore(const struct peer *peer)
+{
+    static const char key[] = "configmaps/default/restored";
+    const struct bytes mark = {(const uint8_t *)UNSYNCHRONIZED, strlen(UNSYNCHRONIZED)};
+    const struct wire_object object = {.key = {(const uint8_t *)key, strlen(key)},
+                                       .version = {.hlc = WALL_0 << 16, .node = peer->node},
+                                       .generation = 1,
+                                       .body = {(const uint8_t *)"{}", 2}};
+    struct buf record = BUF_INIT;
+    struct error error = ERROR_INIT;
+    wire_object_encode(&object, &record);
+    if (peer->has_object)
+        ASSERT(brain_restore(peer->brain, EFFECT_TABLE_OBJECT, object.key,
+                             (struct bytes){record.data, record.size_bytes}, &error) == 0);
+    if (peer->unsynchronized)
+        ASSERT(brain_restore(peer->brain, EFFECT_TABLE_META, mark, mark, &error) == 0);
+    buf_fini(&record);
 }
 
 void cluster_start(struct cluster *cluster, size_t index)
@@ -167,6 +190,7 @@ void cluster_start(struct cluster *cluster, size_t index)
     peer->brain = brain_new(config, cluster_now(cluster, index));
     mem_free(config);
     peer->written = peer->persisted = peer->persisted_due_ms = 0;
+    restore(peer);
     if (peer->culprit.key[0] != '\0')
         brain_restore_culprit(peer->brain, &peer->culprit);
     cluster_step(cluster, index, &(struct event){.kind = EVENT_START});

@@ -13,6 +13,7 @@
 #define PEERS_MAX        8
 #define RUNNING_PODS_MAX 32
 #define WALL_0           UINT64_C(1748736000000) /* 2025-06-01 */
+#define UNSYNCHRONIZED   EFFECT_META_PREFIX "unsynchronized"
 
 struct packet {
     uint64_t due_ms;
@@ -35,6 +36,8 @@ struct peer {
     bool disk_stuck;
     struct trail_subject culprit; /* of its crashes, for its next start; no key: none */
     bool cordoned;                /* from its next start */
+    bool has_object;              /* its next start finds one on the disk */
+    bool unsynchronized;          /* its disk says so; nothing else survives a restart */
     uint64_t written, persisted;  /* sequences */
     uint64_t persisted_due_ms;    /* 0: nothing under way */
     uint64_t datagram_bytes, stream_bytes, records_written;

@@ -203,14 +203,15 @@ START_TEST(large_records_go_by_stream)
 }
 END_TEST
 
-/* Found by the simulator: a machine that came back without its disk, and reached nobody, took
- * itself for all there is. Mutation: is_enough() does not look at `stranger`. */
+/* Found by the simulator: a machine that came back without its peers' records, and reached nobody,
+ * took itself for all there is. Mutation: is_enough() does not look at `stranger`. */
 START_TEST(who_has_met_nobody_yet_is_no_majority)
 {
     cluster_init(&c, 3, 1000);
     for (size_t i = 1; i < 3; i++)
         cluster_cut(&c, 0, i, true);
-    for (size_t i = 3; i-- > 0;) /* the last one has the others for seeds */
+    c.peers[0].has_object = true; /* as after a restore: it accepts writes, but knows no peer */
+    for (size_t i = 3; i-- > 0;)  /* the last one has the others for seeds */
         cluster_start(&c, i);
     cluster_run(&c, 2000);
     uint64_t early = cluster_write(&c, 0, BRAIN_APPLY, KEY, BODY, BRAIN_ACK_MAJORITY, 1000);

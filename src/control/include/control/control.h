@@ -60,8 +60,9 @@ struct control_view {
 /* An object that a controller writes. */
 struct control_write {
     const char *key;
-    struct bytes body; /* canonical JSON; empty: it is deleted */
-    uint8_t uid[16];   /* if it is new */
+    struct bytes body;            /* canonical JSON; empty: it is deleted */
+    uint8_t uid[16];              /* if it is new */
+    wall_ms_t reinstated_wall_ms; /* see struct store_request */
 };
 
 /* Leases on names, which a majority of the voters grants (proto/registers.md 5). */
@@ -98,6 +99,9 @@ struct control_output {
     void (*keep_past)(void *context, const struct wire_slot *slot, const struct wire_claim *past);
     /* False: not now, for a reason that was traced. */
     bool (*write_object)(void *context, const struct control_write *write);
+    /* Asks `node` and a few other peers for the object with that UID, or for its tombstone. */
+    void (*fetch_object)(void *context, const char *key, const uint8_t uid[static 16],
+                         uint64_t node);
     /* Compare-and-set of a strong register, whose value has that sequence (0: there is none);
      * control_register_answered gets the answer, later, with `number`. */
     void (*write_register)(void *context, uint64_t number, const char *name, struct bytes value,

@@ -51,7 +51,11 @@ enum effect_table {
                              claim, key = workload uid, ordinal (4 bytes big-endian) */
     EFFECT_TABLE_REGISTER, /* module register's: what this node promised and accepted; the roster */
     EFFECT_TABLE_KEYS,     /* the cluster's key ring, whole; key = "ring" */
+    EFFECT_TABLE_META,     /* small facts about this node; key = EFFECT_META_PREFIX and a name */
 };
+
+/* The agent keeps its own facts in the same table, under other keys. */
+#define EFFECT_META_PREFIX "core/"
 
 enum effect_direction {
     EFFECT_HERE,

@@ -38,6 +38,9 @@ struct store_request {
     const uint8_t *precondition_uid; /* 16 bytes or NULL */
     bool dry_run;                    /* checks everything, writes nothing */
     bool no_client;                  /* no client ever writes this object: any clock will do */
+    /* Not 0: the version is one of `new_uid`, which was created at that time and has lost the key
+     * to a concurrent creation. It becomes current again (proto/state.md 3.7). */
+    wall_ms_t reinstated_wall_ms;
 };
 
 /*
@@ -72,6 +75,13 @@ uint64_t store_revision(const struct store *store, const struct store_object *ob
 /* Earlier and losing versions of a name, newest first, the current one left out. */
 void store_each_version(const struct store *store, const char *key, store_object_visit visit,
                         void *context);
+/* The most UIDs that are live under one key (proto/state.md 3.2). */
+#define STORE_LIVE_UIDS_MAX 4
+/* Returns how many UIDs of the key are neither deleted nor outlived: more than one after concurrent
+ * creations. `ret_objects` gets the newest version of each, the current one first, or NULL for one
+ * that is quarantined. O(log n). */
+size_t store_live_objects(const struct store *store, const char *key,
+                          const struct store_object *ret_objects[static STORE_LIVE_UIDS_MAX]);
 /* Whether this version, one that a reader was handed, lost against a concurrent write: whoever
  * wrote the next newer one, or the current one, had not seen it (proto/state.md 3.4), and wrote
  * something else: nodes whose controllers act at once write the same. */

@@ -1,0 +1,43 @@
+/*
+ * Reads of objects are rejected like writes. A 404 or an empty list makes clients act: Helm
+ * installs a release again with new passwords, and an operator creates a second database.
+ */
+#include "bootstrap.h"
+
+#include <string.h>
+
+#include "route.h"
+
+/* Routes that describe this node or the membership. A new route is excluded by default. */
+static bool is_about_node(const struct route *route)
+{
+    static const char *const prefixes[] = {
+        "/healthz",         "/livez",         "/version",         "/metrics",
+        "/shoal/v1/gossip", "/shoal/v1/keys", "/shoal/v1/nodes/", "/shoal/v1/quarantines",
+        "/shoal/v1/servers"};
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++)
+        if (strncmp(route->path, prefixes[i], strlen(prefixes[i])) == 0)
+            return true;
+    return route->rule == RULE_OWNER_OR_NODE || route->rule == RULE_CLUSTER_VIEWER_OR_NODE;
+}
+
+bool bootstrap_excludes(struct api_connection *connection)
+{
+    const struct api_host *host = &connection->api->host;
+    const struct request *request = &connection->request;
+    const struct route *route = request->route;
+    if (brain_has_synchronized(host->brain(host->context)))
+        return false;
+    if (request->method != HTTP_GET)
+        return route == NULL || route->handle != leave_handle;
+    if (request->url.resource != NULL)
+        return strcmp(request->url.resource, "nodes") != 0;
+    return route != NULL && route->rule != RULE_AUTHENTICATED && !is_about_node(route);
+}
+
+void bootstrap_reject(struct api_connection *connection)
+{
+    respond_header(connection, "Retry-After", "1");
+    respond_failure(connection, 503, "ServiceUnavailable", NULL, "%s",
+                    BRAIN_UNSYNCHRONIZED_MESSAGE);
+}

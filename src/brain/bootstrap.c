@@ -1,0 +1,90 @@
+/*
+ * The first synchronization of a node that joins without any state (proto/state.md 10). Until it is
+ * complete the node cannot tell an object that does not exist from one that has not arrived, so it
+ * writes nothing and its controllers do not run.
+ *
+ * The disk records that the synchronization is pending, not that it is complete. State that an
+ * earlier build wrote, or that was restored from a backup, therefore counts as synchronized.
+ */
+#include <string.h>
+
+#include "brain_internal.h"
+
+#define PENDING_KEY EFFECT_META_PREFIX "unsynchronized"
+/* An ordinary join is over long before, and is not reported as a problem. */
+#define REPORT_AFTER_MS 2000
+#define ALL_BUCKETS     UINT64_MAX
+
+_Static_assert(STORE_BUCKETS_COUNT == 64, "one bit for each bucket");
+
+static void persist_pending(struct brain *brain)
+{
+    static const uint8_t yes[] = {1};
+    effects_persist(brain->effects, ++brain->persist_sequence, EFFECT_TABLE_META,
+                    (struct bytes){(const uint8_t *)PENDING_KEY, strlen(PENDING_KEY)},
+                    (struct bytes){yes, brain->bootstrap.pending ? sizeof(yes) : 0});
+}
+
+void bootstrap_restore(struct brain *brain, enum effect_table table, struct bytes key)
+{
+    if (table != EFFECT_TABLE_META && table != EFFECT_TABLE_KEYS)
+        brain->bootstrap.has_state = true;
+    if (table == EFFECT_TABLE_META && key.size_bytes == strlen(PENDING_KEY) &&
+        memcmp(key.data, PENDING_KEY, key.size_bytes) == 0)
+        brain->bootstrap.pending = true;
+}
+
+void bootstrap_start(struct brain *brain)
+{
+    bool joins = brain->config.joining || brain->config.seeds_count > 0;
+    if (brain->bootstrap.pending || brain->bootstrap.has_state || !joins)
+        return;
+    brain->bootstrap.pending = true;
+    persist_pending(brain); /* reaches the disk no later than the first record */
+}
+
+static uint64_t equal_buckets(const struct brain *brain, const struct wire_digest *digest)
+{
+    uint64_t buckets[STORE_BUCKETS_COUNT], equal = 0;
+    if (store_digest(brain->store, buckets) == digest->root)
+        return ALL_BUCKETS;
+    for (size_t i = 0; digest->buckets_count == STORE_BUCKETS_COUNT && i < STORE_BUCKETS_COUNT; i++)
+        if (buckets[i] == digest->buckets[i])
+            equal |= UINT64_C(1) << i;
+    return equal;
+}
+
+/* Under constant writes two roots may never be equal, so each bucket has to be equal only once. */
+bool bootstrap_take_digest(struct brain *brain, uint64_t node, const struct wire_digest *digest)
+{
+    struct bootstrap *bootstrap = &brain->bootstrap;
+    if (!bootstrap->pending)
+        return true;
+    if (!digest->reply)
+        return false; /* only synchronized nodes reply, which is how they are recognized */
+    bootstrap->source = node;
+    bootstrap->equal_buckets |= equal_buckets(brain, digest);
+    if (bootstrap->equal_buckets == ALL_BUCKETS) {
+        bootstrap->pending = false;
+        brain->synced = true;
+        persist_pending(brain);
+        problems_set(brain, "NotSynchronized", PROBLEM_ERROR, NULL);
+    }
+    return true;
+}
+
+uint64_t bootstrap_next_peer(struct brain *brain)
+{
+    uint64_t source = brain->bootstrap.source;
+    if (!brain->bootstrap.pending)
+        return 0;
+    if (brain->now.boot_ms >= brain->start_boot_ms + REPORT_AFTER_MS)
+        problems_set(brain, "NotSynchronized", PROBLEM_ERROR, BRAIN_UNSYNCHRONIZED_MESSAGE);
+    brain->bootstrap.source = 0;
+    return source;
+}
+
+bool brain_has_synchronized(const struct brain *brain)
+{
+    return !brain->bootstrap.pending;
+}

@@ -1,0 +1,121 @@
+/* A node that joins without state accepts no writes until a synchronized peer has given it all. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster.h"
+
+#define KEY  "configmaps/default/a"
+#define BODY "{\"data\":{}}"
+
+static struct cluster c;
+
+static void teardown(void)
+{
+    cluster_fini(&c);
+}
+
+static enum error_code write_at(size_t peer, const char *key)
+{
+    uint64_t request = cluster_write(&c, peer, BRAIN_APPLY, key, BODY, BRAIN_ACK_LOCAL, 0);
+    cluster_run(&c, 10);
+    return cluster_answer(&c, request)->code;
+}
+
+static size_t problems_of(size_t peer)
+{
+    struct brain_member member;
+    ck_assert(brain_member(c.peers[peer].brain, c.peers[peer].node, &member));
+    return member.problems_count;
+}
+
+/* Peer 0 founds the cluster; 1 and 2 reach only each other. */
+static void setup(void)
+{
+    cluster_init(&c, 3, 1000);
+    cluster_cut(&c, 0, 1, true);
+    cluster_cut(&c, 0, 2, true);
+    for (size_t i = 0; i < 3; i++)
+        cluster_start(&c, i);
+}
+
+START_TEST(a_founder_is_synchronized)
+{
+    ck_assert_int_eq(write_at(0, KEY), ERROR_NONE);
+}
+END_TEST
+
+START_TEST(newcomers_wait_for_a_synchronized_peer)
+{
+    ck_assert_int_eq(write_at(0, KEY), ERROR_NONE);
+    cluster_run(&c, 40000);
+    for (size_t i = 1; i < 3; i++) {
+        ck_assert_int_eq(write_at(i, KEY), ERROR_UNAVAILABLE);
+        ck_assert(c.peers[i].unsynchronized && !brain_synced(c.peers[i].brain));
+        ck_assert_uint_eq(problems_of(i), 1);
+    }
+    cluster_cut(&c, 0, 1, false); /* peer 2 gets the state from peer 1 */
+    cluster_run(&c, 40000);
+    for (size_t i = 1; i < 3; i++) {
+        ck_assert(cluster_has(&c, i, KEY) && !c.peers[i].unsynchronized);
+        ck_assert_int_eq(write_at(i, KEY), ERROR_NONE);
+        ck_assert_uint_eq(problems_of(i), 0);
+    }
+}
+END_TEST
+
+START_TEST(constant_writes_do_not_keep_a_newcomer_waiting)
+{
+    cluster_cut(&c, 0, 1, false);
+    for (int i = 0; i < 30000 && !brain_has_synchronized(c.peers[1].brain); i++) {
+        char body[32];
+        (void)snprintf(body, sizeof(body), "{\"data\":{\"a\":\"%d\"}}", i);
+        char key[64];
+        (void)snprintf(key, sizeof(key), KEY "%d", i % 50);
+        (void)cluster_write(&c, 0, BRAIN_APPLY, key, body, BRAIN_ACK_LOCAL, 0);
+        cluster_run(&c, 1);
+    }
+    ck_assert(brain_has_synchronized(c.peers[1].brain));
+}
+END_TEST
+
+static const struct {
+    bool joins, has_object, has_mark, synchronized;
+} starts[] = {
+    {.synchronized = true},
+    {.joins = true},
+    {.joins = true, .has_object = true, .synchronized = true}, /* also the disk of an older build */
+    {.joins = true, .has_object = true, .has_mark = true},
+    {.has_mark = true}, /* starting without --join does not make it a founder */
+};
+
+START_TEST(the_disk_decides_after_a_restart)
+{
+    size_t peer = starts[_i].joins ? 1 : 0;
+    for (size_t i = 0; i < 3; i++)
+        cluster_kill(&c, i);
+    c.peers[peer].has_object = starts[_i].has_object;
+    c.peers[peer].unsynchronized = starts[_i].has_mark;
+    cluster_start(&c, peer);
+    cluster_run(&c, 15000);
+    ck_assert_int_eq(write_at(peer, KEY), starts[_i].synchronized ? ERROR_NONE : ERROR_UNAVAILABLE);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("brain/bootstrap");
+    TCase *tcase = tcase_create("bootstrap");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, a_founder_is_synchronized);
+    tcase_add_test(tcase, newcomers_wait_for_a_synchronized_peer);
+    tcase_add_test(tcase, constant_writes_do_not_keep_a_newcomer_waiting);
+    tcase_add_loop_test(tcase, the_disk_decides_after_a_restart, 0,
+                        sizeof(starts) / sizeof(starts[0]));
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
