@@ -102,7 +102,8 @@ static const struct {
         &command_leave,
         &command_node_ban,
         &command_node_unban,
-        &command_backup}},
+        &command_backup,
+        &command_restore}},
     {"Access and keys", {
         &command_kubeconfig,
         &command_access_create,

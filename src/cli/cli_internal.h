@@ -96,6 +96,7 @@ extern const struct cli_command command_quarantine_list;
 extern const struct cli_command command_quarantine_release;
 extern const struct cli_command command_node_ban;
 extern const struct cli_command command_node_unban;
+extern const struct cli_command command_restore;
 extern const struct cli_command command_rollout_pause;
 extern const struct cli_command command_rollout_restart;
 extern const struct cli_command command_rollout_resume;

@@ -6,7 +6,7 @@
 
 extern const struct cli_option agent_command_options[]; /* of `shoal agent` */
 extern const struct cli_command command_doctor, command_install;
-extern const struct cli_command command_agent, command_restore, command_token, command_sim;
+extern const struct cli_command command_agent, command_token, command_sim;
 
 /* An agent of this machine, with its socket in the usual place. */
 bool agent_answers(void);

@@ -8,18 +8,15 @@
 
 int main(int argc, char **argv)
 {
-    static const struct cli_command *const commands[] = {&command_agent,
-                                                         &command_install,
-                                                         &command_doctor,
-                                                         &command_token,
-                                                         &command_restore,
-                                                         &command_sim,
-                                                         NULL};
+    static const struct cli_command *const commands[] = {
+        &command_agent, &command_install, &command_doctor, &command_token, &command_sim, NULL};
     static const struct cli_program program = {
         .version = SHOAL_VERSION,
         .commands = commands,
         .transport_make = transport_make,
         .backup_of_stopped = backup_of_stopped,
+        .restore_of_stopped = restore_of_stopped,
+        .backup_each_object = backup_each_object,
         .image_build = image_build,
     };
     struct cli_io io;

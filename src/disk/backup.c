@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/memory.h"
 #include "disk_internal.h"
 
 static int copy_to(MDB_env *env, const char *part, struct error *error)
@@ -63,4 +64,43 @@ int disk_backup_edited(struct disk *disk, const char *path, const struct disk_ed
 int disk_backup(struct disk *disk, const char *path, struct error *error)
 {
     return disk_backup_edited(disk, path, NULL, error);
+}
+
+static int open_read_only(struct disk *disk)
+{
+    static const enum disk_table tables[] = {DISK_META, DISK_OBJECTS};
+    MDB_txn *txn = NULL;
+    int status = mdb_env_create(&disk->env);
+    if (status == 0)
+        status = mdb_env_set_maxdbs(disk->env, DISK_TABLES_COUNT + 1);
+    if (status == 0)
+        status = mdb_env_open(disk->env, disk->path, MDB_RDONLY | MDB_NOLOCK | MDB_NOSUBDIR, 0600);
+    if (status == 0)
+        status = mdb_txn_begin(disk->env, NULL, MDB_RDONLY, &txn);
+    if (status != 0)
+        return status;
+    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && status == 0; i++)
+        status = mdb_dbi_open(txn, disk_table_name(tables[i]), 0, &disk->tables[tables[i]]);
+    if (status == 0)
+        return mdb_txn_commit(txn); /* keeps the handles of the tables */
+    mdb_txn_abort(txn);
+    return status;
+}
+
+int disk_open_backup(const char *path, struct disk **ret_disk, struct error *error)
+{
+    if (access(path, R_OK) != 0)
+        return error_set_errno(error, errno, "cannot read the backup %s", path);
+    if (state_verify(path, error) != 0)
+        return error_prefix(error, "the backup");
+    struct disk *disk = MEM_NEW(struct disk);
+    disk->lock_fd = -1;
+    (void)snprintf(disk->path, sizeof(disk->path), "%s", path);
+    int status = open_read_only(disk);
+    if (status != 0) {
+        disk_close(disk);
+        return lmdb_error(path, status, "opening", error);
+    }
+    *ret_disk = disk;
+    return 0;
 }

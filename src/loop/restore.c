@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "api/vault.h"
 #include "loop/backup.h"
+#include "spec/stored.h"
 
 static struct bytes text_bytes(const char *text)
 {
@@ -66,86 +67,118 @@ int backup_of_stopped(const char *data_dir, const char *file, bool with_keys, st
     return result;
 }
 
-/* ---- Secrets that nobody can open */
+/* ---- reading objects */
 
-struct unopened {
-    struct buf *names;
-    struct wire_ring_key keys[BRAIN_KEYS_MAX]; /* those for data */
+struct reading {
+    struct wire_ring_key keys[2 * BRAIN_KEYS_MAX]; /* those for data */
     size_t keys_count;
+    backup_object_visit visit;
+    void *context;
+    int result;
+    struct error *error;
 };
 
 static bool find_key(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
                      struct wire_ring_key *ret_key)
 {
-    const struct unopened *unopened = context;
-    for (size_t i = 0; i < unopened->keys_count && purpose == WIRE_KEY_PURPOSE_DATA; i++)
-        if (unopened->keys[i].fingerprint == fingerprint) {
-            *ret_key = unopened->keys[i];
+    const struct reading *reading = context;
+    for (size_t i = 0; i < reading->keys_count && purpose == WIRE_KEY_PURPOSE_DATA; i++)
+        if (reading->keys[i].fingerprint == fingerprint) {
+            *ret_key = reading->keys[i];
             return true;
         }
     return false;
 }
 
-static bool try_secret(void *context, struct bytes key, struct bytes value)
+static void add_keys(struct reading *reading, const struct buf *ring)
 {
-    static const char prefix[] = "secrets/";
-    struct unopened *unopened = context;
-    const struct api_host host = {.context = unopened, .key_secret = find_key};
-    struct wire_arena arena;
-    struct wire_object object;
-    struct buf name = BUF_INIT;
-    struct error ignored = ERROR_INIT;
-    if (key.size_bytes < sizeof(prefix) || memcmp(key.data, prefix, strlen(prefix)) != 0)
-        return true;
-    buf_append(&name, key.data, key.size_bytes);
-    wire_arena_init(&arena, value.size_bytes * WIRE_EXPANSION_MAX);
-    if (wire_object_decode(value, &arena, &object) == WIRE_OK && object.body.size_bytes > 0) {
-        json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
-        if (vault_open(&host, buf_text(&name), json, &ignored) < 0)
-            buf_printf(unopened->names, "%s%s", unopened->names->size_bytes > 0 ? ", " : "",
-                       buf_text(&name) + strlen(prefix));
-        json_decref(json);
-    }
-    buf_fini(&name);
-    wire_arena_fini(&arena);
-    return true;
+    reading->keys_count +=
+        brain_keys_of_purpose((struct bytes){ring->data, ring->size_bytes}, WIRE_KEY_PURPOSE_DATA,
+                              reading->keys + reading->keys_count);
 }
 
-/* The ring came with the state, or is that of this machine. */
-static void load_keys(struct disk *disk, const char *data_dir, struct unopened *unopened)
+/* Those that came with the state, and those of this machine. */
+static void load_keys(struct disk *disk, const char *data_dir, struct reading *reading)
 {
     uint8_t cluster_id[SEAL_CLUSTER_ID_BYTES];
     struct buf ring = BUF_INIT;
     struct error ignored = ERROR_INIT;
-    if (disk_get(disk, DISK_META, text_bytes("ring"), &ring, &ignored) == 0 ||
-        ring_file_read(data_dir, cluster_id, &ring, &ignored) == 0)
-        unopened->keys_count = brain_keys_of_purpose((struct bytes){ring.data, ring.size_bytes},
-                                                     WIRE_KEY_PURPOSE_DATA, unopened->keys);
+    if (disk_get(disk, DISK_META, text_bytes("ring"), &ring, &ignored) == 0)
+        add_keys(reading, &ring);
+    buf_clear(&ring);
+    if (ring_file_read(data_dir, cluster_id, &ring, &ignored) == 0)
+        add_keys(reading, &ring);
     buf_fini(&ring);
 }
 
-static int list_unopened(const char *data_dir, struct buf *names, struct error *error)
+static void visit_object(struct reading *reading, const struct wire_object *object)
 {
-    const struct disk_config config = {.path = data_dir};
-    struct unopened unopened = {.names = names};
-    struct disk *disk = NULL;
-    if (disk_open(&config, &disk, error) < 0)
-        return -1;
-    load_keys(disk, data_dir, &unopened);
-    int result = disk_each(disk, DISK_OBJECTS, try_secret, &unopened, error);
-    explicit_bzero(unopened.keys, sizeof(unopened.keys));
-    disk_close(disk);
-    return result;
+    const struct api_host host = {.context = reading, .key_secret = find_key};
+    struct error ignored = ERROR_INIT;
+    struct buf key = BUF_INIT;
+    buf_append(&key, object->key.data, object->key.size_bytes);
+    const struct spec_kind_info *kind = spec_key_kind(buf_text(&key));
+    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
+    if (kind != NULL && json_is_object(json)) {
+        bool is_sealed = kind->sealed && vault_open(&host, buf_text(&key), json, &ignored) < 0;
+        reading->visit(reading->context, buf_text(&key), object->uid, object->version.hlc >> 16,
+                       json, is_sealed);
+    }
+    json_decref(json);
+    buf_fini(&key);
 }
 
-int restore_of_stopped(const struct restore_options *options, struct buf *ret_unopened,
-                       struct error *error)
+static bool read_record(void *context, struct bytes key, struct bytes value)
 {
-    struct disk_restore restore = {.file = options->file, .force = options->force};
+    struct reading *reading = context;
+    struct wire_arena arena;
+    struct wire_object object;
+    wire_arena_init(&arena, value.size_bytes * WIRE_EXPANSION_MAX);
+    if (wire_object_decode(value, &arena, &object) != WIRE_OK)
+        reading->result = error_set(reading->error, ERROR_CORRUPT, "%.*s cannot be decoded",
+                                    (int)key.size_bytes, (const char *)key.data);
+    else if (!object.deleted)
+        visit_object(reading, &object);
+    wire_arena_fini(&arena);
+    return reading->result == 0;
+}
+
+int backup_each_object(const char *file, const char *data_dir, backup_object_visit visit,
+                       void *context, struct error *error)
+{
+    struct reading reading = {.visit = visit, .context = context, .error = error};
+    struct disk *disk = NULL;
+    if (disk_open_backup(file, &disk, error) < 0)
+        return -1;
+    load_keys(disk, data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT, &reading);
+    int result = disk_each(disk, DISK_OBJECTS, read_record, &reading, error);
+    explicit_bzero(reading.keys, sizeof(reading.keys));
+    disk_close(disk);
+    return result < 0 ? -1 : reading.result;
+}
+
+/* ---- restoring a whole node */
+
+static void note_sealed(void *context, const char *key, const uint8_t uid[static 16],
+                        wall_ms_t written_wall_ms, json_t *object, bool is_sealed)
+{
+    struct buf *names = context;
+    (void)uid;
+    (void)written_wall_ms;
+    (void)object;
+    if (is_sealed)
+        buf_printf(names, "%s%s", names->size_bytes > 0 ? ", " : "", strchr(key, '/') + 1);
+}
+
+int restore_of_stopped(const char *data_dir, const char *file, bool force, bool new_identity,
+                       struct buf *ret_unopened, struct error *error)
+{
+    struct disk_restore restore = {.file = file, .force = force};
     struct disk_batch *changes = disk_batch_new();
-    if (options->new_identity)
+    const char *directory = data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT;
+    if (new_identity)
         restore.edit = leave_identity(changes);
-    int result = disk_restore_backup(options->data_dir, &restore, error);
+    int result = disk_restore_backup(directory, &restore, error);
     disk_batch_free(changes);
-    return result < 0 ? -1 : list_unopened(options->data_dir, ret_unopened, error);
+    return result < 0 ? -1 : backup_each_object(file, directory, note_sealed, ret_unopened, error);
 }

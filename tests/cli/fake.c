@@ -255,12 +255,14 @@ static wall_ms_t fake_now(void)
     return FAKE_NOW_WALL_MS;
 }
 
+struct cli_program fake_program = {.version = "9.9", .transport_make = fake_transport_make};
+
 struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_count,
                               const char *const *arguments)
 {
     static const struct cli_command *const no_commands[] = {NULL};
-    const struct cli_program program = {
-        .version = "9.9", .commands = no_commands, .transport_make = fake_transport_make};
+    struct cli_program program = fake_program;
+    program.commands = no_commands;
     struct fake_run run = {.code = -1};
     size_t out_bytes = 0;
     size_t err_bytes = 0;

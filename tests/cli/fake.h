@@ -42,6 +42,9 @@ extern bool fake_terminal;               /* stdout, stderr */
 extern const char *fake_server_variable; /* $SHOAL_SERVER */
 extern const char *fake_editor;          /* $EDITOR */
 
+/* Tests may set its hooks. */
+extern struct cli_program fake_program;
+
 /* The arguments end with NULL; the first is the command. */
 struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_count,
                               const char *const *arguments);

@@ -1,5 +1,5 @@
 cli_test_lib = static_library('cli_test', 'fake.c', dependencies: [cli_dep, proxy_dep, check_dep], c_args: gnu_source)
-foreach name : ['arguments', 'change', 'client', 'dashboard', 'get', 'jsonpath', 'lease', 'look', 'patch', 'pod_state', 'values', 'volume', 'write']
+foreach name : ['arguments', 'change', 'client', 'dashboard', 'get', 'jsonpath', 'lease', 'look', 'patch', 'pod_state', 'restore', 'values', 'volume', 'write']
   test('cli-' + name,
     executable('test_cli_' + name, 'test_' + name + '.c', link_with: cli_test_lib, include_directories: cli_private_inc,
       dependencies: [cli_dep, proxy_dep, check_dep], c_args: gnu_source),

@@ -168,6 +168,38 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     machine_exec "$spare" shoal backup /var/lib/shoal/second --data-dir /var/lib/shoal
 }
 
+case_a_deleted_namespace_is_restored_into_the_running_cluster() {
+    given_cluster
+    machine_exec m1 shoal apply --ack all -f - <<'YAML'
+{apiVersion: v1, kind: Namespace, metadata: {name: undo, labels: {team: a}}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: db, namespace: undo}, stringData: {password: sesame}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web, namespace: undo}, spec: {selector: {app: web}, ports: [{port: 80}]}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web, namespace: undo}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: web}}
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: c, image: 'shoal.example/web:1'}]}}
+YAML
+    machine_exec m2 shoal backup /tmp/before
+    machine_exec m1 shoal delete namespace undo --ack all
+    expect_soon 10 "its objects are gone" eval '[[ -z $(machine_exec m2 shoal get secrets,services,deployments,replicasets -A -o name | grep -w "db\|web") ]]'
+    expect_match "the listing" 'undo +secret/db' "$(machine_exec m2 shoal restore /tmp/before --list)"
+    expect_match "the restore" 'deployment.apps/web in undo restored' "$(machine_exec m2 shoal restore /tmp/before -n undo)"
+    expect_soon 5 "m3 has the Secret" eval '[[ $(machine_exec m3 shoal get secret db -n undo -o json | jq -r ".data.password | @base64d") == sesame ]]'
+    expect_no_match "a second restore" 'restored|skipped' "$(machine_exec m2 shoal restore /tmp/before -n undo)"
+    machine_exec m2 shoal patch secret db -n undo -p '{"stringData": {"password": "wrong"}}'
+    expect_match "a changed object" 'exists and differs' "$(machine_exec m2 shoal restore /tmp/before secret/db -n undo)"
+    machine_exec m2 shoal restore /tmp/before secret/db -n undo --overwrite
+    expect_equal "its value" sesame "$(machine_exec m2 shoal get secret db -n undo -o json | jq -r '.data.password | @base64d')"
+    machine_exec m2 shoal delete namespace undo --ack all
+    then_clean
+}
+
 # Both sides of a partition write the same object: one wins everywhere, the other is told of and kept where it was
 # written (the winner's side need not ever have seen it: proto/state.md 3.5).
 case_a_write_that_lost_is_told_of() {

@@ -5,6 +5,7 @@
 #ifndef SHOAL_CLI_CLI_H
 #define SHOAL_CLI_CLI_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
 
@@ -35,6 +36,14 @@ struct cli_program {
     /* `shoal backup --data-dir`: the state of an agent that does not run, as a new file. */
     int (*backup_of_stopped)(const char *data_dir, const char *file, bool with_keys,
                              struct error *error);
+    /* `shoal restore`; see loop/backup.h. */
+    int (*restore_of_stopped)(const char *data_dir, const char *file, bool force, bool new_identity,
+                              struct buf *ret_unopened, struct error *error);
+    int (*backup_each_object)(const char *file, const char *data_dir,
+                              void (*visit)(void *context, const char *key,
+                                            const uint8_t uid[static 16], wall_ms_t written_wall_ms,
+                                            json_t *object, bool is_sealed),
+                              void *context, struct error *error);
     int (*image_build)(const struct cli_build *build, struct error *error);
 };
 

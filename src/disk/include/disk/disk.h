@@ -105,6 +105,11 @@ void disk_usage(struct disk *disk, struct disk_usage *ret_usage);
  * again. */
 int disk_backup(struct disk *disk, const char *path, struct error *error);
 
+/* Verifies a backup, of this or an older format, and opens it for reading DISK_META and
+ * DISK_OBJECTS only. Nothing is written or locked. ERROR_NOT_FOUND; ERROR_CORRUPT and
+ * ERROR_UNSUPPORTED as disk_open(). */
+int disk_open_backup(const char *path, struct disk **ret_disk, struct error *error);
+
 /* What is made different in a copy before it takes its place. */
 struct disk_edit {
     uint32_t tables_emptied;          /* bit i: table i is left out */

@@ -1,0 +1,156 @@
+/* shoal restore, of selected objects. */
+#include <string.h>
+
+#include "fake.h"
+
+#define NAMESPACE  "/api/v1/namespaces/shop"
+#define DEPLOYMENT "/apis/apps/v1/namespaces/shop/deployments"
+#define OWNED                                                                                      \
+    "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\","     \
+    "\"name\":\"web\",\"uid\":\"old\"}]}}"
+
+static const struct {
+    const char *key, *body;
+    bool is_generated, is_sealed;
+} backup[] = {
+    {"configmaps/other/settings", "{\"metadata\":{}}", false, false},
+    {"configmaps/shop/owned", OWNED, false, false},
+    {"deployments.apps/shop/web", "{\"metadata\":{\"name\":\"web\"}}", false, false},
+    {"jobprogresses.shoal.dev/shop/x", "{\"metadata\":{}}", true, false},
+    {"jobs.batch/shop/migrate", "{\"metadata\":{}}", false, false},
+    {"namespaces//other", "{\"metadata\":{}}", false, false},
+    {"namespaces//shop", "{\"metadata\":{}}", false, false},
+    {"persistentvolumeclaims/shop/data", "{\"metadata\":{}}", false, false},
+    {"replicasets.apps/shop/web-1", OWNED, true, false},
+    {"secrets/other/lost", "{\"metadata\":{}}", false, true},
+};
+
+static int each_object(const char *file, const char *data_dir,
+                       void (*visit)(void *context, const char *key, const uint8_t uid[static 16],
+                                     wall_ms_t written_wall_ms, json_t *object, bool is_sealed),
+                       void *context, struct error *error)
+{
+    (void)file;
+    (void)data_dir;
+    (void)error;
+    for (size_t i = 0; i < sizeof(backup) / sizeof(backup[0]); i++) {
+        const uint8_t uid[16] = {[6] = backup[i].is_generated ? 0x80 : 0x40};
+        json_t *object = json_loads(backup[i].body, 0, NULL);
+        visit(context, backup[i].key, uid, 86400000, object, backup[i].is_sealed);
+        json_decref(object);
+    }
+    return 0;
+}
+
+static void setup(void)
+{
+    fake_program.backup_each_object = each_object;
+}
+
+START_TEST(a_listing_needs_no_agent)
+{
+    struct fake_run run = FAKE_RUN_ALONE("restore", "file", "--list", "secrets,configmaps");
+    ck_assert_str_eq(run.out,
+                     "NAMESPACE   OBJECT               LAST WRITTEN           NOTE\n"
+                     "other       configmap/settings   1970-01-02T00:00:00Z   \n"
+                     "shop        configmap/owned      1970-01-02T00:00:00Z   \n"
+                     "other       secret/lost          1970-01-02T00:00:00Z   no key opens it\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_namespace_is_restored_without_what_would_run_again_or_be_empty)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request = "GET " NAMESPACE, .status = 404, .body = "{}"},
+        {.request = "POST /api/v1/namespaces?fieldManager=shoal", .status = 201, .body = "{}"},
+        {.request = "GET " NAMESPACE "/persistentvolumeclaims/data", .status = 404, .body = "{}"},
+        {.request = "GET " DEPLOYMENT "/web", .status = 404, .body = "{}"},
+        {.request = "POST " DEPLOYMENT "?fieldManager=shoal", .status = 201, .body = "{}"},
+        {.request = "GET /apis/batch/v1/namespaces/shop/jobs/migrate", .status = 404, .body = "{}"},
+        {.request = "GET " NAMESPACE "/configmaps/owned", .status = 404, .body = "{}"},
+        {.request = "GET " DEPLOYMENT "/web",
+         .status = 200,
+         .body = "{\"metadata\":{\"uid\":\"new\"}}"},
+        {.request = "POST " NAMESPACE "/configmaps?fieldManager=shoal",
+         .contains = "\"uid\":\"new\"",
+         .status = 201,
+         .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "shop");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "persistentvolumeclaim/data in shop skipped: a backup has no volume data");
+    EXPECT_HAS(run.out, "deployment.apps/web in shop restored\n");
+    EXPECT_HAS(run.out, "job.batch/migrate in shop skipped: it would run again");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(an_existing_object_is_replaced_only_on_request)
+{
+    const struct fake_exchange script[] = {
+        {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request = "GET " NAMESPACE, .status = 200, .body = "{}"},
+        {.request = "GET " DEPLOYMENT "/web", .status = 200, .body = "{}"},
+        {.request = _i ? "PUT " DEPLOYMENT "/web?fieldManager=shoal"
+                       : "PUT " DEPLOYMENT "/web?fieldManager=shoal&dryRun=All",
+         .status = 200,
+         .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "file", "deploy/web", "-n", "shop",
+                                   _i ? "--overwrite" : "--overwrite=false");
+    EXPECT_HAS(run.out, _i ? "web in shop replaced\n" : "skipped: it exists and differs");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(a_secret_that_does_not_open_is_not_written)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request = "GET /api/v1/namespaces/other", .status = 200, .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "file", "secret/lost", "-n", "other");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "secret other/lost: no key");
+    fake_run_fini(&run);
+}
+END_TEST
+
+static const struct {
+    const char *first, *second, *message;
+} mistakes[] = {
+    {"deploy/web", "deploy/wbe", "the backup has no deployment web in namespace default"},
+    {"deploy/web", "--force", "use --overwrite"},
+    {"--dry-run", "--force", "select objects"},
+};
+
+START_TEST(a_mistake_changes_nothing)
+{
+    struct fake_run run =
+        FAKE_RUN_ALONE("restore", "file", mistakes[_i].first, mistakes[_i].second);
+    ck_assert_int_ne(run.code, 0);
+    EXPECT_HAS(run.err, mistakes[_i].message);
+    fake_run_fini(&run);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("cli restore");
+    TCase *tcase = tcase_create("restore");
+    tcase_add_checked_fixture(tcase, setup, NULL);
+    tcase_add_test(tcase, a_listing_needs_no_agent);
+    tcase_add_test(tcase, a_namespace_is_restored_without_what_would_run_again_or_be_empty);
+    tcase_add_loop_test(tcase, an_existing_object_is_replaced_only_on_request, 0, 2);
+    tcase_add_test(tcase, a_secret_that_does_not_open_is_not_written);
+    tcase_add_loop_test(tcase, a_mistake_changes_nothing, 0,
+                        sizeof(mistakes) / sizeof(mistakes[0]));
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
