@@ -75,16 +75,16 @@ YAML
 _status_has() { [[ $(machine_exec m1 shoal status) == *"node m6: "*"$1"* ]]; }
 
 # More changes arrive during the outage than one transaction used to hold.
-case_a_full_disk_is_reported_everywhere_and_needs_no_restart() {
+case_an_agent_recovers_from_a_long_full_disk_without_a_restart() {
     given_cluster
-    machine_exec m6 mount -t tmpfs -o size=20m tmpfs /var/lib/shoal
+    machine_exec m6 mount -t tmpfs -o size=64m tmpfs /var/lib/shoal
     machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/token
     cluster_await_members m1 6
     expect_soon 20 "the cluster is healthy" machine_exec m1 shoal status --check
-    machine_exec m6 fallocate -l 15500K /var/lib/shoal/ballast
+    machine_exec m6 sh -c 'fallocate -l $(($(df --output=avail -k /var/lib/shoal | tail -n 1) - 10000))K /var/lib/shoal/ballast'
     expect_soon 10 "m1 warns about the disk of m6" _status_has "of the limit on bytes on the data directory"
     expect_fail 1 machine_exec m1 shoal status --check
-    machine_exec m1 bash -c 'for number in {1..80}; do
+    machine_exec m1 bash -c 'for number in {1..90}; do
         head -c 700000 /dev/urandom | base64 -w 0 >/tmp/value
         shoal create configmap "large-$number" --from-file /tmp/value || exit
     done' >/dev/null
@@ -94,8 +94,8 @@ case_a_full_disk_is_reported_everywhere_and_needs_no_restart() {
     expect_soon 20 "m6 accepts writes" machine_exec m6 shoal create configmap late
     expect_soon 30 "the cluster is healthy again" machine_exec m1 shoal status --check
     machine_exec m6 shoal backup /tmp/recovered
-    expect_equal "ConfigMaps on its disk" 80 "$(machine_exec m6 shoal restore /tmp/recovered --list | grep -c large-)"
-    machine_exec m1 bash -c 'shoal delete configmap late large-{1..80}' >/dev/null
+    expect_equal "ConfigMaps on its disk" 90 "$(machine_exec m6 shoal restore /tmp/recovered --list | grep -c large-)"
+    machine_exec m1 bash -c 'shoal delete configmap late large-{1..90}' >/dev/null
     machine_exec m6 shoal leave
     expect_soon 10 "the agent has ended" eval '! machine_spawned m6 agent'
     machine_exec m6 umount /var/lib/shoal
