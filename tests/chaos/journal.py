@@ -32,7 +32,7 @@ def pause(seconds):
         raise Failure(_verdicts[0])
 
 
-def wait(seconds, condition):
+def wait(seconds, condition, interval_max_s=0.5):
     """Returns true as soon as the condition holds, or false after that many seconds."""
     deadline = time.monotonic() + seconds
     interval = 0.05
@@ -40,5 +40,5 @@ def wait(seconds, condition):
         if time.monotonic() > deadline:
             return False
         pause(interval)
-        interval = min(interval * 1.5, 0.5)
+        interval = min(interval * 1.5, interval_max_s)
     return True

@@ -47,8 +47,9 @@ def restart_pod(cluster, random):
     node = random.choice(cluster.running())
     before = len(cluster.client.first_acknowledged_at)
     words = random.choice((('rollout', 'restart', 'deployment/db'), ('delete', 'pods', '-l', 'app=db')))
-    _attempt(cluster, node, *words)
-    if not cluster.faults and not journal.wait(RECOVERY_S, lambda: len(cluster.client.first_acknowledged_at) > before):
+    # A second `rollout restart` within one second changes nothing, as in Kubernetes.
+    restarts = 'unchanged' not in _attempt(cluster, node, *words).output and not cluster.faults
+    if restarts and not journal.wait(RECOVERY_S, lambda: len(cluster.client.first_acknowledged_at) > before):
         raise journal.Failure(f'no new server accepts writes {RECOVERY_S} s after the restart')
 
 
@@ -159,8 +160,8 @@ def interrupted_move(cluster, random):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         pool.submit(via.shoal, 'volume', 'move', 'data', target, *TIMEOUT, timeout_s=30)
         # The copy starts when the server has stopped.
-        journal.wait(10, lambda: cluster.client.down_for_s() > 0.2)
-        journal.pause(random.uniform(0, 0.8))
+        journal.wait(10, lambda: cluster.client.down_for_s() > 0.2, interval_max_s=0.02)
+        journal.pause(random.uniform(0, 0.6))
         next(cut)
         journal.pause(random.uniform(0, 4))
         next(cut, None)
