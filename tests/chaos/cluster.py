@@ -1,6 +1,5 @@
 """The cluster as its operator knows it, and the liveness oracle: after a repair, everything works within 60 s."""
 import json
-import re
 import shutil
 import time
 
@@ -129,16 +128,28 @@ class Cluster:
     # ---- recovery
 
     def follow_advice(self, output=''):
-        """Runs the commands that Shoal recommends in that output or in its status, exactly as it prints them."""
+        """Does what Shoal recommends in that output of a command or in its status. There must be no fault."""
         for node in self.running()[:1]:
-            output += status.problems(node.shoal('status', timeout_s=10, quiet=True).output)
+            advice = output + status.problems(node.shoal('status', timeout_s=10, quiet=True).output)
             # The manual allows a reset only if voters are lost for good.
-            if self.votes_lost and 'lease reset' in output and node.shoal(*RESET).ok:
-                self.votes_lost = False
-            advice = re.search(r'shoal (volume (?:adopt|move) [^`\'",;:()\n]*?)(?=[`\'",;:()\n]|\.\s|\.?$)', output)
-            if advice and self.client.down_for_s() > 3:
-                journal.detail(f'Shoal advises:\n{output}')
-                node.shoal(*advice[1].split())
+            if self.votes_lost and 'shoal lease reset' in advice:
+                journal.detail(f'Shoal advises:\n{advice}')
+                self.votes_lost = not node.shoal(*RESET).ok
+            elif 'shoal volume adopt' in advice:
+                self._handle_orphans(node, advice, obstructive='unbound volume' in output)
+
+    def _handle_orphans(self, node, advice, obstructive):
+        """Adopts the orphaned volume on the node that last ran the database, or deletes copies that are in the way."""
+        listing = node.shoal('volume', 'list', '-A', '-o', 'json', timeout_s=10, quiet=True)
+        for orphan in json.loads(listing.output)['orphans'] if listing.ok else []:
+            volume = (orphan['volume'], '--node', orphan['machine'])
+            if orphan['state'] != 'Orphaned':
+                continue
+            if self.client.down_for_s() > status.DETECTION_S and orphan['machine'] == self.client.node:
+                journal.detail(f'Shoal advises:\n{advice}\n{orphan["reason"]}')
+                node.shoal('volume', 'adopt', *volume, 'data', '--replace')
+            elif self.client.down_for_s() < 1 and obstructive:
+                node.shoal('volume', 'delete', *volume)
 
     def recover(self):
         """Waits until the database accepts writes and all members serve it. Call it only when there is no fault."""
