@@ -63,8 +63,9 @@ struct brain_config {
     /* Of the machines, for HTTP and HTTPS to Ingresses, while there are some; 0: none. */
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;
-    size_t objects_max; /* 0: 20,000 */
-    size_t claims_max;  /* 0: 200,000 */
+    size_t objects_max;    /* 0: 20,000 */
+    size_t claims_max;     /* 0: 200,000 */
+    size_t tombstones_max; /* of the young ones, and of the old ones; 0: 100,000 and 65,536 */
     /* Where the immutable records are kept that other brains of this process hold, too; outlives
      * them. NULL: this one shares with nobody. */
     struct intern *shared;
@@ -156,6 +157,10 @@ enum brain_verb {
     /* This node leaves: its pods start elsewhere first, for ack_timeout_ms at most; then those that
      * are left stop, and the others are told. Answered at the end. */
     BRAIN_LEAVE,
+    /* For the object `key` that this node has set aside (shoal/set_aside.h); ERROR_NOT_FOUND: there
+     * is none. */
+    BRAIN_SET_ASIDE_RESTORE, /* creates it again, with a new UID; fails like BRAIN_CREATE */
+    BRAIN_SET_ASIDE_DISCARD, /* an empty key discards all of them */
 };
 
 /* Strong registers and leases (proto/registers.md): each answer needs a majority of the roster's

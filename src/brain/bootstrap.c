@@ -64,7 +64,7 @@ bool bootstrap_take_digest(struct brain *brain, uint64_t node, const struct wire
         return false; /* only synchronized nodes reply, which is how they are recognized */
     bootstrap->source = node;
     bootstrap->equal_buckets |= equal_buckets(brain, digest);
-    if (bootstrap->equal_buckets == ALL_BUCKETS) {
+    if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(brain, digest)) {
         bootstrap->pending = false;
         brain->synced = true;
         persist_pending(brain);

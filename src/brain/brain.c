@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "brain_internal.h"
+#include "store/archive.h"
 
 /* Decoded lists of one received message, far above any that passes the limits of proto/gossip.toml.
  */
@@ -19,6 +20,9 @@ static struct store *new_store(const struct brain_config *config)
         .generation = config->self.generation,
         .objects_max = config->objects_max,
         .claims_max = config->claims_max,
+        .deletions_max = config->tombstones_max,
+        .tombstones_max = config->tombstones_max,
+        .seed = hash64_pair(config->seed, 5),
         .shared = config->shared,
     };
     return store_new(&store);
@@ -148,7 +152,9 @@ int brain_restore(struct brain *brain, enum effect_table table, struct bytes key
     bootstrap_restore(brain, table, key);
     switch (table) {
     case EFFECT_TABLE_META:
-        return 0;
+        return store_restore_meta(brain->store, key, payload)
+                   ? 0
+                   : error_set(error, ERROR_CORRUPT, "a record of a deletion does not decode");
     case EFFECT_TABLE_OBJECT:
     case EFFECT_TABLE_HISTORY:
         return restore_object(brain, payload, error);
@@ -338,7 +344,8 @@ static void dispatch(struct brain *brain, const struct event *event)
         swim_marked(brain, event->payload);
         return;
     case EVENT_REQUEST:
-        request_take(brain, &event->request);
+        if (!archive_take_request(brain, &event->request))
+            request_take(brain, &event->request);
         return;
     case EVENT_POD_ADOPTED:
         adopt(brain, event);
@@ -389,6 +396,7 @@ static void settle(struct brain *brain)
     member_timer(brain->members, brain->now, &brain->member_output);
     swim_carry_out(brain);
     store_tick(brain->store, brain->now);
+    archive_settle(brain);
     strong_timer(brain);
     if (brain->claims_complete_boot_ms <= brain->now.boot_ms)
         records_say_complete(brain);
@@ -467,6 +475,7 @@ boot_ms_t brain_deadline(const struct brain *brain)
         deadline = earlier(deadline, control_deadline(brain->control));
     deadline = earlier(deadline, registers_deadline(brain->registers));
     deadline = earlier(deadline, rounds_deadline(brain));
+    deadline = earlier(deadline, archive_deadline(brain));
     deadline = earlier(deadline, brain->claims_complete_boot_ms);
     deadline = earlier(deadline, acks_deadline(brain));
     deadline = earlier(deadline, leaving_deadline(brain));

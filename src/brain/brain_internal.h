@@ -147,6 +147,16 @@ struct bootstrap {
     uint64_t source;        /* the peer that replied since the last round; 0: none */
 };
 
+/* See archive.c. */
+struct archive {
+    uint64_t source;        /* the node whose archive is being copied; 0: none */
+    uint64_t hash_before;   /* of this node's archive when that copy began */
+    boot_ms_t next_boot_ms; /* no other copy begins earlier */
+    uint64_t pause_ms;
+    bool caught_up;        /* with some peer, since this start */
+    size_t reported_count; /* of objects that are set aside */
+};
+
 struct brain {
     struct brain_config config;
     uint64_t node;
@@ -234,6 +244,7 @@ struct brain {
     uint64_t culprits_sequence;    /* the records of the others are on disk with it */
     boot_ms_t quarantine_due_boot_ms;
     struct bans bans;
+    struct archive archive;
     bool expelled; /* we are banned ourselves */
     struct leave leave;
     struct brain_stats stats;
@@ -370,6 +381,19 @@ void quarantine_apply(struct brain *brain);
  */
 void quarantine_tend(struct brain *brain);
 bool quarantine_allows_controller(const struct brain *brain, const struct control_write *write);
+
+/* ---- archive.c */
+void archive_take_digest(struct brain *brain, uint64_t node, const struct address *address,
+                         const struct wire_digest *digest);
+/* Returns true if this node has copied an archive since its start, or needs none from the peer. */
+bool archive_is_caught_up(const struct brain *brain, const struct wire_digest *digest);
+/* Takes an archive_query, archive_page or deleted_serials. */
+void archive_take(struct brain *brain, uint64_t node, const struct address *address,
+                  const struct wire_message *message);
+/* Returns false if the request is not about objects that were set aside. */
+bool archive_take_request(struct brain *brain, const struct brain_request *request);
+void archive_settle(struct brain *brain);
+boot_ms_t archive_deadline(const struct brain *brain);
 
 /* ---- bans.c */
 /* The objects have changed. */

@@ -60,9 +60,10 @@ static void take_anti_entropy(struct brain *brain, uint64_t node, const struct a
         if (!bootstrap_take_digest(brain, node, &message->as.digest))
             return;
         brain->differs = message->as.digest.root != root;
-        brain->synced = brain->synced || !brain->differs;
+        brain->synced = brain->synced || (!brain->differs && !brain->bootstrap.pending);
         brain->stranger = brain->stranger && brain->differs;
         digests_note(brain, node, !brain->differs);
+        archive_take_digest(brain, node, address, &message->as.digest);
     }
     if (is_given_by_another(brain, node, message))
         return;
@@ -185,6 +186,11 @@ static bool take(struct brain *brain, uint64_t node, const struct address *addre
     case WIRE_MESSAGE_LEAVES:
     case WIRE_MESSAGE_LEAF_SUMMARIES:
         take_anti_entropy(brain, node, address, message);
+        return true;
+    case WIRE_MESSAGE_ARCHIVE_QUERY:
+    case WIRE_MESSAGE_ARCHIVE_PAGE:
+    case WIRE_MESSAGE_DELETED_SERIALS:
+        archive_take(brain, node, address, message);
         return true;
     case WIRE_MESSAGE_CLOCK_QUERY:
         clocks_answer(brain, node, address, &message->as.clock_query);

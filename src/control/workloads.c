@@ -364,8 +364,9 @@ void workload_refresh(const struct scene *scene, struct control_workload *worklo
     workload->frozen = is_frozen(store, workload);
     const struct store_object *object =
         workload->frozen ? NULL : store_object_by_uid(store, workload->uid);
-    workload->deleted =
-        object == NULL && !workload->frozen && store_name_known(store, workload->key);
+    bool was_known = workload->deleted || workload->hlc != 0;
+    workload->deleted = object == NULL && !workload->frozen &&
+                        (was_known || store_name_known(store, workload->key));
     store_enter(store, workload->key);
     if (object == NULL) {
         spec_let_go(control, workload);

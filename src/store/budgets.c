@@ -46,7 +46,7 @@ void budgets_count(struct store *store, const char *key, enum share_kind kind, i
     }
     int64_t *held = store->shares[at].held;
     held[kind] += amount;
-    if (held[SHARE_OBJECTS] == 0 && held[SHARE_TOMBSTONES] == 0 && held[SHARE_BYTES] == 0)
+    if (held[SHARE_OBJECTS] == 0 && held[SHARE_BYTES] == 0)
         memmove(&store->shares[at], &store->shares[at + 1],
                 (--store->shares_count - at) * sizeof(struct share));
 }
@@ -77,12 +77,6 @@ int budgets_check(const struct store *store, const struct store_request *request
     else if (current == NULL &&
              exceeds(held[SHARE_OBJECTS], objects_count, config->objects_max, factor))
         what = "objects; delete some of its objects";
-    /* Deletions are never rejected, so every object counts as one already. */
-    else if (current == NULL &&
-             exceeds(held[SHARE_OBJECTS] + held[SHARE_TOMBSTONES],
-                     objects_count + store->tombstones.count - store->settled_count,
-                     config->deletions_max, factor))
-        what = "deletions a day; try again later";
     return what == NULL ? 0
                         : error_set(error, ERROR_LIMIT,
                                     "%s: the namespace has used its share of the cluster's limit "
@@ -99,6 +93,5 @@ void budgets_validate(const struct store *store)
             sums[kind] += (size_t)store->shares[i].held[kind];
         }
     ASSERT(sums[SHARE_OBJECTS] == store->entries_by_uid.count);
-    ASSERT(sums[SHARE_TOMBSTONES] == store->tombstones.count - store->settled_count);
     ASSERT(sums[SHARE_BYTES] == store->versions_bytes);
 }

@@ -91,6 +91,13 @@ static int by_version(const void *context, const void *item, uint32_t id)
     return order != 0 ? order : compare_uid(probe->uid, view->uid);
 }
 
+static int by_age(const void *context, const void *item, uint32_t id)
+{
+    if (((const struct entry_probe *)item)->first_young)
+        return entry_at(context, id)->settled ? 1 : -1;
+    return by_version(context, item, id);
+}
+
 void entries_init(struct store *store)
 {
     slab_init(&store->entries, sizeof(struct entry));
@@ -98,7 +105,7 @@ void entries_init(struct store *store)
     index_init(&store->entries_by_uid, by_uid, store);
     index_init_hashed(&store->entries_by_hash, by_hash, &entry_hash, store);
     index_init(&store->entries_by_version, by_version, store);
-    index_init(&store->tombstones, by_version, store);
+    index_init(&store->tombstones, by_age, store);
 }
 
 void entries_fini(struct store *store)
@@ -126,6 +133,7 @@ static bool is_plain(const struct wire_object *object)
 {
     const struct wire_version *parent = &object->parent;
     return object->unknown.size_bytes == 0 && object->version.unknown.size_bytes == 0 &&
+           object->other_serials.size_bytes == 0 &&
            (!object->has_parent ||
             (parent->unknown.size_bytes == 0 && (parent->hlc != 0 || parent->node != 0)));
 }
@@ -138,6 +146,7 @@ static void set_view(struct version *version, const struct wire_object *object)
     version->view.created_wall_ms = object->created_wall_ms;
     version->view.body = object->body;
     version->deleted = object->deleted;
+    version->serial = (struct serial){object->serial_epoch, object->serial_number};
     if (object->has_parent) {
         version->parent_hlc = object->parent.hlc;
         version->parent_node = object->parent.node;
@@ -205,6 +214,8 @@ void object_version_encode(const struct version *version, struct buf *out)
         .created_wall_ms = view->created_wall_ms,
         .deleted = version->deleted,
         .body = view->body,
+        .serial_epoch = version->serial.epoch,
+        .serial_number = version->serial.number,
     };
     memcpy(object.uid, view->uid, sizeof(object.uid));
     wire_object_encode(&object, out);
@@ -298,6 +309,7 @@ void entry_attach(struct store *store, uint32_t id)
 {
     struct entry *entry = entry_at(store, id);
     struct entry_probe probe = entry_probe_of(entry);
+    entry->settled = probe.deleted && tombstone_is_among_settled(store, &probe);
     index_insert(&store->entries_by_key, &probe, id);
     index_insert(&store->entries_by_hash, &probe, id);
     index_insert(&store->entries_by_version, &probe, id);
@@ -305,13 +317,9 @@ void entry_attach(struct store *store, uint32_t id)
         index_insert(&store->tombstones, &probe, id);
     else
         index_insert(&store->entries_by_uid, &probe, id);
-    entry->settled = probe.deleted && tombstone_is_settled(store, entry->head);
-    if (entry->settled)
-        store->settled_count++;
-    else
-        store_digest_add(store, entry->key_hash, entry_high(entry->head), probe.node);
-    if (!entry->settled)
-        budgets_count(store, probe.key, probe.deleted ? SHARE_TOMBSTONES : SHARE_OBJECTS, 1);
+    entry_count(store, entry);
+    if (!probe.deleted)
+        budgets_count(store, probe.key, SHARE_OBJECTS, 1);
 }
 
 void entry_detach(struct store *store, uint32_t id)
@@ -325,12 +333,9 @@ void entry_detach(struct store *store, uint32_t id)
         index_remove(&store->tombstones, &probe, id);
     else
         index_remove(&store->entries_by_uid, &probe, id);
-    if (entry->settled)
-        store->settled_count--;
-    else
-        store_digest_subtract(store, entry->key_hash, entry_high(entry->head), probe.node);
-    if (!entry->settled)
-        budgets_count(store, probe.key, probe.deleted ? SHARE_TOMBSTONES : SHARE_OBJECTS, -1);
+    entry_uncount(store, entry);
+    if (!probe.deleted)
+        budgets_count(store, probe.key, SHARE_OBJECTS, -1);
 }
 
 void entry_drop(struct store *store, uint32_t id)

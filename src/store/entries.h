@@ -9,6 +9,7 @@ struct entry_probe {
     const char *key;
     const uint8_t *uid; /* NULL: before all */
     bool deleted;
+    bool first_young; /* for `tombstones`: ignores the rest, and finds the first young one */
     uint64_t hlc, node, key_hash;
 };
 
@@ -72,13 +73,33 @@ void budgets_validate(const struct store *store);
 
 /* ---- tombstones.c */
 
-/* Moves tombstones in and out of the digest by the newest version held; drops the oldest above the
- * limit. */
+/* Moves tombstones in and out of the digest; drops the oldest above the limit. */
 void tombstones_settle(struct store *store);
-bool tombstone_is_settled(const struct store *store, const struct version *version);
+/* Returns true if a tombstone that is about to be inserted is older than a settled one. */
+bool tombstone_is_among_settled(const struct store *store, const struct entry_probe *probe);
+/* Adds an entry to the digest, or to the hash of the old tombstones; and the reverse. */
+void entry_count(struct store *store, const struct entry *entry);
+void entry_uncount(struct store *store, const struct entry *entry);
+void tombstones_validate(const struct store *store);
+
+/* ---- set_aside.c */
+
+void set_aside_fini(struct store *store);
+bool set_aside_has(const struct store *store, const char *key);
+/* Schedules a search for objects whose serial is deleted. */
+void set_aside_schedule_sweep(struct store *store);
+/* Returns false if the record from the disk does not decode. */
+bool set_aside_load(struct store *store, struct bytes payload);
 
 /* ---- persist.c */
 
+/* Keys in EFFECT_TABLE_META: one of these prefixes, and two numbers. */
+#define PERSIST_SERIALS_PREFIX   EFFECT_META_PREFIX "deleted/"
+#define PERSIST_SET_ASIDE_PREFIX EFFECT_META_PREFIX "set-aside/"
+/* Copies `payload`; an empty one deletes the key. */
+void persist_meta(struct store *store, const char *prefix, uint64_t high, uint64_t low,
+                  struct bytes payload);
+void persist_put_u64(uint8_t out[static 8], uint64_t value);
 /* The version that stands in the OBJECT table for a key: the current one or the newest tombstone;
  * may be NULL. */
 struct version *persist_face(const struct store *store, const char *key);

@@ -136,6 +136,16 @@ struct index_at index_next(const struct index *index, struct index_at at)
     return at;
 }
 
+uint32_t index_before(const struct index *index, struct index_at at)
+{
+    if (at.offset > 0)
+        return index->runs[at.run]->ids[at.offset - 1];
+    if (at.run == 0)
+        return INDEX_NONE;
+    const struct index_run *run = index->runs[at.run - 1];
+    return run->ids[run->count - 1];
+}
+
 uint32_t index_last(const struct index *index)
 {
     if (index->runs_count == 0)

@@ -66,6 +66,8 @@ uint32_t index_find(const struct index *index, const void *probe);
 uint32_t index_get(const struct index *index, struct index_at at);
 struct index_at index_first(void);
 struct index_at index_next(const struct index *index, struct index_at at);
+/* Returns the item before a place, or INDEX_NONE at the beginning. */
+uint32_t index_before(const struct index *index, struct index_at at);
 /* INDEX_NONE when empty. */
 uint32_t index_last(const struct index *index);
 

@@ -1,6 +1,7 @@
 #include "store/limits.h"
 
 #include "state.h"
+#include "store/archive.h"
 
 /* Objects outside any namespace have no share. */
 static uint64_t largest_share(const struct store *store, enum share_kind kind)
@@ -25,5 +26,8 @@ void store_measure_limits(const struct store *store, struct limits *limits)
     limits->of[LIMIT_NAMESPACE_BYTES] =
         limit_share(largest_share(store, SHARE_BYTES), bytes.used, bytes.max);
     limits->of[LIMIT_ASSIGNMENTS] = (struct limit_usage){store->claims_count, config->claims_max};
+    limits->of[LIMIT_DELETION_RANGES] =
+        (struct limit_usage){store_serial_ranges_count(store), config->serial_ranges_max};
+    limits->of[LIMIT_SET_ASIDE] = (struct limit_usage){store->set_aside.count, STORE_SET_ASIDE_MAX};
     limits->of[LIMIT_NODES] = (struct limit_usage){store->nodes.used_count, config->nodes_max};
 }

@@ -155,7 +155,7 @@ uint64_t store_last_deletion(const struct store *store, const char *key)
 
 bool store_name_known(const struct store *store, const char *key)
 {
-    return entry_first(store, key) != INDEX_NONE;
+    return entry_first(store, key) != INDEX_NONE || set_aside_has(store, key);
 }
 
 static bool at_least(const struct version *held, const struct wire_version *version)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "serials.h"
 #include "store/revision.h"
 
 static int check_request(const struct store *store, const struct store_request *request,
@@ -125,19 +126,19 @@ int store_write(struct store *store, struct instant now, const struct store_requ
     if (budgets_check(store, request, current, error) != 0)
         return -1;
     struct wire_object object = next_version(store, now, request, before);
+    uint8_t other_serials[WIRE_OBJECT_OTHER_SERIALS_BYTES_MAX];
+    serials_stamp(store, current, &object, other_serials);
     struct store_change change;
     switch (store_put_object(store, now, &object, STORE_LOCAL, &change)) {
     case STORE_NEW:
     case STORE_REPLACED:
+        store->next_serial.number += current == NULL;
         *ret_change = change;
         return 0;
     case STORE_LIMIT:
-        return error_set(
-            error, ERROR_LIMIT,
-            "%s: this cluster's limit of %zu objects, %zu deletions a day or %zu bytes "
-            "is reached",
-            request->key, store->config.objects_max, store->config.deletions_max,
-            store->config.total_bytes_max);
+        return error_set(error, ERROR_LIMIT,
+                         "%s: this cluster's limit of %zu objects or %zu bytes is reached",
+                         request->key, store->config.objects_max, store->config.total_bytes_max);
     case STORE_NONSENSE:
         return error_set(error, ERROR_INVALID, "%s: not a valid object", request->key);
     default:

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "serials.h"
 
 /* A version on its way in, and what it does. */
 struct merge {
@@ -27,6 +28,8 @@ static bool is_sane(const struct wire_object *object)
         object->created_wall_ms > hlc_wall_ms(object->version.hlc))
         return false;
     if (object->deleted && object->body.size_bytes != 0)
+        return false;
+    if (object->other_serials.size_bytes % SERIAL_BYTES != 0)
         return false;
     if (!object->has_parent)
         return true;
@@ -66,20 +69,8 @@ static enum store_verdict refer_to(struct merge *merge, uint32_t id, enum store_
 static enum store_verdict take(struct merge *merge, uint32_t id, enum store_verdict verdict)
 {
     merge->kept = true;
-    merge->change->spread = !entry_at(merge->store, id)->settled;
     merge->change->record = RECORD_IS_ENTRY | id;
     return verdict;
-}
-
-static bool deletions_full(const struct store *store)
-{
-    return store->tombstones.count - store->settled_count >= store->config.deletions_max;
-}
-
-/* What is there may be deleted at any time, so a limit of deletions must hold up creations. */
-static bool objects_full(const struct store *store)
-{
-    return store->entries_by_uid.count >= store->config.objects_max || deletions_full(store);
 }
 
 /* Versions of a key that a deletion is newer than are gone, whatever their UID. */
@@ -130,8 +121,6 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
     struct store *store = merge->store;
     enum store_verdict verdict = STORE_REPLACED;
     if (id == INDEX_NONE) {
-        if (deletions_full(store) && !tombstone_is_settled(store, merge->version))
-            return STORE_LIMIT;
         id = entry_add(store, merge->version);
         verdict = STORE_NEW;
     } else {
@@ -170,7 +159,8 @@ static enum store_verdict merge_new_uid(struct merge *merge)
     struct version *current = entry_current(store, version->view.key);
     uint32_t ids[UIDS_MAX];
     size_t count = entry_live(store, version->view.key, ids);
-    if (objects_full(store) || !store_bytes_fit(store, version->encoded_bytes))
+    if (store->entries_by_uid.count >= store->config.objects_max ||
+        !store_bytes_fit(store, version->encoded_bytes))
         return STORE_LIMIT;
     if (count == UIDS_MAX) {
         uint32_t oldest = ids[count - 1];
@@ -239,6 +229,12 @@ static enum store_verdict merge_live(struct merge *merge, uint32_t id)
         report(merge, entry_at(store, deletion)->head, version);
         return refer_to(merge, deletion, STORE_DEAD);
     }
+    uint32_t range = merge->origin == STORE_REMOTE ? serials_find(store, version) : INDEX_NONE;
+    if (range != INDEX_NONE) {
+        merge->change->record = RECORD_IS_SERIALS | range;
+        merge->change->answer = true;
+        return STORE_DEAD;
+    }
     if (id == INDEX_NONE)
         return merge_new_uid(merge);
     const struct version *newer = NULL;
@@ -303,6 +299,10 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
     tombstones_settle(store);
     if (merge.kept && version->deleted && version->buried)
         ret_change->record = 0; /* the oldest of too many tombstones */
+    else if (merge.kept && !ret_change->answer)
+        ret_change->spread = !entry_at(store, (uint32_t)ret_change->record)->settled;
+    if (origin == STORE_REMOTE)
+        serials_observe(store, version);
     persist_end(store, key, face, version);
     struct version *after = entry_current(store, key);
     ret_change->key = key;

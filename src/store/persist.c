@@ -27,10 +27,23 @@ static struct bytes object_key(const struct version *version)
     return (struct bytes){(const uint8_t *)key, strlen(key)};
 }
 
-static void put_u64(uint8_t *out, uint64_t value)
+void persist_put_u64(uint8_t out[static 8], uint64_t value)
 {
     for (int i = 7; i >= 0; i--, value >>= 8)
         out[i] = (uint8_t)value;
+}
+
+void persist_meta(struct store *store, const char *prefix, uint64_t high, uint64_t low,
+                  struct bytes payload)
+{
+    size_t prefix_bytes = strlen(prefix);
+    uint8_t *key = arena_alloc(&store->scratch, prefix_bytes + 16, 1);
+    memcpy(key, prefix, prefix_bytes + 1);
+    persist_put_u64(key + prefix_bytes, high);
+    persist_put_u64(key + prefix_bytes + 8, low);
+    if (payload.size_bytes > 0)
+        payload = arena_copy(&store->scratch, payload.data, payload.size_bytes);
+    add(store, EFFECT_TABLE_META, (struct bytes){key, prefix_bytes + 16}, payload);
 }
 
 static struct bytes history_key(struct store *store, const struct version *version)
@@ -38,8 +51,8 @@ static struct bytes history_key(struct store *store, const struct version *versi
     size_t key_bytes = strlen(version->view.key) + 1;
     uint8_t *text = arena_alloc(&store->scratch, key_bytes + 16, 1);
     memcpy(text, version->view.key, key_bytes);
-    put_u64(text + key_bytes, version->view.version.hlc);
-    put_u64(text + key_bytes + 8, version->view.version.node);
+    persist_put_u64(text + key_bytes, version->view.version.hlc);
+    persist_put_u64(text + key_bytes + 8, version->view.version.node);
     return (struct bytes){text, key_bytes + 16};
 }
 

@@ -27,12 +27,18 @@
 
 enum on_disk { ON_DISK_NOT, ON_DISK_OBJECT, ON_DISK_HISTORY };
 
+/* Names one creation of an object (proto/state.md 4.1). */
+struct serial {
+    uint64_t epoch, number;
+};
+
 /* One version, in one allocation: the struct, the body, the key with its NUL. All else that its
  * record says is in the struct; a record with fields of a newer peer is kept as it came instead. */
 struct version {
     struct version *next; /* the next older of the entry */
     struct store_object view;
     uint64_t parent_hlc, parent_node; /* 0: a creation */
+    struct serial serial;             /* epoch 0: its record has none */
     uint32_t encoded_bytes;           /* of the record */
     bool deleted;
     bool buried;
@@ -127,17 +133,28 @@ struct reads {
     uint64_t hidden_count;
 };
 
-enum share_kind {
-    SHARE_OBJECTS,
-    SHARE_TOMBSTONES /* young ones */,
-    SHARE_BYTES,
-    SHARE_KINDS_COUNT
-};
+enum share_kind { SHARE_OBJECTS, SHARE_BYTES, SHARE_KINDS_COUNT };
 
 /* What one namespace holds; never all zero. */
 struct share {
     uint64_t namespace_hash;
     int64_t held[SHARE_KINDS_COUNT];
+};
+
+/* The serials of objects whose tombstones were dropped. Invariant: ranges neither overlap nor
+ * touch. */
+struct deleted_serials {
+    struct slab ranges;
+    struct index by_end;
+    uint64_t hash; /* sum over the ranges */
+};
+
+/* Objects that were removed because their serial is deleted. */
+struct set_aside {
+    struct version **objects; /* sorted by key */
+    size_t count, capacity, size_bytes;
+    uint64_t sweep_key_hash; /* where the search for more of them continues */
+    uint32_t sweeps_count;   /* passes over all entries that are still to end */
 };
 
 struct store {
@@ -152,8 +169,11 @@ struct store {
     struct index entries_by_hash;    /* key_hash, key, uid */
     struct index entries_by_version; /* all: version, key, uid */
     struct index tombstones;         /* deleted: version, key, uid */
-    uint32_t settled_count;
-    wall_ms_t settled_before_ms; /* tombstones of an earlier wall time are settled */
+    uint32_t settled_count;          /* the first ones of `tombstones` */
+    uint64_t settled_hash;           /* sum over them */
+    struct serial next_serial;
+    struct deleted_serials deleted;
+    struct set_aside set_aside;
     uint64_t versions_count;
     struct share *shares; /* sorted by namespace_hash */
     size_t shares_count, shares_capacity;
@@ -220,8 +240,9 @@ static inline uint32_t digest_leaf(uint64_t key_hash)
 }
 
 /* A record's place in change.record. */
-#define RECORD_IS_ENTRY (UINT64_C(1) << 32)
-#define RECORD_IS_T2    (UINT64_C(2) << 32)
+#define RECORD_IS_ENTRY   (UINT64_C(1) << 32)
+#define RECORD_IS_T2      (UINT64_C(2) << 32)
+#define RECORD_IS_SERIALS (UINT64_C(4) << 32) /* a range of deleted ones; only as an answer */
 /* With the number of a node: its status. Also a number for the reader. */
 #define NUMBER_OF_STATUS (UINT32_C(1) << 31)
 #define RECORD_IS_STATUS (RECORD_IS_T2 | NUMBER_OF_STATUS)

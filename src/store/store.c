@@ -7,6 +7,7 @@
 #include "entries.h"
 #include "hints.h"
 #include "records.h"
+#include "serials.h"
 
 static size_t or_default(size_t value, size_t default_value)
 {
@@ -27,7 +28,11 @@ struct store *store_new(const struct store_config *config)
     store->config.tombstones_max = or_default(config->tombstones_max, 65536);
     store->config.listed_whole_max = or_default(config->listed_whole_max, 2048);
     store->config.total_bytes_max = or_default(config->total_bytes_max, (size_t)512 << 20);
+    store->config.serial_ranges_max = or_default(
+        config->serial_ranges_max, store->config.objects_max + store->config.deletions_max +
+                                       store->config.tombstones_max + 262144);
     entries_init(store);
+    serials_init(store);
     records_init(store);
     arena_init(&store->scratch, 0);
     store->reader = record_reader_new();
@@ -56,6 +61,8 @@ void store_free(struct store *store)
         return;
     free_old(store);
     entries_fini(store);
+    serials_fini(store);
+    set_aside_fini(store);
     records_fini(store);
     hints_free(store);
     arena_fini(&store->scratch);
@@ -139,6 +146,8 @@ void store_put_record(const struct store *store, const struct store_change *chan
         record_reader_put_status(store, id & ~NUMBER_OF_STATUS, out);
     else if ((change->record & RECORD_IS_ENTRY) != 0)
         entry_put(store, id, out);
+    else if ((change->record & RECORD_IS_SERIALS) != 0)
+        serials_put_range(store, id, out);
     else if ((change->record & RECORD_IS_T2) != 0)
         record_reader_put(store, id, out);
 }

@@ -10,6 +10,7 @@
 #include "hints.h"
 #include "items.h"
 #include "records.h"
+#include "store/archive.h"
 
 /* About 900 kB of summaries in one message. */
 #define SUMMARIES_MAX 32768
@@ -41,6 +42,7 @@ static void put_reply(const struct store *store, bool more, struct buf *out)
     digest.root = store_digest(store, buckets);
     digest.buckets = buckets;
     digest.buckets_count = STORE_BUCKETS_COUNT;
+    digest.archive = store_archive_hash(store);
     digest.reply = true;
     digest.more = more;
     wire_put_digest(out, &digest);
@@ -61,6 +63,7 @@ static void put_root(const struct store *store, bool reply, bool asks, struct bu
     digest.root = store_digest(store, NULL);
     digest.reply = reply;
     digest.asks = asks;
+    digest.archive = store_archive_hash(store);
     wire_put_digest(datagram, &digest);
 }
 

@@ -1,38 +1,79 @@
 /*
- * Which tombstones take part in the digest, and which are dropped (proto/state.md 4). Both follow
- * from the set of versions held, never from this peer's clock, so that two peers that hold the same
- * agree on the digest.
+ * Decides which tombstones take part in the digest and which are dropped (proto/state.md 4). Both
+ * follow from the set of versions held, never from this node's clock, so that two nodes with the
+ * same records have the same digest.
  */
 #include "entries.h"
 
 #include "base/assert.h"
+#include "serials.h"
 
-bool tombstone_is_settled(const struct store *store, const struct version *version)
+static uint64_t item_of(const struct entry *entry)
 {
-    return hlc_wall_ms(version->view.version.hlc) < store->settled_before_ms;
+    return store_digest_item(entry->key_hash, entry_high(entry->head),
+                             entry->head->view.version.node);
 }
 
-/* Where the tombstones of `wall_ms` and later begin. */
-static struct index_at lower(const struct store *store, wall_ms_t wall_ms)
+void entry_count(struct store *store, const struct entry *entry)
 {
-    struct entry_probe probe = {.key = "", .hlc = hlc_from_wall_ms(wall_ms)};
-    return index_lower(&store->tombstones, &probe);
-}
-
-static void set_settled(struct store *store, struct entry *entry, bool settled)
-{
-    if (entry->settled == settled)
-        return;
-    entry->settled = settled;
-    budgets_count(store, entry->head->view.key, SHARE_TOMBSTONES, settled ? -1 : 1);
-    uint64_t high = entry_high(entry->head), low = entry->head->view.version.node;
-    if (settled) {
+    if (entry->settled) {
         store->settled_count++;
-        store_digest_subtract(store, entry->key_hash, high, low);
+        store->settled_hash += item_of(entry);
     } else {
-        store->settled_count--;
-        store_digest_add(store, entry->key_hash, high, low);
+        store_digest_add(store, entry->key_hash, entry_high(entry->head),
+                         entry->head->view.version.node);
     }
+}
+
+void entry_uncount(struct store *store, const struct entry *entry)
+{
+    if (entry->settled) {
+        store->settled_count--;
+        store->settled_hash -= item_of(entry);
+    } else {
+        store_digest_subtract(store, entry->key_hash, entry_high(entry->head),
+                              entry->head->view.version.node);
+    }
+}
+
+bool tombstone_is_among_settled(const struct store *store, const struct entry_probe *probe)
+{
+    uint32_t next = index_get(&store->tombstones, index_lower(&store->tombstones, probe));
+    return next != INDEX_NONE && entry_at(store, next)->settled;
+}
+
+static void set_settled(struct store *store, uint32_t id, bool settled)
+{
+    struct entry *entry = entry_at(store, id);
+    entry_uncount(store, entry);
+    entry->settled = settled;
+    entry_count(store, entry);
+}
+
+/* Returns true if a tombstone with `newer_count` newer ones is old. */
+static bool is_old(const struct store *store, uint32_t id, size_t newer_count)
+{
+    const struct entry *newest = entry_at(store, index_last(&store->entries_by_version));
+    return newer_count >= store->config.deletions_max ||
+           hlc_wall_ms(entry_at(store, id)->head->view.version.hlc) + TOMBSTONE_YOUNG_MS <
+               hlc_wall_ms(newest->head->view.version.hlc);
+}
+
+/* Moves the boundary between old and young by one tombstone. Returns false if it is right. It also
+ * moves backward, because the newest version no longer counts once its UID is deleted. */
+static bool move_boundary(struct store *store)
+{
+    const struct entry_probe probe = {.first_young = true};
+    struct index_at at = index_lower(&store->tombstones, &probe);
+    uint32_t young = index_get(&store->tombstones, at), old = index_before(&store->tombstones, at);
+    size_t young_count = store->tombstones.count - store->settled_count;
+    if (young != INDEX_NONE && is_old(store, young, young_count - 1))
+        set_settled(store, young, true);
+    else if (old != INDEX_NONE && !is_old(store, old, young_count))
+        set_settled(store, old, false);
+    else
+        return false;
+    return true;
 }
 
 static void drop_oldest(struct store *store)
@@ -40,6 +81,7 @@ static void drop_oldest(struct store *store)
     uint32_t id = index_get(&store->tombstones, index_first());
     struct version *gone = entry_at(store, id)->head;
     struct version *face = persist_face(store, gone->view.key);
+    serials_remember(store, gone);
     entry_detach(store, id);
     entry_drop(store, id);
     persist_end(store, gone->view.key, face, NULL);
@@ -47,23 +89,23 @@ static void drop_oldest(struct store *store)
 
 void tombstones_settle(struct store *store)
 {
-    uint32_t newest = index_last(&store->entries_by_version);
-    wall_ms_t newest_ms =
-        newest == INDEX_NONE ? 0 : hlc_wall_ms(entry_at(store, newest)->head->view.version.hlc);
-    wall_ms_t before_ms = newest_ms > TOMBSTONE_YOUNG_MS ? newest_ms - TOMBSTONE_YOUNG_MS : 0;
-    wall_ms_t old_ms = store->settled_before_ms;
-    /* Backwards too: a newest version whose UID turns out to be deleted no longer counts. */
-    wall_ms_t from_ms = before_ms < old_ms ? before_ms : old_ms;
-    wall_ms_t to_ms = before_ms < old_ms ? old_ms : before_ms;
-    store->settled_before_ms = before_ms;
-    struct index_at at = lower(store, from_ms);
-    for (uint32_t id; (id = index_get(&store->tombstones, at)) != INDEX_NONE;
-         at = index_next(&store->tombstones, at)) {
-        struct entry *entry = entry_at(store, id);
-        if (hlc_wall_ms(entry->head->view.version.hlc) >= to_ms)
-            break;
-        set_settled(store, entry, tombstone_is_settled(store, entry->head));
-    }
+    while (move_boundary(store))
+        continue;
     while (store->settled_count > store->config.tombstones_max)
         drop_oldest(store);
+}
+
+void tombstones_validate(const struct store *store)
+{
+    size_t newer_count = store->tombstones.count;
+    uint64_t hash = 0;
+    struct index_at at = index_first();
+    for (uint32_t id; (id = index_get(&store->tombstones, at)) != INDEX_NONE;
+         at = index_next(&store->tombstones, at)) {
+        const struct entry *entry = entry_at(store, id);
+        newer_count--;
+        ASSERT(entry->settled == is_old(store, id, newer_count));
+        hash += entry->settled ? item_of(entry) : 0;
+    }
+    ASSERT(hash == store->settled_hash);
 }

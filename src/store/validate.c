@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "entries.h"
 #include "records.h"
+#include "serials.h"
 
 /* What a recount finds. */
 struct recount {
@@ -70,7 +71,7 @@ static void check_entries(const struct store *store, struct recount *recount)
         if (!head->deleted && deletion != INDEX_NONE)
             for (const struct version *version = head; version != NULL; version = version->next)
                 ASSERT(object_version_compare(version, entry_at(store, deletion)->head) > 0);
-        ASSERT(entry->settled == (head->deleted && tombstone_is_settled(store, head)));
+        ASSERT(head->deleted || !entry->settled);
         if (!entry->settled)
             count(recount, entry->key_hash, entry_high(head), head->view.version.node);
         recount->settled += entry->settled;
@@ -249,7 +250,6 @@ void store_validate(const struct store *store)
     ASSERT(store->claims_count <= store->config.claims_max + recount.own_claims &&
            store->declines_count <= store->config.declines_max);
     ASSERT(recount.newest_hlc <= store->hlc.latest);
-    wall_ms_t newest_ms = hlc_wall_ms(recount.newest_hlc);
-    ASSERT(store->settled_before_ms ==
-           (newest_ms > TOMBSTONE_YOUNG_MS ? newest_ms - TOMBSTONE_YOUNG_MS : 0));
+    tombstones_validate(store);
+    serials_validate(store);
 }

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "entries.h"
 #include "records.h"
+#include "store/archive.h"
 
 struct store *make_store_with(struct store_config config)
 {
@@ -265,6 +266,10 @@ static void deliver(struct store *store, struct instant now, struct bytes in, bo
         if (hinted || store_anti_entropy(store, now, &message, datagram, answer))
             continue;
         struct store_change change;
+        if (message.type == WIRE_MESSAGE_DELETED_SERIALS) {
+            store_take_deleted_serials(store, &message.as.deleted_serials, &change);
+            continue;
+        }
         store_apply(store, now, STORE_REMOTE, &message, &change);
         if (change.answer && stream)
             store_put_record(store, &change, answer);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "lib.h"
+#include "store/archive.h"
 
 #define KEY "deployments.apps/default/web"
 
@@ -237,6 +238,11 @@ static struct store *restart(const struct disk *disk, struct store_config config
         struct bytes in = {payload->data, payload->size_bytes};
         struct wire_message message;
         struct store_change change;
+        if (disk->items[order[i]].table == EFFECT_TABLE_META) {
+            const struct buf *key = &disk->items[order[i]].key;
+            ck_assert(store_restore_meta(store, (struct bytes){key->data, key->size_bytes}, in));
+            continue;
+        }
         if (disk->items[order[i]].table == EFFECT_TABLE_CLAIM) {
             message.type = WIRE_MESSAGE_CLAIM;
             ck_assert_int_eq(wire_claim_decode(in, &arena, &message.as.claim), WIRE_OK);
@@ -328,9 +334,10 @@ START_TEST(a_restart_gives_the_same_state)
             continue;
         struct store_stats stats;
         store_stats(store, &stats);
-        ck_assert_uint_eq(disk.count, stats.versions);
+        ck_assert_uint_eq(disk.count, stats.versions + store_serial_ranges_count(store));
         check_one_face_a_key(&disk, store);
         struct store *again = restart(&disk, config, &prng);
+        ck_assert_uint_eq(store_archive_hash(again), store_archive_hash(store));
         char *before = dump_state(store), *after = dump_state(again);
         /* The clock may have seen versions that were not kept; all else is equal. */
         *strstr(before, "hlc") = *strstr(after, "hlc") = 0;
@@ -356,11 +363,12 @@ START_TEST(a_dropped_tombstone_leaves_the_disk)
     }
     struct wire_object later = make_object("c", 25 * HOUR_MS, 3, 0, 1, "{}");
     store_put_object(store, at_ms(25 * HOUR_MS), &later, STORE_REMOTE, &change);
-    ck_assert_uint_eq(change.persists_count, 2);
-    ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_OBJECT);
-    ck_assert_mem_eq(change.persists[0].key.data, "a", 1);
-    ck_assert_uint_eq(change.persists[0].payload.size_bytes, 0);
-    ck_assert_mem_eq(change.persists[1].key.data, "c", 1);
+    ck_assert_uint_eq(change.persists_count, 3);
+    ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_META); /* its serial */
+    ck_assert_int_eq(change.persists[1].table, EFFECT_TABLE_OBJECT);
+    ck_assert_mem_eq(change.persists[1].key.data, "a", 1);
+    ck_assert_uint_eq(change.persists[1].payload.size_bytes, 0);
+    ck_assert_mem_eq(change.persists[2].key.data, "c", 1);
     store_validate(store);
     store_free(store);
 }
@@ -390,15 +398,13 @@ static bool write_in(struct store *store, const char *namespace_name, unsigned n
 
 START_TEST(a_namespace_cannot_use_up_a_limit)
 {
-    static const struct store_config configs[] = {
-        {.objects_max = 100}, {.deletions_max = 100}, {.total_bytes_max = 10000}};
+    static const struct store_config configs[] = {{.objects_max = 100}, {.total_bytes_max = 10000}};
     struct store *store = make_store_with(configs[_i]);
-    bool deletes = configs[_i].deletions_max > 0;
     unsigned count = 0;
-    while (write_in(store, "a", count, "{}", deletes))
+    while (write_in(store, "a", count, "{}", false))
         count++;
     ck_assert_uint_ge(count, 70);
-    ck_assert(deletes || write_in(store, "a", 0, "1", true));
+    ck_assert(write_in(store, "a", 0, "1", true));
     for (unsigned i = 0; i < 5; i++) {
         ck_assert(write_in(store, "ab", i, "{}", false));
         ck_assert(write_in(store, "", i, "{}", false));
@@ -419,7 +425,7 @@ int main(void)
     tcase_add_test(tcase, a_dry_run_writes_nothing);
     tcase_add_test(tcase, versions_handed_out_can_be_written);
     tcase_add_test(tcase, a_dropped_tombstone_leaves_the_disk);
-    tcase_add_loop_test(tcase, a_namespace_cannot_use_up_a_limit, 0, 3);
+    tcase_add_loop_test(tcase, a_namespace_cannot_use_up_a_limit, 0, 2);
     tcase_add_loop_test(tcase, a_restart_gives_the_same_state, 0, 20);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -93,7 +93,8 @@ void store_put_current(const struct store *store, const char *key, struct buf *o
 /* When an object of that name was last deleted, by the clock of versions; 0: not as far as is
  * remembered. */
 uint64_t store_last_deletion(const struct store *store, const char *key);
-/* False only when nothing at all is held under this name: no version, no tombstone. */
+/* False only when nothing at all is held under this name: no version, no tombstone, and no object
+ * that was set aside. */
 bool store_name_known(const struct store *store, const char *key);
 /* Whether this version, or one that takes its place here (newer, or a deletion that ends it), is
  * held. */

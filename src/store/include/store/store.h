@@ -28,6 +28,7 @@
 struct store_config {
     uint64_t node;       /* self */
     uint64_t generation; /* of this start of self */
+    uint64_t seed;       /* random for each start; separates the serials of cloned nodes */
     /* Limits; 0 takes the default. */
     size_t objects_max;     /* 20,000 */
     size_t deletions_max;   /* 100,000 young tombstones (proto/state.md 4) */
@@ -37,6 +38,9 @@ struct store_config {
     size_t history_max;     /* 10 earlier versions of an object */
     size_t tombstones_max;  /* 65,536 old tombstones (proto/state.md 4) */
     size_t total_bytes_max; /* 512 MiB of encoded records */
+    /* Ranges of deleted serials (proto/state.md 4.2); 262,144 more than the objects and tombstones
+     * that can lie between them */
+    size_t serial_ranges_max;
     /* 2,048: who holds more compares leaves before it lists anything (32 records of a bucket are as
      * many bytes as its leaves) */
     size_t listed_whole_max;
