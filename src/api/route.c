@@ -7,6 +7,7 @@
 #include "kinds.h"
 #include "quarantine.h"
 #include "route.h"
+#include "set_aside.h"
 #include "spec/absent.h"
 #include "spec/name.h"
 #include "volumes_move.h"
@@ -75,6 +76,9 @@ static const struct route routes[] = {
     {HTTP_GET, "/shoal/v1/requests/here", requests_here, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
     {HTTP_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},
+    {HTTP_GET, "/shoal/v1/set-aside", set_aside_list, NULL, RULE_OWNER},
+    {HTTP_POST, "/shoal/v1/set-aside", set_aside_restore, NULL, RULE_OWNER},
+    {HTTP_DELETE, "/shoal/v1/set-aside", set_aside_discard, NULL, RULE_OWNER},
     {HTTP_GET, "/shoal/v1/usage", usage_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP_GET, "/shoal/v1/volumes", volumes_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP_GET, "/shoal/v1/volumes/here", volumes_here, NULL, RULE_CLUSTER_VIEWER_OR_NODE},

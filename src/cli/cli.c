@@ -82,6 +82,9 @@ static const struct {
         &command_net_check,
         &command_quarantine_list,
         &command_quarantine_release,
+        &command_set_aside_list,
+        &command_set_aside_restore,
+        &command_set_aside_discard,
         &command_gossip_status,
         &command_gossip_trace}},
     {"Images and volumes", {

@@ -1,0 +1,12 @@
+/* Handlers for the objects that this node set aside. The query parameter `key` names one. */
+#ifndef SHOAL_API_SET_ASIDE_H
+#define SHOAL_API_SET_ASIDE_H
+
+#include "api_internal.h"
+
+void set_aside_list(struct api_connection *connection);
+void set_aside_restore(struct api_connection *connection);
+/* Without `key`, discards all of them. */
+void set_aside_discard(struct api_connection *connection);
+
+#endif
