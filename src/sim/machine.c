@@ -2,6 +2,7 @@
  * the agent. */
 #include <string.h>
 
+#include "absences.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -33,6 +34,7 @@ static void notice(struct sim *sim, struct sim_machine *machine, const struct ef
     if (effect->table == EFFECT_TABLE_OBJECT) {
         check_object(sim, machine, key);
         stats_object(sim, machine, key);
+        absences_check_object(sim, machine, key);
     } else if (effect->table == EFFECT_TABLE_MEMBER) {
         for (size_t i = 0; i < effect->key.size_bytes; i++)
             node = node << 8 | effect->key.data[i];
@@ -149,6 +151,7 @@ void machine_boot(struct sim *sim, struct sim_machine *machine)
     machine->generation++;
     machine->wake_at_ms = BOOT_MS_NEVER;
     machine_configure(sim, machine, name, config);
+    absences_configure(sim, machine, config);
     machine->brain = brain_new(config, machine_now(sim, machine));
     mem_free(config);
     sim_trace(sim, "m%u the agent starts, generation %u", machine->index,

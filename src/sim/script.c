@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "absences.h"
 #include "base/memory.h"
 #include "stats.h"
 
@@ -194,6 +195,13 @@ static void read_await(struct reader *reader)
         reader->statement->median_ms = take_time(reader);
 }
 
+static void read_absences(struct reader *reader)
+{
+    reader->statement->count = take_count(reader, "a number of rounds", 1000);
+    if (reader->script->nodes < ABSENCES_NODES_MIN)
+        complain(reader, "absences needs at least %d nodes", ABSENCES_NODES_MIN);
+}
+
 static void read_expect(struct reader *reader)
 {
     static const char *const comparisons[] = {"<=", ">=", "="};
@@ -289,6 +297,7 @@ static const struct {
     {"bridge", SCRIPT_BRIDGE, read_sides},
     {"heal", SCRIPT_HEAL, read_nothing},
     {"loss", SCRIPT_LOSS, read_loss},
+    {"absences", SCRIPT_ABSENCES, read_absences},
     {"no-seeds", SCRIPT_NO_SEEDS, read_nothing},
     {"run", SCRIPT_RUN, read_run},
     {"await", SCRIPT_AWAIT, read_await},

@@ -22,7 +22,8 @@ enum script_verb {
     SCRIPT_ONE_WAY,
     SCRIPT_BRIDGE, /* sets[0] | sets[1] via sets[2] */
     SCRIPT_HEAL,
-    SCRIPT_LOSS, /* number: ppm */
+    SCRIPT_LOSS,     /* number: ppm */
+    SCRIPT_ABSENCES, /* count: rounds */
     SCRIPT_NO_SEEDS,
     SCRIPT_RUN,     /* ms */
     SCRIPT_AWAIT,   /* condition, sets[0], ms, median_ms */

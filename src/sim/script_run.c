@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "absences.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "script.h"
@@ -331,6 +332,9 @@ static uint32_t act(struct player *player, uint32_t at)
         break;
     case SCRIPT_LOSS:
         sim->loss_ppm = (uint32_t)statement->number;
+        break;
+    case SCRIPT_ABSENCES:
+        absences_run(sim, statement->count);
         break;
     case SCRIPT_NO_SEEDS:
         sim->no_seeds = true;

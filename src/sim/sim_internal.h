@@ -225,6 +225,7 @@ struct sim {
     size_t pending_count, pending_capacity;
     uint64_t requests;
     struct sim_leases *leases;
+    struct sim_absences *absences; /* NULL outside the statement `absences` */
     struct sim_rollout rollout;
     struct sim_drain *drain;  /* NULL: pods that stop are not judged (check_drain.c) */
     uint64_t broken_template; /* its pods are never Ready */

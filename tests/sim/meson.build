@@ -8,6 +8,6 @@ test('sim/linear', executable('test_sim_linear', 'test_linear.c', dependencies: 
     include_directories: include_directories('../../src/sim')), suite: 'property', timeout: 120)
 test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim'), c_args: gnu_source), suite: 'unit', timeout: 120)
-foreach name : ['mass-start', 'kill-silent', 'kill-refused', 'kill-restart', 'full-restart', 'partition-60s', 'partition-one-way', 'loss', 'healing', 'sleepers']
+foreach name : ['absences', 'mass-start', 'kill-silent', 'kill-refused', 'kill-restart', 'full-restart', 'partition-60s', 'partition-one-way', 'loss', 'healing', 'sleepers']
   test('sim/scenario-' + name, sim_run, args: ['--quiet', '--scenario', files('scenarios/' + name + '.sim')], suite: 'sim', timeout: 600)
 endforeach

@@ -1,0 +1,291 @@
+/*
+ * The scenario statement `absences`: in each round one node is away while objects are deleted, more
+ * tombstones are written than nodes keep, weeks pass, and the other nodes are replaced.
+ *
+ * 30: a deleted object never appears on a node that stayed, and vanishes from the one that returns.
+ * 31: a node that replaces another one knows of the same deletions.
+ * 32: an object that nobody deleted is on every node in the end.
+ */
+#include "absences.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "shoal/set_aside.h"
+
+#define KEY_BYTES      48
+#define WEEK_MS        (UINT64_C(7) * 24 * 3600 * 1000)
+#define CONVERGE_MS    120000
+#define WRITE_TRIES    300
+#define TOMBSTONES_MAX 8 /* young ones, and old ones */
+
+struct tracked {
+    char key[KEY_BYTES];
+    uint8_t uid[16];
+    bool is_deleted; /* and all nodes that run know it */
+    bool is_doomed;  /* a user asked to delete it */
+};
+
+struct sim_absences {
+    struct tracked *objects;
+    size_t count, capacity;
+    uint32_t away;      /* has been away in this round; SIM_NO_MACHINE: none */
+    uint32_t seed;      /* the node that starting agents are told to join */
+    bool were_replaced; /* in this round */
+};
+
+static uint64_t draw(struct sim *sim, uint64_t count)
+{
+    return prng_below(&sim->fault_prng, count);
+}
+
+/* Returns a node other than the one that is away, and other than `but`. */
+static struct sim_machine *draw_present(struct sim *sim, uint32_t but)
+{
+    for (;;) {
+        uint32_t index = (uint32_t)draw(sim, sim->options.nodes);
+        if (index != sim->absences->away && index != but)
+            return &sim->machines[index];
+    }
+}
+
+static bool shows(const struct sim_machine *machine, const char *key)
+{
+    struct brain_object object;
+    return brain_object(machine->brain, key, &object);
+}
+
+/* ---- Hooks */
+
+void absences_configure(const struct sim *sim, const struct sim_machine *machine,
+                        struct brain_config *config)
+{
+    if (sim->absences == NULL)
+        return;
+    config->tombstones_max = TOMBSTONES_MAX;
+    config->joining = machine->index != sim->absences->seed;
+    config->seeds_count = config->joining;
+    config->seeds[0] = sim_address(sim->absences->seed);
+}
+
+void absences_check_object(struct sim *sim, const struct sim_machine *machine, const char *key)
+{
+    const struct sim_absences *absences = sim->absences;
+    if (absences == NULL || machine->index == absences->away || !shows(machine, key))
+        return;
+    for (size_t i = 0; i < absences->count; i++)
+        if (absences->objects[i].is_deleted && strcmp(absences->objects[i].key, key) == 0)
+            sim_break(sim, "invariant %d: the deleted %s is back on m%u",
+                      absences->were_replaced ? 31 : 30, key, machine->index);
+}
+
+/* ---- Users */
+
+/* Repeats the write until the node takes it. An empty body deletes. */
+static void write_object(struct sim *sim, struct sim_machine *machine, const char *key,
+                         const char *body)
+{
+    bool deletes = body[0] == '\0';
+    for (uint32_t i = 0; i < WRITE_TRIES && !sim->result->broken; i++) {
+        if (deletes)
+            machine_step(sim, machine,
+                         &(struct event){
+                             .kind = EVENT_REQUEST,
+                             .request = {.id = ++sim->requests, .verb = BRAIN_DELETE, .key = key}});
+        else
+            jobs_create(sim, machine, key, body);
+        if (shows(machine, key) != deletes)
+            return;
+        (void)sim_run_until(sim, sim->now_ms + 100);
+    }
+    sim_break(sim, "invariant 32: m%u does not accept a write of %s", machine->index, key);
+}
+
+static size_t create(struct sim *sim, struct sim_machine *machine, bool is_workload)
+{
+    struct sim_absences *absences = sim->absences;
+    struct brain_object object;
+    char body[512];
+    size_t number = absences->count;
+    MEM_GROW(absences->objects, absences->count, absences->capacity);
+    struct tracked *tracked = &absences->objects[absences->count++];
+    *tracked = (struct tracked){.is_deleted = false};
+    (void)snprintf(tracked->key, sizeof(tracked->key), "%s/default/a%zu",
+                   is_workload ? "deployments.apps" : "configmaps", number);
+    if (is_workload)
+        (void)snprintf(body, sizeof(body),
+                       "{apiVersion: apps/v1, kind: Deployment, metadata: {name: a%zu}, spec: "
+                       "{replicas: 3, selector: {matchLabels: {a: b}}, template: {metadata: "
+                       "{labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}}",
+                       number);
+    else
+        (void)snprintf(body, sizeof(body),
+                       "{apiVersion: v1, kind: ConfigMap, metadata: {name: a%zu}}", number);
+    write_object(sim, machine, tracked->key, body);
+    if (brain_object(machine->brain, tracked->key, &object))
+        memcpy(tracked->uid, object.uid, sizeof(tracked->uid));
+    return number;
+}
+
+static void delete_object(struct sim *sim, struct sim_machine *machine, size_t number)
+{
+    sim->absences->objects[number].is_doomed = true;
+    write_object(sim, machine, sim->absences->objects[number].key, "");
+}
+
+static void churn(struct sim *sim, uint64_t count)
+{
+    for (uint64_t i = 0; i < count && !sim->result->broken; i++) {
+        struct sim_machine *machine = draw_present(sim, SIM_NO_MACHINE);
+        delete_object(sim, machine, create(sim, machine, false));
+        (void)sim_run_until(sim, sim->now_ms + draw(sim, 20));
+    }
+}
+
+/* ---- Waiting */
+
+static bool have_converged(const struct sim *sim, bool with_archives)
+{
+    const struct brain *first = NULL;
+    struct brain_stats ours, theirs;
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        const struct brain *brain = sim->machines[i].brain;
+        if (brain == NULL)
+            continue;
+        first = first != NULL ? first : brain;
+        brain_stats(first, &ours);
+        brain_stats(brain, &theirs);
+        if (!brain_synced(brain) || ours.digest_root != theirs.digest_root ||
+            (with_archives && brain_archive_hash(first) != brain_archive_hash(brain)))
+            return false;
+    }
+    return true;
+}
+
+/* Archives that never become equal break an invariant only through what follows from that. */
+static void converge(struct sim *sim, int invariant)
+{
+    uint64_t until_ms = sim->now_ms + CONVERGE_MS;
+    while (sim_run_until(sim, sim->now_ms + 500) && sim->now_ms < until_ms)
+        if (have_converged(sim, true))
+            break;
+    if (!sim->result->broken && !have_converged(sim, false))
+        sim_break(sim, "invariant %d: the nodes do not reach the same state", invariant);
+    (void)sim_run_until(sim, sim->now_ms + 100); /* for the disks */
+    for (size_t i = 0; i < sim->absences->count; i++)
+        sim->absences->objects[i].is_deleted = sim->absences->objects[i].is_doomed;
+}
+
+/* ---- Faults */
+
+static void power_on(struct sim *sim, struct sim_machine *machine)
+{
+    machine->powered = true;
+    machine_boot(sim, machine);
+}
+
+/* Half of the time the node takes a write with it that no other node has. */
+static void go_away(struct sim *sim, struct sim_machine *machine)
+{
+    if (draw(sim, 2) == 0) {
+        sim->side[machine->index] = 1;
+        (void)create(sim, machine, false);
+        (void)sim_run_until(sim, sim->now_ms + 100);
+    }
+    machine_power_off(sim, machine);
+    fault_heal(sim);
+    sim->absences->away = machine->index;
+}
+
+static void let_weeks_pass(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        machine_power_off(sim, &sim->machines[i]);
+    (void)sim_run_until(sim, sim->now_ms + (1 + draw(sim, 8)) * WEEK_MS);
+    sim->absences->seed = draw_present(sim, SIM_NO_MACHINE)->index;
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        if (i != sim->absences->away)
+            power_on(sim, &sim->machines[i]);
+    converge(sim, 30);
+}
+
+static void replace(struct sim *sim, struct sim_machine *machine)
+{
+    const struct sim_machine *seed = draw_present(sim, machine->index);
+    sim->absences->seed = seed->index;
+    sim->absences->were_replaced = true;
+    machine_power_off(sim, machine);
+    machine_lose_disk(sim, machine);
+    machine->node = prng_next(&sim->fault_prng) | 1;
+    power_on(sim, machine);
+    converge(sim, 31);
+    for (size_t i = 0; i < sim->absences->count && !sim->result->broken; i++) {
+        const struct tracked *tracked = &sim->absences->objects[i];
+        if (brain_is_deleted(seed->brain, tracked->key, tracked->uid) &&
+            !brain_is_deleted(machine->brain, tracked->key, tracked->uid))
+            sim_break(sim, "invariant 31: the new m%u lacks the tombstone of %s", machine->index,
+                      tracked->key);
+    }
+}
+
+/* ---- One round */
+
+static void check_node(struct sim *sim, struct sim_machine *machine)
+{
+    for (size_t i = 0; i < sim->absences->count && !sim->result->broken; i++) {
+        const struct tracked *tracked = &sim->absences->objects[i];
+        if (shows(machine, tracked->key) == tracked->is_deleted)
+            sim_break(sim, "invariant %d: m%u %s %s", tracked->is_deleted ? 30 : 32, machine->index,
+                      tracked->is_deleted ? "still shows the deleted" : "has lost", tracked->key);
+    }
+    if (sim_pods_first(machine) != NULL)
+        sim_break(sim, "invariant 30: m%u runs a pod of a deleted Deployment", machine->index);
+}
+
+static void play_round(struct sim *sim)
+{
+    struct sim_absences *absences = sim->absences;
+    struct sim_machine *away = draw_present(sim, SIM_NO_MACHINE);
+    size_t workload = create(sim, away, true);
+    for (uint32_t i = 0; i < 6; i++)
+        (void)create(sim, draw_present(sim, SIM_NO_MACHINE), false);
+    converge(sim, 32);
+    size_t shared_count = absences->count;
+    go_away(sim, away);
+    for (size_t i = 0; i < shared_count; i++)
+        if (!absences->objects[i].is_doomed && (i == workload || draw(sim, 3) == 0))
+            delete_object(sim, draw_present(sim, SIM_NO_MACHINE), i);
+    churn(sim, draw(sim, 5 * TOMBSTONES_MAX));
+    converge(sim, 30);
+    let_weeks_pass(sim);
+    churn(sim, 1 + draw(sim, TOMBSTONES_MAX));
+    converge(sim, 30);
+    bool replaces = draw(sim, 2) == 0;
+    for (uint32_t i = 0; i < sim->options.nodes && replaces && !sim->result->broken; i++)
+        if (i != away->index)
+            replace(sim, &sim->machines[i]);
+    absences->seed = draw_present(sim, SIM_NO_MACHINE)->index;
+    power_on(sim, away);
+    converge(sim, 30);
+    (void)sim_run_until(sim, sim->now_ms + 10000); /* for pods to stop */
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        check_node(sim, &sim->machines[i]);
+    absences->away = SIM_NO_MACHINE;
+    absences->were_replaced = false;
+}
+
+void absences_run(struct sim *sim, uint64_t rounds_count)
+{
+    struct sim_absences absences = {.away = SIM_NO_MACHINE};
+    sim->absences = &absences;
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        machine_power_off(sim, &sim->machines[i]);
+        power_on(sim, &sim->machines[i]);
+    }
+    converge(sim, 32);
+    for (uint64_t i = 0; i < rounds_count && !sim->result->broken; i++)
+        play_round(sim);
+    sim->absences = NULL;
+    mem_free(absences.objects);
+}

@@ -1,0 +1,16 @@
+/* Long absences and node replacement (docs/simulator.md). */
+#ifndef SHOAL_SIM_ABSENCES_H
+#define SHOAL_SIM_ABSENCES_H
+
+#include "sim_internal.h"
+
+#define ABSENCES_NODES_MIN 3
+
+/* Starts or restarts all nodes with small tombstone limits, and plays the rounds. */
+void absences_run(struct sim *sim, uint64_t rounds_count);
+/* These two do nothing outside absences_run. */
+void absences_configure(const struct sim *sim, const struct sim_machine *machine,
+                        struct brain_config *config);
+void absences_check_object(struct sim *sim, const struct sim_machine *machine, const char *key);
+
+#endif
