@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/prng.h"
 #include "cluster.h"
 #include "shoal/volume_moves.h"
 
@@ -88,6 +89,66 @@ START_TEST(a_majority_leaves_at_once)
 }
 END_TEST
 
+/* The old voter alone decides the last step of a change. If it went right away, and that message
+ * was lost, its successor would wait for it forever. */
+START_TEST(a_voter_stays_until_its_successor_knows)
+{
+    start(2);
+    size_t voter = brain_is_voter(c.peers[0].brain) ? 0 : 1;
+    uint64_t request = begin_leaving(voter, false);
+    for (int i = 0; i < 10000 && brain_is_voter(c.peers[voter].brain); i++)
+        cluster_run(&c, 1);
+    cluster_cut(&c, 0, 1, true);
+    cluster_run(&c, 1000);
+    ck_assert_ptr_null(cluster_answer(&c, request));
+    struct brain_member self;
+    ck_assert(brain_member(c.peers[voter].brain, c.peers[voter].node, &self));
+    ck_assert_int_eq(self.status, BRAIN_MEMBER_ALIVE);
+    cluster_cut(&c, 0, 1, false);
+    expect_gone(voter, request);
+    ck_assert_int_eq(write_after(1 - voter, 0), ERROR_NONE);
+}
+END_TEST
+
+/* Lets time pass while one link is cut, and stops each node as soon as it has left. */
+static void run_with_a_cut(struct prng *prng, uint64_t requests[static PEERS_MAX])
+{
+    size_t a = prng_between(prng, 0, c.peers_count - 1),
+           b = prng_between(prng, 0, c.peers_count - 1);
+    cluster_cut(&c, a, b, a != b);
+    for (uint64_t ms = prng_between(prng, 0, 3000); ms > 0; ms -= ms < 5 ? ms : 5) {
+        cluster_run(&c, 5);
+        for (size_t i = 0; i < c.peers_count; i++) {
+            const struct answer *answer = requests[i] != 0 ? cluster_answer(&c, requests[i]) : NULL;
+            if (answer != NULL && answer->code == ERROR_NONE)
+                cluster_kill(&c, i);
+            requests[i] = answer != NULL ? 0 : requests[i];
+        }
+    }
+    cluster_cut(&c, a, b, false);
+}
+
+/* Whichever nodes leave, and however their departures overlap, those that stay have a majority and
+ * every value. `_i` is the seed. */
+START_TEST(no_departure_takes_the_registers_along)
+{
+    struct prng prng;
+    uint64_t requests[PEERS_MAX] = {0};
+    prng_seed(&prng, (uint64_t)_i);
+    start(prng_between(&prng, 2, 7));
+    size_t last = prng_between(&prng, 0, c.peers_count - 1);
+    ck_assert_int_eq(write_after(last, 0), ERROR_NONE);
+    for (int round = 0; round < 60; round++) {
+        size_t peer = prng_between(&prng, 0, c.peers_count - 1);
+        if (round < 12 && peer != last && c.peers[peer].brain != NULL && requests[peer] == 0)
+            requests[peer] = begin_leaving(peer, false);
+        run_with_a_cut(&prng, requests);
+    }
+    cluster_run(&c, 70000);
+    ck_assert_int_eq(write_after(last, 1), ERROR_NONE);
+}
+END_TEST
+
 static size_t taints_of(size_t peer)
 {
     struct brain_member member;
@@ -131,7 +192,15 @@ int main(void)
     tcase_add_loop_test(tcase, a_majority_leaves_at_once, 0, 3);
     tcase_add_loop_test(tcase, the_only_voter_stays_if_nobody_can_take_over, 0, 2);
     tcase_add_test(tcase, a_node_without_a_vote_needs_no_majority);
+    tcase_add_test(tcase, a_voter_stays_until_its_successor_knows);
+    tcase_add_loop_test(tcase, no_departure_takes_the_registers_along, 0, 5);
     suite_add_tcase(suite, tcase);
+    TCase *large = tcase_create("large");
+    tcase_set_tags(large, "large");
+    tcase_set_timeout(large, 60);
+    tcase_add_checked_fixture(large, NULL, end);
+    tcase_add_loop_test(large, no_departure_takes_the_registers_along, 5, 200);
+    suite_add_tcase(suite, large);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);
