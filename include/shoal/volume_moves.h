@@ -14,6 +14,8 @@ bool brain_claim_can_move(struct brain *brain, const char *claim_key, uint64_t n
 /* Returns a number that changes with each reset of the voters, in which registers may have lost
  * their values (proto/registers.md 4.6). 0: there has been no reset. */
 uint64_t brain_roster_lineage(const struct brain *brain);
+/* Returns true if the node has begun to leave the cluster. */
+bool brain_is_leaving(const struct brain_member *member);
 bool brain_is_voter(const struct brain *brain);
 
 #endif

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "api/volumes.h"
 #include "api_internal.h"
 #include "base/jsontext.h"
 #include "base/memory.h"
@@ -338,4 +339,5 @@ void roster_reset_handle(struct api_connection *connection)
     asked->connection = connection;
     connection->ongoing = (struct ongoing){.state = asked, .abandon = abandon, .times_out = true};
     api->host.submit(api->host.context, &request, on_reset, asked);
+    api_review_volumes(api);
 }

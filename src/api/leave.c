@@ -1,7 +1,6 @@
 /* /shoal/v1/leave. POST: this node leaves the cluster, and its agent exits. GET: which volumes that
  * would strand. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "api_internal.h"
 #include "base/memory.h"
@@ -103,12 +102,6 @@ static void on_checked(void *user, json_t *disk)
     mem_free(leaving);
 }
 
-static bool is_set(const struct api_connection *connection, const char *name)
-{
-    const char *value = request_query(&connection->request, name);
-    return value != NULL && strcmp(value, "true") == 0;
-}
-
 static void begin(struct api_connection *connection, uint32_t move_ms,
                   void (*measured)(void *user, json_t *disk))
 {
@@ -117,8 +110,8 @@ static void begin(struct api_connection *connection, uint32_t move_ms,
     *leaving = (struct leaving){.api = api,
                                 .connection = connection,
                                 .move_ms = move_ms,
-                                .force = is_set(connection, "force"),
-                                .keeps_volumes = is_set(connection, "keepVolumes")};
+                                .force = request_flag(&connection->request, "force"),
+                                .keeps_volumes = request_flag(&connection->request, "keepVolumes")};
     connection->ongoing = (struct ongoing){.state = leaving, .abandon = abandon};
     api->host.volumes_measure(api->host.context, measured, leaving);
 }

@@ -227,6 +227,8 @@ static int check_nodes(const struct move *move, struct error *error)
                          binding->node_name);
     if (!brain_member(brain_of(move), move->to, &to) || to.status != BRAIN_MEMBER_ALIVE)
         return error_set(error, ERROR_CONFLICT, "node %s is down", move->to_name);
+    if (brain_is_leaving(&to))
+        return error_set(error, ERROR_CONFLICT, "node %s is leaving the cluster", move->to_name);
     if (from.record->schema < MOVE_SCHEMA || to.record->schema < MOVE_SCHEMA)
         return error_set(error, ERROR_CONFLICT,
                          "node %s runs an older version of Shoal, which would lose hard links and "

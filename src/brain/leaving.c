@@ -7,6 +7,7 @@
 
 #include "brain_internal.h"
 #include "place/eligible.h"
+#include "shoal/volume_moves.h"
 
 /* Of the pods that have to stop here: their grace period, 30 s by default, and the time that
  * clients need to go elsewhere. */
@@ -32,6 +33,11 @@ bool leaving_is_announced(const struct wire_member *record)
         if (is_leaving_taint(&record->taints[i]))
             return true;
     return false;
+}
+
+bool brain_is_leaving(const struct brain_member *member)
+{
+    return leaving_is_announced(member->record);
 }
 
 /* Sets the effect of this node's leaving taint. NULL removes the taint. */

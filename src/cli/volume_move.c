@@ -159,6 +159,22 @@ static int copy(const struct volume_mover *mover, const char *namespace_name, co
     return result;
 }
 
+/* A node receives one volume at a time. */
+static int copy_in_turn(const struct volume_mover *mover, const struct volume_plan *plan,
+                        const char *name, struct error *error)
+{
+    uint64_t until_ms = client_now_ms(mover->client) + mover->timeout_ms;
+    while (copy(mover, plan->namespace_name, name, error) < 0) {
+        if (error->code != ERROR_LIMIT || client_now_ms(mover->client) >= until_ms)
+            return -1;
+        *error = ERROR_INIT;
+        client_sleep(mover->client, POLL_MS);
+        if (volume_ask(mover, plan, "POST", "renew", name, NULL, error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
 /* ---- one move */
 
 static void print_moved(const struct volume_mover *mover, const char *name, const char *node)
@@ -215,7 +231,7 @@ static int carry_out(const struct volume_mover *mover, const struct volume_plan 
     if (stop_users(mover, plan, error) < 0)
         return cancel(mover, plan, 0, error);
     for (size_t i = 0; i < count; i++) {
-        if (copy(mover, plan->namespace_name, name_at(plan, i), error) < 0)
+        if (copy_in_turn(mover, plan, name_at(plan, i), error) < 0)
             return cancel(mover, plan, i, error);
         print_moved(mover, name_at(plan, i), plan->node);
     }

@@ -115,7 +115,7 @@ int volumecopy_begin(void *context, const struct api_volume_copy *wanted,
     char uid[SPEC_UID_TEXT_BYTES];
     bool tidying = agent->volumes_reviewing && !agent->volumes_tidied;
     if (agent->volume_copying || tidying || agent->closing)
-        return error_set(error, ERROR_UNAVAILABLE, "node %s %s: try again", agent->name,
+        return error_set(error, ERROR_LIMIT, "node %s %s: try again", agent->name,
                          agent->volume_copying ? "gets another volume" : "has just started");
     struct volumecopy *copy = MEM_NEW(struct volumecopy);
     *copy = (struct volumecopy){

@@ -161,7 +161,6 @@ START_TEST(registers_are_restored_after_a_reset)
     bind_claim();
     publish(OTHER_NODE, 2);
     again("POST", "/shoal/v1/roster/reset?voters-are-lost=true", "", 200);
-    api_review_volumes(rig.api);
     pass(2);
     uint64_t submits_count = rig.submits_made_count;
     binding_read(&known, on_changed);

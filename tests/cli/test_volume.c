@@ -122,6 +122,22 @@ START_TEST(move_that_fails_is_taken_back)
 }
 END_TEST
 
+START_TEST(move_waits_for_a_busy_target)
+{
+    static const struct fake_exchange script[] = {
+        PLANNED,
+        GET(PODS, LIST("")),
+        ASK(MOVE "m3", "{}"),
+        GET(PODS, LIST("")),
+        {.request = COPY, .status = 429, .body = "{\"message\":\"busy\"}"},
+        ASK("POST /shoal/v1/volumes/renew" QUERY "&machine=m3", "{}"),
+        ASK(COPY, "{\"machine\":\"m3\"}\n")};
+    struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
+    ck_assert_msg(run.code == 0, "%s", run.err);
+    fake_run_fini(&run);
+}
+END_TEST
+
 /* Canceling must not start a move back. */
 START_TEST(move_whose_response_is_lost_has_succeeded)
 {
@@ -232,6 +248,7 @@ int main(void)
     tcase_add_test(tcase, machines_may_be_forbidden);
     tcase_add_test(tcase, move_stops_the_pods_and_copies);
     tcase_add_test(tcase, move_that_fails_is_taken_back);
+    tcase_add_test(tcase, move_waits_for_a_busy_target);
     tcase_add_test(tcase, move_whose_response_is_lost_has_succeeded);
     tcase_add_loop_test(tcase, move_that_cannot_start_writes_nothing, 0,
                         sizeof(obstacles) / sizeof(obstacles[0]));

@@ -231,9 +231,9 @@ struct api_host {
     int (*volume_read)(void *context, void *volume, struct buf *out, size_t size_bytes_max,
                        enum api_log_state *ret_state, struct error *error);
     void (*volume_close)(void *context, void *volume);
-    /* Gets that stream onto this node. `done` comes later from the loop, exactly once, but not
-     * after volume_copy_cancel(). `error` NULL: the data is on the disk, and has the sender's
-     * `digest`. */
+    /* Gets that stream onto this node; ERROR_LIMIT: it is busy with another volume. `done` comes
+     * later from the loop, exactly once, but not after volume_copy_cancel(). `error` NULL: the data
+     * is on the disk, and has the sender's `digest`. */
     int (*volume_copy)(void *context, const struct api_volume_copy *wanted,
                        void (*done)(void *user, uint64_t digest, const struct error *error),
                        void *user, void **ret_copy, struct error *error);
