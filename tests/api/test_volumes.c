@@ -156,6 +156,7 @@ START_TEST(a_stale_register_does_not_undo_a_move)
 }
 END_TEST
 
+/* Fails without: the comparison of revisions in spec_binding_is_current. */
 START_TEST(registers_are_restored_after_a_reset)
 {
     bind_claim();

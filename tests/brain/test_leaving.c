@@ -90,7 +90,7 @@ START_TEST(a_majority_leaves_at_once)
 END_TEST
 
 /* The old voter alone decides the last step of a change. If it went right away, and that message
- * was lost, its successor would wait for it forever. */
+ * was lost, its successor would wait for it forever. Fails without: the read in hand_over. */
 START_TEST(a_voter_stays_until_its_successor_knows)
 {
     start(2);
