@@ -74,6 +74,13 @@ YAML
 
 _status_has() { [[ $(machine_exec m1 shoal status) == *"node m6: "*"$1"* ]]; }
 
+# Adds ballast each time, because the agent may free space by removing images.
+_nearly_full_is_reported() {
+    machine_exec m6 sh -c 'spare=$(($(df --output=avail -k /var/lib/shoal | tail -n 1) - 10000))
+        [ "$spare" -le 0 ] || head -c "$spare"K /dev/zero >>/var/lib/shoal/ballast'
+    _status_has "of the limit on bytes on the data directory"
+}
+
 # More changes arrive during the outage than one transaction used to hold.
 case_an_agent_recovers_from_a_long_full_disk_without_a_restart() {
     given_cluster
@@ -81,8 +88,7 @@ case_an_agent_recovers_from_a_long_full_disk_without_a_restart() {
     machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/token
     cluster_await_members m1 6
     expect_soon 20 "the cluster is healthy" machine_exec m1 shoal status --check
-    machine_exec m6 sh -c 'fallocate -l $(($(df --output=avail -k /var/lib/shoal | tail -n 1) - 10000))K /var/lib/shoal/ballast'
-    expect_soon 10 "m1 warns about the disk of m6" _status_has "of the limit on bytes on the data directory"
+    expect_soon 20 "m1 warns about the disk of m6" _nearly_full_is_reported
     expect_fail 1 machine_exec m1 shoal status --check
     machine_exec m1 bash -c 'for number in {1..90}; do
         head -c 700000 /dev/urandom | base64 -w 0 >/tmp/value
@@ -95,7 +101,7 @@ case_an_agent_recovers_from_a_long_full_disk_without_a_restart() {
     expect_soon 30 "the cluster is healthy again" machine_exec m1 shoal status --check
     machine_exec m6 shoal backup /tmp/recovered
     expect_equal "ConfigMaps on its disk" 90 "$(machine_exec m6 shoal restore /tmp/recovered --list | grep -c large-)"
-    machine_exec m1 bash -c 'shoal delete configmap late large-{1..90}' >/dev/null
+    machine_exec m1 bash -c 'echo late large-{1..90} | xargs -n 50 shoal delete configmap' >/dev/null
     machine_exec m6 shoal leave
     expect_soon 10 "the agent has ended" eval '! machine_spawned m6 agent'
     machine_exec m6 umount /var/lib/shoal
