@@ -6,11 +6,64 @@
 #include "wire/peek.h"
 
 /* A finished pod keeps its slot whatever becomes of the node (proto/placement.md 4). */
-static bool is_void(const struct store *store, const struct record *record)
+static bool has_void_node(const struct store *store, const struct record *record)
 {
     if (record->kind == RECORD_CLAIM && record->complete)
         return false;
     return record->generation <= node_void_generation(record_node_at(store, record->node));
+}
+
+static bool is_awaited(const struct store *store, const struct record *record)
+{
+    return record->kind == RECORD_CLAIM && record->awaited && has_void_node(store, record);
+}
+
+static bool is_void(const struct store *store, const struct record *record)
+{
+    return has_void_node(store, record) && !is_awaited(store, record);
+}
+
+/* Returns the claim as readers see it. */
+static const struct wire_claim *shown(const struct store *store, uint32_t id,
+                                      struct wire_claim *space)
+{
+    static const char reason[] = STORE_REASON_NODE_LOST, message[] = "its node is unreachable";
+    const struct wire_claim *claim = record_reader_claim_passing(store, id, space);
+    if (!is_awaited(store, record_at(store, id)))
+        return claim;
+    if (claim != space)
+        *space = *claim;
+    space->ready = false;
+    space->ready_wall_ms = 0;
+    space->reason = (struct bytes){(const uint8_t *)reason, sizeof(reason) - 1};
+    space->message = (struct bytes){(const uint8_t *)message, sizeof(message) - 1};
+    return space;
+}
+
+/* Returns NULL if the claim is not held or was released. */
+static struct record *find_claim(const struct store *store, uint64_t node,
+                                 const uint8_t pod_uid[static 16])
+{
+    struct record_probe probe = {.kind = RECORD_CLAIM, .node = node, .pod_uid = pod_uid};
+    uint32_t id = record_find(store, &probe);
+    return id != INDEX_NONE && !record_at(store, id)->ghost ? record_at(store, id) : NULL;
+}
+
+bool store_await_claim(struct store *store, uint64_t node, const uint8_t pod_uid[static 16],
+                       bool awaited)
+{
+    struct record *record = find_claim(store, node, pod_uid);
+    if (record == NULL || record->awaited == awaited)
+        return false;
+    record->awaited = awaited;
+    return has_void_node(store, record);
+}
+
+bool store_claim_is_awaited(const struct store *store, uint64_t node,
+                            const uint8_t pod_uid[static 16])
+{
+    const struct record *record = find_claim(store, node, pod_uid);
+    return record != NULL && is_awaited(store, record);
 }
 
 bool store_claim_is_void(const struct store *store, uint64_t node, uint64_t generation)
@@ -53,8 +106,7 @@ void store_each_claim_after(const struct store *store, const struct store_claim_
         at = index_next(&store->claims_by_slot, at);
     for (uint32_t id; (id = index_get(&store->claims_by_slot, at)) != INDEX_NONE;
          at = index_next(&store->claims_by_slot, at))
-        if (!is_void(store, record_at(store, id)) &&
-            !visit(context, record_reader_claim_passing(store, id, &space)))
+        if (!is_void(store, record_at(store, id)) && !visit(context, shown(store, id, &space)))
             return;
 }
 
@@ -133,6 +185,8 @@ static struct store_claim_brief brief_of(const struct store *store, const struct
             wire_peek_skip(&peek);
         }
     }
+    brief.awaited = is_awaited(store, record);
+    brief.ready = brief.ready && !brief.awaited;
     return brief;
 }
 
@@ -174,7 +228,7 @@ static bool each_claim(const struct store *store, struct slot_walk walk, store_c
 {
     struct wire_claim space;
     for (uint32_t id; (id = slot_walk_next(store, &walk)) != INDEX_NONE;)
-        if (!visit(context, record_reader_claim_passing(store, id, &space)))
+        if (!visit(context, shown(store, id, &space)))
             return false;
     return true;
 }

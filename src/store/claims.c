@@ -149,6 +149,7 @@ enum store_verdict arrival_keep(struct arrival *arrival, uint32_t id, struct byt
     record->seq = arrival->seq;
     record->ghost = arrival->ghost;
     record->complete = arrival->complete;
+    record->awaited = record->awaited && !is_new;
     record_pack(store, record, encoded);
     record_attach(store, id);
     record_timer_clear(store, &record->timer);

@@ -74,8 +74,9 @@ struct record {
     uint32_t ordinal;
     uint32_t timer;    /* SLAB_NONE: none */
     uint8_t kind;      /* enum record_kind */
-    bool complete;     /* of a status: always; of a claim: succeeded or failed */
-    bool ghost;        /* released or expired: remembered, not shown, outside of the digest */
+    bool complete : 1; /* of a status: always; of a claim: succeeded or failed */
+    bool ghost : 1;    /* released or expired: remembered, not shown, outside of the digest */
+    bool awaited : 1;  /* of a claim: it still counts if its node is void (store_await_claim) */
     uint8_t reference; /* of the workload; REFERENCE_NONE: blob is the record itself */
 };
 

@@ -56,6 +56,15 @@ void store_introduce(struct store *store, const struct status *status);
 /* Dead or left in `generation`: its records up to that generation are void. 0: alive (again). Not
  * remembered over a restart; does not touch the digest. */
 void store_set_node_void(struct store *store, uint64_t node, uint64_t generation);
+/* Sets whether the claim keeps its slot while its node is void. Readers then see it as not ready,
+ * with the reason STORE_REASON_NODE_LOST. Local, like store_set_node_void. Returns true if this
+ * shows or hides the claim. */
+#define STORE_REASON_NODE_LOST "NodeLost"
+bool store_await_claim(struct store *store, uint64_t node, const uint8_t pod_uid[static 16],
+                       bool awaited);
+/* Returns true if the claim is shown only because of store_await_claim. */
+bool store_claim_is_awaited(const struct store *store, uint64_t node,
+                            const uint8_t pod_uid[static 16]);
 /* The member is forgotten (dead for a day): drops all its records, and refuses those of known
  * generations for STORE_GHOST_KEEP_MS so that peers that forget a little later do not bring them
  * back. */
@@ -97,6 +106,7 @@ struct store_claim_brief {
     bool ready;
     bool instead;
     bool moves;
+    bool awaited; /* its node is void; see store_await_claim */
     uint32_t rank;
     uint32_t deaths;
     uint64_t object_generation, template_hash;
