@@ -95,6 +95,9 @@ void bans_apply(struct brain *brain)
         effects_trace(brain->effects, "more than %d nodes are banned: the rest is not", BANS_MAX);
     for (size_t i = 0; i < brain->bans.count; i++)
         member_expel(brain->members, brain->now, brain->bans.nodes[i], &brain->member_output);
+    for (size_t i = 0; i < brain->bans.count; i++) /* pods may be waiting for a dead one */
+        records_mark_holder(brain, brain->bans.nodes[i]);
+    brain->members_changed = brain->candidates_stale = true;
     for (size_t i = 0; i < before.count; i++)
         if (!brain_is_banned(brain, before.nodes[i]))
             member_readmit(brain->members, brain->now, before.nodes[i], &brain->member_output);

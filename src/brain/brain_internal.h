@@ -233,8 +233,11 @@ struct brain {
 
     struct control_member *candidates; /* cache */
     size_t candidates_count, candidates_capacity;
-    bool repelled;        /* one of them wants pods to go */
-    size_t unknown_count; /* members known from before that have not been heard yet */
+    bool has_old_members;  /* some member predates start permits; refreshed with the candidates */
+    size_t expected_count; /* members that have not left and are not banned; likewise */
+    boot_ms_t majority_look_boot_ms; /* when strong_timer next checks for a lost majority */
+    bool repelled;                   /* one of them wants pods to go */
+    size_t unknown_count;            /* members known from before that have not been heard yet */
 
     struct problems problems;
     struct bootstrap bootstrap;
@@ -298,6 +301,9 @@ size_t problems_publish(struct brain *brain,
 void notify_change(struct brain *brain, const struct store_change *change);
 /* Of the node's claims, up to that generation of it: that they are gone, or whether they are shown
  * now. O(its claims). */
+/* Implements control_output.await_claim. */
+void notify_await_claim(void *context, uint64_t node, const uint8_t pod_uid[static 16],
+                        bool awaited);
 void notify_claims_of(struct brain *brain, uint64_t node, uint64_t generation_max, bool gone);
 /* Big-endian, as the member table has it. */
 struct bytes node_key(uint64_t node, uint8_t key[static 8]);
@@ -353,6 +359,8 @@ void strong_lease(struct brain *brain, const struct control_lease_request *reque
 /* Asks whether a majority of the current roster answers, and so has that roster on disk. */
 void strong_confirm_roster(struct brain *brain);
 void strong_persisted(struct brain *brain);
+/* Returns true if a majority of the voters has been reachable for a few seconds. */
+bool strong_has_majority(const struct brain *brain);
 void strong_timer(struct brain *brain);
 /* ---- keys.c */
 int keys_restore(struct brain *brain, struct bytes payload, struct error *error);

@@ -55,6 +55,17 @@ void notify_change(struct brain *brain, const struct store_change *change)
                        node_key(change->node_status->node, key), (struct bytes){.data = NULL});
 }
 
+void notify_await_claim(void *context, uint64_t node, const uint8_t pod_uid[static 16],
+                        bool awaited)
+{
+    struct brain *brain = context;
+    if (!store_await_claim(brain->store, node, pod_uid, awaited))
+        return;
+    const struct wire_claim *claim = store_claim(brain->store, node, pod_uid);
+    services_claims_changed(brain->services, claim->slot.workload_uid);
+    notify_claim(brain, claim, awaited ? EFFECT_CHANGED : EFFECT_VANISHED);
+}
+
 struct holder {
     struct brain *brain;
     uint64_t generation_max;
@@ -69,7 +80,9 @@ static bool notify_held(void *context, const struct wire_claim *claim)
         claim->state == WIRE_CLAIM_STATE_SUCCEEDED || claim->state == WIRE_CLAIM_STATE_FAILED;
     bool hidden =
         !finished && store_claim_is_void(brain->store, claim->node, claim->node_generation);
-    if (claim->node_generation <= holder->generation_max && (holder->gone || !finished))
+    if (!holder->gone && store_claim_is_awaited(brain->store, claim->node, claim->pod_uid))
+        notify_claim(brain, claim, EFFECT_CHANGED);
+    else if (claim->node_generation <= holder->generation_max && (holder->gone || !finished))
         notify_claim(brain, claim, holder->gone || hidden ? EFFECT_VANISHED : EFFECT_APPEARED);
     return true;
 }

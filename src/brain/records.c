@@ -15,6 +15,24 @@ static bool has_clients(void *context, const struct wire_claim *claim)
     return services_may_lead_to(brain->services, claim);
 }
 
+static struct control_node find_node(void *context, uint64_t node)
+{
+    const struct brain *brain = context;
+    struct member_view view;
+    if (!member_find(brain->members, node, &view))
+        return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN};
+    bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
+    bool is_removed = view.status == MEMBER_LEFT || brain_is_banned(brain, node);
+    return (struct control_node){
+        .presence = is_removed ? CONTROL_NODE_REMOVED
+                    : is_live  ? CONTROL_NODE_PRESENT
+                               : CONTROL_NODE_UNREACHABLE,
+        .since_boot_ms =
+            view.since_boot_ms > brain->start_boot_ms ? view.since_boot_ms : brain->start_boot_ms,
+        .name = view.record != NULL ? view.record->name : (struct bytes){.data = NULL},
+    };
+}
+
 struct control_view control_view_of(struct brain *brain)
 {
     swim_refresh_candidates(brain);
@@ -30,6 +48,12 @@ struct control_view control_view_of(struct brain *brain)
         .may_heal = swim_may_heal(brain),
         .leaving = brain->leaving || brain->expelled,
         .repelled = brain->repelled,
+        .lacks_majority = !strong_has_majority(brain),
+        .is_minority = brain->candidates_count * 2 < brain->expected_count,
+        .has_old_members = brain->has_old_members,
+        .disk_asked = brain->persist_sequence,
+        .disk_reached = brain->persisted_sequence,
+        .find_node = find_node,
         .has_clients = has_clients,
         .context = brain,
     };
@@ -205,6 +229,7 @@ struct control_output control_output_of(struct brain *brain)
         .write_register = strong_write,
         .ask_lease = ask_lease,
         .withdraw = withdrawals_begin,
+        .await_claim = notify_await_claim,
         .publish_decline = publish_decline,
         .publish_status = publish_status,
         .send_usage = send_usage,

@@ -11,6 +11,8 @@
  * Gone: longer than a reboot, after which the voter would be back with what it promised. */
 #define VOTER_STABLE_MS 5000
 #define VOTER_GONE_MS   300000
+/* How often a lost majority is reported. Probes wake the core more often than this. */
+#define MAJORITY_LOOK_MS 2000
 /* The rumour of a newer roster takes the place of an older one's. */
 #define ROSTER_RUMOUR UINT64_C(0x726f73746572)
 
@@ -260,9 +262,48 @@ void strong_persisted(struct brain *brain)
     registers_persisted(brain->registers, brain->now, brain->persisted_sequence, &output);
 }
 
+/* `settled_ms`: a voter that has come back counts after this long. */
+static bool has_majority(const struct brain *brain, uint64_t settled_ms)
+{
+    const struct register_roster *roster = registers_roster(brain->registers);
+    size_t count = 0;
+    for (size_t i = 0; i < roster->voters_count; i++) {
+        struct member_view view;
+        count += member_find(brain->members, roster->voters[i], &view) &&
+                 (view.self || view.status == MEMBER_SUSPECT ||
+                  (view.status == MEMBER_ALIVE &&
+                   view.since_boot_ms + settled_ms <= brain->now.boot_ms));
+    }
+    return count * 2 > roster->voters_count;
+}
+
+bool strong_has_majority(const struct brain *brain)
+{
+    return has_majority(brain, VOTER_STABLE_MS);
+}
+
+static void report_blocked_cronjobs(struct brain *brain)
+{
+    bool is_lost =
+        !brain->config.safe_mode && swim_start_hold_over(brain) && !has_majority(brain, 0);
+    const char *key = is_lost ? control_leased_cronjob(brain->store) : NULL;
+    struct buf message = BUF_INIT;
+    if (key != NULL)
+        buf_printf(
+            &message,
+            "no majority of the voters is reachable, so no run starts of CronJobs with "
+            "concurrencyPolicy Forbid, such as %.60s; bring the voters back (shoal lease list)",
+            strchr(key, '/') + 1);
+    problems_set(brain, "CronJobsBlocked", PROBLEM_ERROR, buf_text(&message));
+    buf_fini(&message);
+    brain->majority_look_boot_ms = brain->now.boot_ms + MAJORITY_LOOK_MS;
+}
+
 void strong_timer(struct brain *brain)
 {
     struct register_output output = output_of(brain);
+    if (brain->majority_look_boot_ms <= brain->now.boot_ms)
+        report_blocked_cronjobs(brain);
     registers_timer(brain->registers, brain->now, &output);
 }
 

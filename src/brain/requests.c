@@ -129,6 +129,13 @@ static void stop_pod(struct brain *brain, const struct pod_search *pod, uint32_t
     }
 }
 
+static bool evict_awaited(struct brain *brain, const struct pod_search *pod)
+{
+    struct control_view view = control_view_of(brain);
+    struct control_output output = control_output_of(brain);
+    return control_evict_awaited(brain->control, &view, pod->node, pod->pod_uid, &output);
+}
+
 static bool evict_pod(struct brain *brain, const struct brain_request *request)
 {
     struct pod_search pod;
@@ -141,8 +148,15 @@ static bool evict_pod(struct brain *brain, const struct brain_request *request)
         reply_error(brain, request->id, &error);
         return true;
     }
-    if (!request->dry_run)
+    if (!request->dry_run && !store_claim_is_awaited(brain->store, pod.node, pod.pod_uid)) {
         stop_pod(brain, &pod, request->grace_ms, (struct bytes){.data = NULL});
+    } else if (!request->dry_run && !evict_awaited(brain, &pod)) {
+        (void)error_set(&error, ERROR_UNAVAILABLE,
+                        "the pod's node is unreachable, and this node cannot record the deletion; "
+                        "see shoal status");
+        reply_error(brain, request->id, &error);
+        return true;
+    }
     effects_reply(brain->effects, request->id, ERROR_NONE, (struct bytes){.data = NULL}, "%s", "");
     return true;
 }

@@ -8,6 +8,8 @@
 
 /* A digest without buckets: a message of two fields. */
 #define DIGEST_BYTES_MAX 32
+/* Since this schema version, a run-once Pod starts only with a permit (docs/adr/0067). */
+#define SCHEMA_PERMITS 10
 
 struct member_table *swim_new_table(const struct brain_config *config, struct instant now)
 {
@@ -99,11 +101,14 @@ void swim_refresh_candidates(struct brain *brain)
     brain->candidates_count = 0;
     brain->unknown_count = 0;
     brain->repelled = false;
+    brain->expected_count = 0;
+    brain->has_old_members = !swim_all_support(brain, SCHEMA_PERMITS);
     for (size_t i = 0; i < member_count(brain->members); i++) {
         struct member_view view;
         struct wire_node_status space;
         member_at(brain->members, i, &view);
         brain->unknown_count += view.status == MEMBER_UNKNOWN;
+        brain->expected_count += view.status != MEMBER_LEFT && !brain_is_banned(brain, view.node);
         if (view.status != MEMBER_ALIVE && view.status != MEMBER_SUSPECT)
             continue;
         MEM_GROW(brain->candidates, brain->candidates_count, brain->candidates_capacity);
@@ -182,6 +187,11 @@ static void set_void(struct brain *brain, uint64_t node, uint64_t generation)
 {
     store_set_node_void(brain->store, node, generation);
     records_mark_holder(brain, node);
+    if (control_may_await(brain->control)) {
+        struct control_view view = control_view_of(brain);
+        struct control_output output = control_output_of(brain);
+        control_holder_lost(brain->control, &view, node, &output);
+    }
     notify_claims_of(brain, node, UINT64_MAX, false);
 }
 

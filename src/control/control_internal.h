@@ -5,12 +5,14 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "absences.h"
 #include "autoscalers.h"
 #include "base/prng.h"
 #include "base/tree.h"
 #include "control/control.h"
 #include "controller.h"
 #include "neighbours.h"
+#include "once.h"
 #include "place/chain.h"
 #include "place/eligible.h"
 #include "spec/workload.h"
@@ -128,6 +130,10 @@ struct control_workload {
     boot_ms_t submitted_until_boot_ms; /* 0: the write was not ours */
     boot_ms_t heal_since_boot_ms;      /* may_heal was false before: ranks count from here */
     struct control_deaths deaths;
+    uint32_t patience_s;    /* its pods wait this long for an unreachable node (absences.h) */
+    struct once_state once; /* of a Pod that must not run twice */
+    char *cron_lease;       /* of a Job whose CronJob forbids concurrent runs; else NULL */
+    bool runs_parallel;     /* its pods share that lease */
 };
 
 struct control_pod {
@@ -153,7 +159,9 @@ struct control_pod {
     bool preempts; /* it starts when those are gone whose place it takes (preempt.c) */
     boot_ms_t preempts_until_boot_ms; /* 0: they were not told yet */
     bool replace; /* once gone, the same slot is claimed again here at once (stop-first rollout) */
-    struct control_lease *lease; /* on its name; NULL: none was asked for */
+    struct control_lease *lease;     /* on its name; NULL: none was asked for */
+    struct control_lease *run_lease; /* shared by the pods of a parallel run; or NULL */
+    struct once_pod once;
 };
 
 /* See leases.c. */
@@ -168,6 +176,8 @@ struct control_lease {
     boot_ms_t until_boot_ms; /* the pod may run until then; 0: not at all */
     boot_ms_t told_boot_ms;  /* what the keeper was told of it */
     boot_ms_t ask_boot_ms;   /* next */
+    boot_ms_t start_boot_ms; /* the pod does not start before this */
+    bool shared;             /* the holder is the Job, not the pod */
     uint64_t again_ms;       /* after the last request, which failed; 0: it did not */
     char holder[64];         /* the node that has it instead, cut */
 };
@@ -235,6 +245,7 @@ struct control {
     uint64_t looks_count; /* at workloads */
     bool ledger_changed;
     struct balance balance;
+    bool may_await;                 /* some workload has or had a patience */
     bool has_priorities;            /* some workload has or had another priority than 0 */
     struct control_waiting waiting; /* pods whose claims are on their way to the disk, in order */
     bool disk_missed;               /* something was left undone because the disk is stuck */
@@ -505,7 +516,10 @@ uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod
 /* The pod was found running. */
 void lease_adopt(const struct scene *scene, struct control_pod *pod,
                  const struct wire_claim *claim);
-/* Nothing is left of the pod. */
+/* Sets whether the workload's new pods need a lease. `body` is its current version. */
+void leases_note_spec(const struct scene *scene, struct control_workload *workload,
+                      struct bytes body);
+/* Nothing of the pod runs any more. */
 void lease_leave(struct control *control, struct control_pod *pod);
 /* Asks for leases on the names of the workload's pods here, renews them, and stops pods that are
  * about to lose theirs. */

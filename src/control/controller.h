@@ -38,6 +38,7 @@ struct held {
     bool available; /* Ready for spec.minReadySeconds */
     bool instead;   /* the pod that it follows on its node was stopped for it */
     bool moves;     /* its node wants it to go: another one takes the slot first */
+    bool awaited;   /* its node is unreachable, and the slot waits for it (absences.h) */
     enum wire_claim_state state;
     uint8_t pod_uid[16];
     uint64_t node;
@@ -152,6 +153,8 @@ struct controller {
     bool everywhere;
     /* Its pods run to an end: what finished in a slot is remembered, and never runs again. */
     bool ends;
+    /* With restartPolicy Never, its pod is started at most once (once.h). */
+    bool runs_once;
 
     uint32_t (*slots)(const struct spec_workload *spec);
     /* Whether the slot should have a pod. One that should not is there as long as it has pods, and

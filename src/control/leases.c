@@ -12,6 +12,10 @@
  *
  * A pod with PersistentVolumeClaims needs no lease if one of them binds it to a machine: it runs
  * nowhere but where its data is.
+ *
+ * The pods of a CronJob with concurrencyPolicy Forbid follow the same rules, with one lease for the
+ * CronJob (docs/adr/0067). If a run has parallel pods, they hold that lease together in the name of
+ * their Job, and each holds a second one on its slot.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,6 +23,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "control_internal.h"
+#include "schedule.h"
+#include "spec/field.h"
+#include "spec/owner.h"
+#include "spec/stored.h"
 
 /* So long after a node died its heir may start. The shorter, the shorter a cut that is survived. */
 #define LEASE_MS 15000
@@ -38,30 +46,73 @@ static struct bytes bytes_of(const struct buf *text)
     return (struct bytes){text->data, text->size_bytes};
 }
 
-/* pods/default/web-0 */
-static char *name_of(const struct control_pod *pod, const struct wire_claim *claim)
+/* Returns "cronjobs/default/backup" for a Job that runs under a lease, else NULL. */
+static char *cron_lease_of(struct bytes body)
 {
-    const char *slash = strchr(pod->workload->key, '/');
+    struct spec_owner owners[SPEC_OWNERS_MAX];
+    if (spec_owners_of(body, owners) == 0 || spec_key_kind(owners[0].key) != &spec_kind_cronjob)
+        return NULL;
+    json_t *json = spec_stored_parse(body.data, body.size_bytes);
+    bool leased =
+        json_object_get(field_at(json, "metadata.annotations"), SCHEDULE_ANNOTATION_LEASED) != NULL;
+    struct buf name = BUF_INIT;
+    buf_printf(&name, "cronjobs%s", strchr(owners[0].key, '/'));
+    char *text = leased ? mem_strdup(buf_text(&name)) : NULL;
+    buf_fini(&name);
+    json_decref(json);
+    return text;
+}
+
+void leases_note_spec(const struct scene *scene, struct control_workload *workload,
+                      struct bytes body)
+{
+    if (workload->controller->ends && workload->cron_lease == NULL)
+        workload->cron_lease = cron_lease_of(body);
+    workload->runs_parallel = workload->cron_lease != NULL && workload->spec->run.parallelism > 1;
+    workload->leased =
+        workload->cron_lease != NULL ||
+        (workload->controller->leased && !volumes_hold(scene->view, workload->spec, 0));
+}
+
+/* "pods/default/web-0", "cronjobs/default/backup", or "cronjobs/default/backup/3" for a slot. */
+static char *name_of(const struct control_pod *pod, const struct wire_claim *claim, bool shared)
+{
+    const struct control_workload *workload = pod->workload;
+    const char *slash = strchr(workload->key, '/');
     struct buf name = BUF_INIT;
     ASSERT(slash != NULL);
-    buf_append_text(&name, "pods");
-    buf_append(&name, slash, strcspn(slash + 1, "/") + 2);
-    buf_append(&name, claim->pod_name.data, claim->pod_name.size_bytes);
+    if (workload->cron_lease == NULL) {
+        buf_append_text(&name, "pods");
+        buf_append(&name, slash, strcspn(slash + 1, "/") + 2);
+        buf_append(&name, claim->pod_name.data, claim->pod_name.size_bytes);
+    } else if (workload->runs_parallel && !shared) {
+        buf_printf(&name, "%s/%" PRIu32, workload->cron_lease, pod->ordinal);
+    } else {
+        buf_append_text(&name, workload->cron_lease);
+    }
     char *text = mem_strdup(buf_text(&name));
     buf_fini(&name);
     return text;
 }
 
 static struct control_lease *lease_new(const struct scene *scene, struct control_pod *pod,
-                                       const struct wire_claim *claim)
+                                       const struct wire_claim *claim, bool shared)
 {
     struct control_lease *lease = MEM_NEW(struct control_lease);
     lease->pod = pod;
-    lease->name = name_of(pod, claim);
-    memcpy(lease->pod_uid, pod->uid, sizeof(lease->pod_uid));
+    lease->shared = shared;
+    lease->name = name_of(pod, claim, shared);
+    memcpy(lease->pod_uid, shared ? pod->workload->uid : pod->uid, sizeof(lease->pod_uid));
     TAILQ_INSERT_TAIL(&scene->control->leases, lease, link);
-    pod->lease = lease;
     return lease;
+}
+
+static void leases_new(const struct scene *scene, struct control_pod *pod,
+                       const struct wire_claim *claim)
+{
+    pod->lease = lease_new(scene, pod, claim, false);
+    if (pod->workload->runs_parallel)
+        pod->run_lease = lease_new(scene, pod, claim, true);
 }
 
 static void lease_free(struct control *control, struct control_lease *lease)
@@ -83,7 +134,10 @@ static void ask(const struct scene *scene, struct control_lease *lease,
                 enum control_lease_verb verb)
 {
     struct buf holder = BUF_INIT;
-    buf_printf(&holder, "%016" PRIx64 "/", scene->control->config.node);
+    if (lease->shared)
+        buf_append_text(&holder, "job/");
+    else
+        buf_printf(&holder, "%016" PRIx64 "/", scene->control->config.node);
     for (int i = 0; i < 16; i++)
         buf_printf(&holder, "%02x", lease->pod_uid[i]);
     const struct control_lease_request request = {
@@ -119,6 +173,9 @@ void control_leased(struct control *control, const struct control_lease_answer *
     (void)snprintf(lease->holder, sizeof(lease->holder), "%.*s", (int)answer->holder.size_bytes,
                    (const char *)answer->holder.data);
     if (answer->outcome == CONTROL_LEASE_GRANTED) {
+        /* The previous holder may have finished this very work. That news gets time to arrive. */
+        if (lease->again_ms != 0 && lease->pod != NULL && lease->pod->workload->cron_lease != NULL)
+            lease->start_boot_ms = now_boot_ms + RENEW_MS;
         lease->token = answer->token;
         lease->until_boot_ms = answer->until_boot_ms;
         lease->again_ms = 0;
@@ -139,8 +196,10 @@ void lease_leave(struct control *control, struct control_pod *pod)
 {
     if (pod->lease == NULL)
         return;
+    if (pod->run_lease != NULL)
+        pod->run_lease->pod = NULL;
     pod->lease->pod = NULL;
-    pod->lease = NULL;
+    pod->lease = pod->run_lease = NULL;
     control->leases_left = true;
 }
 
@@ -151,7 +210,7 @@ void leases_give_back(const struct scene *scene)
     while (lease != NULL) {
         struct control_lease *next = TAILQ_NEXT(lease, link);
         if (lease->pod == NULL && lease->ticket == 0) { /* else its answer comes first */
-            if (lease->token != 0)
+            if (lease->token != 0 && !lease->shared)    /* other pods may rely on a shared one */
                 ask(scene, lease, CONTROL_LEASE_RELEASE);
             lease_free(scene->control, lease);
         }
@@ -161,10 +220,23 @@ void leases_give_back(const struct scene *scene)
 
 /* ---- its pod */
 
+static boot_ms_t until_of(const struct control_pod *pod)
+{
+    const struct control_lease *run = pod->run_lease;
+    return run != NULL && run->until_boot_ms < pod->lease->until_boot_ms
+               ? run->until_boot_ms
+               : pod->lease->until_boot_ms;
+}
+
 bool lease_allows(const struct scene *scene, const struct control_pod *pod)
 {
-    return (!pod->workload->leased && pod->lease == NULL) ||
-           (pod->lease != NULL && scene->view->now.boot_ms + STOP_MS < pod->lease->until_boot_ms);
+    boot_ms_t now_boot_ms = scene->view->now.boot_ms;
+    if (pod->lease == NULL)
+        return !pod->workload->leased;
+    bool is_early = pod->intent_until_boot_ms != BOOT_MS_NEVER &&
+                    (now_boot_ms < pod->lease->start_boot_ms ||
+                     (pod->run_lease != NULL && now_boot_ms < pod->run_lease->start_boot_ms));
+    return !is_early && now_boot_ms + STOP_MS < until_of(pod);
 }
 
 uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod)
@@ -172,8 +244,7 @@ uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod
     if (pod->lease == NULL)
         return UINT64_MAX;
     boot_ms_t needed_boot_ms = scene->view->now.boot_ms + STOP_MS;
-    return pod->lease->until_boot_ms > needed_boot_ms ? pod->lease->until_boot_ms - needed_boot_ms
-                                                      : 0;
+    return until_of(pod) > needed_boot_ms ? until_of(pod) - needed_boot_ms : 0;
 }
 
 /* A pod of an earlier version may have been started with a lease although new ones need none: their
@@ -197,8 +268,10 @@ void lease_adopt(const struct scene *scene, struct control_pod *pod, const struc
 {
     if (pod->lease != NULL || !was_leased(scene, pod, claim))
         return;
-    struct control_lease *lease = lease_new(scene, pod, claim);
-    lease->until_boot_ms = lease->told_boot_ms = scene->view->now.boot_ms + LEASE_MS;
+    leases_new(scene, pod, claim);
+    pod->lease->until_boot_ms = pod->lease->told_boot_ms = scene->view->now.boot_ms + LEASE_MS;
+    if (pod->run_lease != NULL)
+        pod->run_lease->until_boot_ms = pod->lease->until_boot_ms;
 }
 
 /* Why the pod has not started; nothing while a first answer may come soon. */
@@ -209,6 +282,13 @@ static void put_reason(const struct control_lease *lease, const struct wire_clai
     const char *name = (const char *)claim->pod_name.data;
     if (lease->again_ms <= AGAIN_MS || lease->outcome == CONTROL_LEASE_GRANTED)
         return;
+    if (lease->pod->workload->cron_lease != NULL) {
+        buf_printf(text, "its CronJob forbids concurrent runs, and %s (shoal lease list)",
+                   lease->outcome == CONTROL_LEASE_UNDECIDED
+                       ? "no majority of the voters for leases is reachable"
+                       : "another pod holds the lease");
+        return;
+    }
     if (lease->outcome == CONTROL_LEASE_UNDECIDED) {
         buf_printf(text,
                    "%.*s may run elsewhere: no majority of the voters for leases answers, so "
@@ -227,11 +307,15 @@ static void explain(const struct scene *scene, const struct control_pod *pod,
                     const struct wire_claim *now)
 {
     struct buf text = BUF_INIT;
-    put_reason(pod->lease, now, &text);
+    if (pod->run_lease != NULL)
+        put_reason(pod->run_lease, now, &text);
+    if (text.size_bytes == 0)
+        put_reason(pod->lease, now, &text);
     if (text.size_bytes > 0 && (text.size_bytes != now->message.size_bytes ||
                                 memcmp(text.data, now->message.data, text.size_bytes) != 0)) {
         struct wire_claim claim = *now;
-        claim.reason = text_bytes("NameNotFree");
+        claim.reason =
+            text_bytes(pod->workload->cron_lease != NULL ? "WaitingForLease" : "NameNotFree");
         claim.message = bytes_of(&text);
         (void)pod_publish(scene, &claim, NULL, 0);
     }
@@ -241,7 +325,7 @@ static void explain(const struct scene *scene, const struct control_pod *pod,
 /* Asked to end in time: what the keeper kills had no chance to save anything. */
 static void stop_unleased(const struct scene *scene, struct control_pod *pod)
 {
-    boot_ms_t kill_boot_ms = pod->lease->until_boot_ms - KILL_MS;
+    boot_ms_t kill_boot_ms = until_of(pod) - KILL_MS;
     boot_ms_t now_boot_ms = scene->view->now.boot_ms;
     uint64_t left_ms = kill_boot_ms > now_boot_ms ? kill_boot_ms - now_boot_ms : 1;
     if (pod->grace_ms > left_ms)
@@ -250,6 +334,26 @@ static void stop_unleased(const struct scene *scene, struct control_pod *pod)
              "no majority of the voters for leases answers: another pod of its name may start "
              "elsewhere",
              false);
+}
+
+/* Acquires or renews the lease when that is due. */
+static void keep_asking(const struct scene *scene, struct control_lease *lease, bool started)
+{
+    struct control_workload *workload = lease->pod->workload;
+    boot_ms_t now_boot_ms = scene->view->now.boot_ms;
+    /* Each pod that shares a lease gets a new token for it, so the old one cannot renew it. */
+    bool renews = lease->outcome == CONTROL_LEASE_GRANTED && !lease->shared;
+    bool is_due = lease->ticket == 0 && lease->ask_boot_ms <= now_boot_ms;
+    if (is_due && !started && workload->cron_lease != NULL && scene->view->lacks_majority) {
+        /* After a partition, this node first learns whether the others have completed the run. */
+        lease->outcome = CONTROL_LEASE_UNDECIDED;
+        lease->again_ms = AGAIN_MS_MAX;
+        lease->ask_boot_ms = now_boot_ms + AGAIN_MS_MAX;
+    } else if (is_due) {
+        ask(scene, lease, renews ? CONTROL_LEASE_RENEW : CONTROL_LEASE_ACQUIRE);
+    }
+    if (lease->ticket == 0)
+        workload_due(scene->control, workload, lease->ask_boot_ms);
 }
 
 static void tend(const struct scene *scene, struct control_pod *pod)
@@ -261,23 +365,25 @@ static void tend(const struct scene *scene, struct control_pod *pod)
     bool started = pod->intent_until_boot_ms == BOOT_MS_NEVER;
     if (started) /* before its workload needed leases */
         lease_adopt(scene, pod, claim);
-    struct control_lease *lease = pod->lease != NULL ? pod->lease : lease_new(scene, pod, claim);
-    if (lease->ticket == 0 && lease->ask_boot_ms <= scene->view->now.boot_ms)
-        ask(scene, lease,
-            lease->outcome == CONTROL_LEASE_GRANTED ? CONTROL_LEASE_RENEW : CONTROL_LEASE_ACQUIRE);
-    if (lease->ticket == 0)
-        workload_due(scene->control, pod->workload, lease->ask_boot_ms);
+    if (pod->lease == NULL)
+        leases_new(scene, pod, claim);
+    struct control_lease *lease = pod->lease;
+    if (pod->run_lease != NULL)
+        keep_asking(scene, pod->run_lease, started);
+    /* The run's lease comes first, so that two runs cannot block each other. */
+    if (started || pod->run_lease == NULL || pod->run_lease->outcome == CONTROL_LEASE_GRANTED)
+        keep_asking(scene, lease, started);
     if (!started) {
         explain(scene, pod, claim);
         return;
     }
-    if (lease->told_boot_ms != lease->until_boot_ms)
-        effects_pod_until(scene->output->effects, pod->uid, lease->until_boot_ms - KILL_MS);
-    lease->told_boot_ms = lease->until_boot_ms;
+    if (lease->told_boot_ms != until_of(pod))
+        effects_pod_until(scene->output->effects, pod->uid, until_of(pod) - KILL_MS);
+    lease->told_boot_ms = until_of(pod);
     if (pod->stopping)
         return; /* it needs the lease to its end */
     if (lease_allows(scene, pod))
-        workload_due(scene->control, pod->workload, lease->until_boot_ms - STOP_MS);
+        workload_due(scene->control, pod->workload, until_of(pod) - STOP_MS);
     else
         stop_unleased(scene, pod);
 }

@@ -25,6 +25,7 @@ struct object_view {
     const struct store *store;
     const struct control *control; /* for the other workloads; NULL in `concerns` */
     struct instant now;
+    bool lacks_majority;             /* as in control_view */
     struct autoscalers *autoscalers; /* what this node knows for them (autoscalers.h) */
     /* What is held of it, if it is a workload whose slots are not those of nodes; else NULL. */
     const struct workload_view *workload;

@@ -9,6 +9,7 @@ struct held held_of(const struct store_claim_brief *claim)
         .ready = claim->ready,
         .instead = claim->instead,
         .moves = claim->moves,
+        .awaited = claim->awaited,
         .state = claim->state,
         .node = claim->node,
         .template_hash = claim->template_hash,

@@ -254,7 +254,7 @@ void pod_start(const struct scene *scene, struct control_workload *workload,
     /* Now it is known whether they bind it to this node, which is as good as a lease. */
     workload->leased = workload->leased || (workload->controller->leased &&
                                             !volumes_hold(scene->view, version.spec, pod->ordinal));
-    if (!lease_allows(scene, pod)) {
+    if (!lease_allows(scene, pod) || !once_may_start(scene, workload, pod)) {
         version_fini(&version);
         return;
     }
@@ -290,6 +290,7 @@ static void pod_gone(const struct scene *scene, struct control_pod *pod)
     const struct wire_claim *now = store_claim(scene->view->store, control->config.node, pod->uid);
     struct control_workload *workload = pod->workload;
     unbook(control, pod->uid);
+    once_note_gone(pod);
     if (now != NULL) {
         struct wire_claim claim = *now;
         past_keep(scene, workload, now);
@@ -360,6 +361,7 @@ void pod_finish(const struct scene *scene, struct control_pod *pod)
     pod->finished = true;
     pod->finished_boot_ms = scene->view->now.boot_ms;
     unbook(scene->control, pod->uid);
+    lease_leave(scene->control, pod);
 }
 
 static bool has_images(const struct wire_claim *claim)
@@ -396,6 +398,7 @@ void control_pod_status(struct control *control, const struct control_view *view
             effects_pod_stop(output->effects, status->pod_uid, 0, "no claim of ours asks for it");
         return;
     }
+    once_note_status(pod, status);
     if (!pod->stopping)
         refusal_note(&scene, pod, status, refused);
     if (status->state == WIRE_CLAIM_STATE_RELEASED) {
@@ -442,7 +445,7 @@ size_t control_running(const struct control *control)
     for (struct control_pod *pod = pods_first(control); pod != NULL;
          pod = RB_NEXT(control_pods, NULL, pod))
         count += !pod->finished;
-    return count;
+    return count + once_permits_held(control);
 }
 
 void control_stop_all(struct control *control, const struct control_view *view,

@@ -161,6 +161,10 @@ void control_resume(struct control *control, const struct control_view *view,
     const struct scene scene = {.control = control, .view = view, .output = output};
     struct wire_claim resumed = *claim;
     struct control_workload *workload = ensure_workload_of(&scene, claim);
+    if (workload->once.applies && !is_finished(claim) && claim->state != WIRE_CLAIM_STATE_INTENT) {
+        once_fail_lost(&resumed);
+        claim = &resumed;
+    }
     bool gives_up = !is_finished(claim) &&
                     (deaths_note_own(&scene, workload, claim) || is_superseded(workload, claim));
     struct control_pod *pod = gives_up ? NULL : book_known(&scene, claim, false);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/schedule.h"
 #include "spec/stored.h"
@@ -17,6 +18,8 @@
 #define AHEAD_MINUTES 10
 /* Somebody may delete what runs; nothing else tells. */
 #define ACTIVE_LOOK_MS 10000
+/* How often a run that is due checks whether the majority is back. */
+#define MAJORITY_LOOK_MS 1000
 
 /* ---- its runs */
 
@@ -201,13 +204,16 @@ static uint64_t due_minute(const struct object_view *view, const struct schedule
     return minute;
 }
 
+bool schedule_forbids(const json_t *object)
+{
+    return strcmp(field_text(object, "spec.concurrencyPolicy"), "Forbid") == 0;
+}
+
 static void start(struct scheduled *scheduled, const struct object_writer *writer,
                   const json_t *object, uint64_t minute)
 {
-    const json_t *spec = json_object_get(object, "spec");
-    const char *policy = json_string_value(json_object_get(spec, "concurrencyPolicy"));
-    bool replaces = policy != NULL && strcmp(policy, "Replace") == 0;
-    if (policy != NULL && strcmp(policy, "Forbid") == 0 && is_active(scheduled))
+    bool replaces = strcmp(field_text(object, "spec.concurrencyPolicy"), "Replace") == 0;
+    if (schedule_forbids(object) && is_active(scheduled))
         return;
     for (size_t i = 0; i < scheduled->runs_count; i++)
         if (replaces && scheduled->runs[i].end.state == SCHEDULE_ACTIVE)
@@ -271,13 +277,16 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
         uint64_t minute = json_is_true(json_object_get(spec, "suspend"))
                               ? 0
                               : due_minute(view, &scheduled, &schedule, spec);
-        if (minute > 0)
+        bool waits =
+            minute > 0 && view->lacks_majority && kind->is_leased && schedule_forbids(json);
+        if (minute > 0 && !waits)
             start(&scheduled, writer, json, minute);
         delete_old(&scheduled, writer, SCHEDULE_SUCCEEDED,
                    json_object_get(spec, kind->succeeded_limit));
         delete_old(&scheduled, writer, SCHEDULE_FAILED, json_object_get(spec, kind->failed_limit));
         write_progress(&scheduled, writer);
-        next_boot_ms = next_look(&scheduled, &schedule, view->now);
+        next_boot_ms = waits ? view->now.boot_ms + MAJORITY_LOOK_MS
+                             : next_look(&scheduled, &schedule, view->now);
     }
     forget_runs(&scheduled);
     mem_free(scheduled.runs);

@@ -19,6 +19,7 @@ struct schedule_end {
 
 struct schedule_kind {
     enum spec_kind makes;
+    bool is_leased; /* with concurrencyPolicy Forbid, no run is created without a majority */
     const char *succeeded_limit, *failed_limit; /* fields of `spec`: how many runs are kept */
     /* The run of `object` for a time, as a user would write it; a new reference. NULL: `error` says
      * why there is none. */
@@ -27,6 +28,12 @@ struct schedule_kind {
     void (*read_end)(const struct store *store, const struct spec_key *run,
                      const uint8_t uid[static 16], struct schedule_end *ret_end);
 };
+
+/* Marks a Job whose pods run only under the lease of its CronJob (leases.c). */
+#define SCHEDULE_ANNOTATION_LEASED "shoal.dev/forbids-concurrency"
+
+/* Returns true if `object` has concurrencyPolicy Forbid. */
+bool schedule_forbids(const json_t *object);
 
 /* For objects whose `spec` has the fields of a CronJob's: schedule, timeZone, concurrencyPolicy,
  * startingDeadlineSeconds, suspend. */

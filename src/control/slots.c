@@ -59,7 +59,8 @@ static void yield_surplus(const struct scene *scene, const struct control_worklo
     if (!falls && !not_started && !winner_serves)
         return;
     struct control_pod *pod = pod_find(scene->control, own->pod_uid);
-    if (pod != NULL)
+    if (pod != NULL &&
+        !absences_was_deleted(scene->view->store, workload, pod->ordinal, slot->best.pod_uid))
         pod_stop(scene, pod, "another pod holds the slot", false);
 }
 
@@ -267,7 +268,7 @@ static bool is_settled(const struct control_workload *workload, const struct slo
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         bool vacant =
             claims[i].count == 0 && !controller_wants(workload->controller, workload->spec, i);
-        if (!vacant && (claims[i].count != 1 || !claims[i].current))
+        if (!vacant && (claims[i].count != 1 || !claims[i].current || claims[i].best.awaited))
             return false;
     }
     return true;
@@ -291,6 +292,7 @@ static void evaluate_slots(const struct scene *scene, struct control_workload *w
 {
     struct workload_view view;
     bool everywhere = workload->controller->everywhere;
+    bool closed = workload->once.applies && once_tend(scene, workload);
     run_refresh(scene->view, workload);
     workload_cover_claims(scene, workload);
     workload_view_init(scene->control, scene->view, workload, workload->spec, &view);
@@ -310,9 +312,12 @@ static void evaluate_slots(const struct scene *scene, struct control_workload *w
     }
     look_at_progress(scene, workload, &view);
     struct slot_wish *all_wishes = decide(scene, workload, &view);
+    if (workload->once.applies)
+        once_restrain(scene, slots, closed, all_wishes);
     const struct slot_wish *wishes = all_wishes + view.first;
     note_slots(scene, workload, slots, wishes);
-    workload->settled = is_settled(workload, slots);
+    workload->settled =
+        workload->once.applies ? workload->once.has_ended : is_settled(workload, slots);
     for (uint32_t i = 0; i < workload->slots_count && !everywhere; i++)
         refusal_move(scene, workload, &candidates, &slots[i]);
     slots_advance(scene, workload, &candidates, slots, wishes);
@@ -343,6 +348,7 @@ void workload_evaluate(const struct scene *scene, struct control_workload *workl
     scene->control->looks_count++;
     workload_refresh(scene, workload);
     note_healing(scene, workload);
+    absences_tend(scene, workload);
     stop_unwanted(scene, workload);
     workload_end_drains(scene, workload);
     failed_retire(scene, workload);

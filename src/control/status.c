@@ -68,6 +68,10 @@ json_t *control_status(const struct control *control, const struct control_view 
     struct version version;
     if (revision_status(view, store_object_by_uid(view->store, workload_uid), status))
         return status;
+    if (workload != NULL && workload->once.applies) {
+        once_status(view, workload, status);
+        return status;
+    }
     if (workload == NULL || workload->controller->status == NULL ||
         !version_current(view, workload, &version)) {
         add_numbers(workload, status);

@@ -568,6 +568,7 @@ static boot_ms_t reconcile(const struct scene *scene, const char *key)
                                    .store = scene->view->store,
                                    .control = scene->control,
                                    .now = scene->view->now,
+                                   .lacks_majority = scene->view->lacks_majority,
                                    .autoscalers = &scene->control->autoscalers};
         if (view.object == NULL || !spec_key_parse(key, &writer.key))
             return BOOT_MS_NEVER;

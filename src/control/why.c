@@ -118,9 +118,9 @@ static void describe_nodes(const struct control *control, const struct control_v
 
 void why_name_node(const struct control_view *view, uint64_t node, struct buf *text)
 {
-    const struct control_member *member = member_of(view, node);
-    if (member != NULL && member->record->name.size_bytes > 0)
-        buf_append(text, member->record->name.data, member->record->name.size_bytes);
+    const struct bytes name = absences_find_node(view, node).name;
+    if (name.size_bytes > 0)
+        buf_append(text, name.data, name.size_bytes);
     else
         buf_printf(text, "node %016llx", (unsigned long long)node);
 }
@@ -217,6 +217,8 @@ const char *control_why(const struct control *control, const struct control_view
         store_each_claim_brief_of_slot(view->store, &slot, find_best, &search);
         if (!search.best.present)
             describe_vacancy(control, view, workload, &slot, &why);
+        else if (search.best.awaited)
+            absences_describe(view, workload, search.best.node, &why);
         else if (!search.ready)
             describe_claim(view, &search.best, &why);
     }

@@ -221,6 +221,7 @@ void workload_free(struct control *control, struct control_workload *workload)
     mem_free(workload->vacant_since_boot_ms);
     mem_free(workload->pasts);
     mem_free(workload->offers);
+    mem_free(workload->cron_lease);
     mem_free(workload->key);
     mem_free(workload);
 }
@@ -308,8 +309,10 @@ static void decode_spec(const struct scene *scene, struct control_workload *work
     *workload->spec = spec;
     workload_join_decision(scene->view->store, workload->key, workload->spec);
     workload->template_hash = spec.template_hash;
-    workload->leased =
-        workload->controller->leased && !volumes_hold(scene->view, workload->spec, 0);
+    workload->once.applies =
+        workload->controller->runs_once && spec.restart_policy == SPEC_RESTART_NEVER;
+    absences_note_spec(scene->control, workload);
+    leases_note_spec(scene, workload, body);
     neighbours_note_spec(scene->control, workload, workload->spec);
     priority_take(scene->control, scene->view->store, workload);
 }

@@ -2,6 +2,9 @@
 #include <string.h>
 
 #include "../schedule.h"
+#include "spec/field.h"
+#include "spec/stored.h"
+#include "store/quarantine.h"
 
 #define ANNOTATION_TIME "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
@@ -13,6 +16,8 @@ static json_t *make_job(const json_t *cronjob, const char *name, const char *tim
     json_t *labels = json_object_get(given, "labels");
     json_t *annotations = json_pack("{s:s}", ANNOTATION_TIME, time);
     (void)error;
+    if (schedule_forbids(cronjob))
+        (void)json_object_set_new(annotations, SCHEDULE_ANNOTATION_LEASED, json_string("true"));
     (void)json_object_update_missing(annotations, json_object_get(given, "annotations"));
     json_t *metadata = json_pack("{s:s, s:O, s:o}", "name", name, "namespace",
                                  json_object_get(json_object_get(cronjob, "metadata"), "namespace"),
@@ -36,6 +41,7 @@ static void read_end(const struct store *store, const struct spec_key *job,
 
 static const struct schedule_kind schedule = {
     .makes = SPEC_KIND_JOB,
+    .is_leased = true,
     .succeeded_limit = "successfulJobsHistoryLimit",
     .failed_limit = "failedJobsHistoryLimit",
     .make = make_job,
@@ -54,3 +60,29 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 
 const struct object_controller object_controller_cronjob = {.concerns = concerns,
                                                             .reconcile = reconcile};
+
+struct leased_search {
+    const struct store *store;
+    const char *key;
+};
+
+static bool find_leased(void *context, const struct store_object *object)
+{
+    struct leased_search *search = context;
+    store_enter(search->store, object->key);
+    json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
+    if (schedule_forbids(json) && !field_true(json, "spec.suspend"))
+        search->key = object->key;
+    json_decref(json);
+    store_leave(search->store);
+    return search->key == NULL;
+}
+
+const char *control_leased_cronjob(const struct store *store)
+{
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX];
+    struct leased_search search = {.store = store};
+    store_each_object(store, spec_key_prefix(&spec_kind_cronjob, NULL, prefix), find_leased,
+                      &search);
+    return search.key;
+}

@@ -18,6 +18,7 @@ const struct controller controller_pod = {
     .kind = SPEC_KIND_POD,
     .names_fixed = true,
     .failed_holds = true,
+    .runs_once = true,
     .slots = slots,
     .decide = rolling_decide,
     .name_pod = name_pod,

@@ -1,5 +1,6 @@
 /* shoal.dev/v1 JobProgress: which completions of a Job are done, so that no member runs one again.
- * Made by the Job's controller. */
+ * Made by the Job's controller. Records about single pods have this kind, too (control/permits.h).
+ */
 #include "common.h"
 
 static const struct spec_column columns[] = {

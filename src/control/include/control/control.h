@@ -37,6 +37,19 @@ struct control_member {
     struct wire_resources allocated; /* zero while not known; devices are left out */
 };
 
+/* What membership knows of a node that may not be a candidate. */
+enum control_presence {
+    CONTROL_NODE_FORGOTTEN, /* or never known */
+    CONTROL_NODE_PRESENT,
+    CONTROL_NODE_UNREACHABLE,
+    CONTROL_NODE_REMOVED, /* it left, or was banned */
+};
+struct control_node {
+    enum control_presence presence;
+    boot_ms_t since_boot_ms;
+    struct bytes name; /* valid during the call; empty if not known */
+};
+
 /* The world during one call. */
 struct control_view {
     struct instant now;
@@ -52,6 +65,13 @@ struct control_view {
     bool leaving;
     bool is_plan;  /* of control_plan: claims that a controller would make count as new ones */
     bool repelled; /* some member wants pods to go (place_repels) */
+    bool lacks_majority;  /* a majority of the voters has not been reachable for a few seconds */
+    bool is_minority;     /* fewer than half of the members are reachable */
+    bool has_old_members; /* some member starts a run-once Pod without a permit (once.c) */
+    /* Sequence numbers of the last write before this call, and of the last one on the disk. */
+    uint64_t disk_asked, disk_reached;
+    /* NULL: only `members` are known. */
+    struct control_node (*find_node)(void *context, uint64_t node);
     /* Others may be sending requests to the claim's pod. NULL: to none. */
     bool (*has_clients)(void *context, const struct wire_claim *claim);
     void *context;
@@ -111,6 +131,9 @@ struct control_output {
     /* Takes our pod, whose claim says that it stops, out of the endpoints on all machines. Answered
      * by control_withdrawn, later; no answer is needed after `until_boot_ms`. */
     void (*withdraw)(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms);
+    /* Calls store_await_claim, and notifies readers. */
+    void (*await_claim)(void *context, uint64_t node, const uint8_t pod_uid[static 16],
+                        bool awaited);
     void (*publish_decline)(void *context, struct wire_decline *decline);
     void (*publish_status)(void *context, const struct wire_resources *allocated);
     /* No more of each than fits (WIRE_USAGE_USES_COUNT_MAX, WIRE_USAGE_RATES_COUNT_MAX). */
@@ -160,6 +183,19 @@ void control_claim_came(struct control *control, const struct wire_claim *claim,
 /* What the node claims counts no more, or again, or is about to be dropped. O(its claims). */
 void control_holder_changed(struct control *control, const struct store *store, uint64_t node,
                             boot_ms_t now_boot_ms);
+/* Returns false if no workload has ever had pods that wait for an unreachable node. */
+bool control_may_await(const struct control *control);
+/* Decides which claims of a node that has just become void keep their slots, so that readers never
+ * see those disappear. O(claims of the node's workloads). */
+void control_holder_lost(struct control *control, const struct control_view *view, uint64_t node,
+                         const struct control_output *output);
+/* Deletes a pod whose slot waits for its unreachable node: it is replaced now, and stopped if the
+ * node returns. Returns false if the deletion could not be recorded. */
+bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,
+                           const uint8_t pod_uid[static 16], const struct control_output *output);
+/* Returns the key of an active CronJob whose runs need a lease, valid until the store changes; NULL
+ * if there is none. O(CronJobs). */
+const char *control_leased_cronjob(const struct store *store);
 /* Who is there, and whether healing is allowed: of no matter to workloads that have all that they
  * want. The others look 50 ms later, and later still the more slots they have: 1 ms for each 20, 5
  * s at most. O(workloads). */
@@ -235,7 +271,8 @@ void control_set_devices(struct control *control, const struct wire_resources *c
 const struct place_ledger *control_ledger(const struct control *control);
 /* How often it looked at a workload. */
 uint64_t control_looks(const struct control *control);
-/* Our pods, and those of them that have not ended for good. O(pods). */
+/* Our pods; and those that have not ended for good, plus the start permits that this node has yet
+ * to hand over. O(pods + workloads). */
 size_t control_pods_count(const struct control *control);
 size_t control_running(const struct control *control);
 /* Stops all pods (leave). */
