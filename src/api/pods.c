@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "kinds.h"
 #include "spec/deletion.h"
+#include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/revision.h"
 #include "spec/stored.h"
@@ -178,6 +179,31 @@ static json_t *metadata_of(struct api *api, const struct wire_claim *claim,
     return metadata;
 }
 
+/* Adds what the claim does not say: what the pod waits for while its node is unreachable, and that
+ * a run-once Pod has failed. */
+static void complete_status(struct api *api, const struct wire_claim *claim, enum spec_kind kind,
+                            json_t *status)
+{
+    struct brain *brain = api->host.brain(api->host.context);
+    const struct wire_slot slot = claim->slot;
+    char why[512];
+    bool is_lost = is_text(claim->reason, "NodeLost");
+    const json_t *containers = json_object_get(status, "containerStatuses");
+    for (size_t i = 0; i < json_array_size(containers) && is_lost; i++)
+        (void)json_object_set_new(json_array_get(containers, i), "ready", json_false());
+    if (is_lost &&
+        brain_why_pending(brain, slot.workload_uid, slot.ordinal, why, sizeof(why))[0] != '\0')
+        (void)json_object_set_new(status, "message", json_string(why));
+    json_t *recorded =
+        kind == SPEC_KIND_POD ? brain_workload_status(brain, slot.workload_uid) : NULL;
+    if (strcmp(field_text(recorded, "phase"), "Failed") == 0 &&
+        strcmp(field_text(status, "phase"), "Failed") != 0) {
+        (void)json_object_del(recorded, "nodeName");
+        (void)json_object_update(status, recorded);
+    }
+    json_decref(recorded);
+}
+
 static json_t *present(struct pod_listing *listing, const struct wire_claim *claim,
                        const struct spec_key *key)
 {
@@ -197,6 +223,7 @@ static json_t *present(struct pod_listing *listing, const struct wire_claim *cla
         json_pack("{s:s, s:s, s:o, s:o, s:o}", "apiVersion", "v1", "kind", "Pod", "metadata",
                   metadata_of(listing->api, claim, key, template), "spec", spec, "status", status);
     individualize(version, claim, spec_kind_info(key->kind), pod);
+    complete_status(listing->api, claim, key->kind, status);
     return pod;
 }
 
@@ -272,10 +299,31 @@ static bool note_claim(void *context, const struct wire_claim *claim)
     return false;
 }
 
+/* Returns a run-once Pod whose claim went with its node, as it was recorded; NULL for other Pods.
+ */
+static json_t *present_recorded(struct api *api, const struct brain_object *object)
+{
+    json_t *status = brain_workload_status(api->host.brain(api->host.context), object->uid);
+    if (json_object_size(status) == 0) {
+        json_decref(status);
+        return NULL;
+    }
+    json_t *json = present_object(api, object, &spec_kind_pod);
+    json_t *spec = json_copy(json_object_get(json, "spec"));
+    (void)json_object_set(spec, "nodeName", json_object_get(status, "nodeName"));
+    (void)json_object_del(status, "nodeName");
+    (void)json_object_set_new(json, "spec", spec);
+    (void)json_object_set_new(json, "status", status);
+    return json;
+}
+
 /* A Pod that nobody has taken yet is there all the same, with the reason why it waits. */
 static json_t *present_pending(struct api *api, const struct brain_object *object)
 {
     char why[512];
+    json_t *recorded = present_recorded(api, object);
+    if (recorded != NULL)
+        return recorded;
     if (spec_deletion_of(object->body).marked) {
         json_t *ended = present_object(api, object, &spec_kind_pod);
         (void)json_object_set_new(
