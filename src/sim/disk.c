@@ -132,6 +132,15 @@ void sim_disk_die(struct sim *sim, struct sim_machine *machine)
     machine->disk_busy_until_ms = 0;
 }
 
+void sim_disk_measure(struct sim_machine *machine, uint64_t *records_count, uint64_t *size_bytes)
+{
+    struct sim_record *record = NULL;
+    RB_FOREACH (record, sim_records, &machine->disk) {
+        ++*records_count;
+        *size_bytes += intern_key(record->key).size_bytes + intern_key(record->payload).size_bytes;
+    }
+}
+
 void machine_lose_disk(struct sim *sim, struct sim_machine *machine)
 {
     struct sim_record *record = NULL;

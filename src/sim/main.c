@@ -32,6 +32,9 @@ static const char usage[] =
     "  --no-faults         the same as --faults none\n"
     "  --liar              one member lies: forged records, accusations, in everybody's name\n"
     "  --writes COUNT      at most so many writes of users (default: one in 0.3 to 3 s)\n"
+    "  --run-once          users create only Pods and CronJobs that must not run twice\n"
+    "  --cron-runs COUNT   one CronJob runs each minute, without faults; memory must stay flat\n"
+    "  --cron-forbids      with --cron-runs: its concurrencyPolicy is Forbid, not Allow\n"
     "  --scenario FILE     carry out the statements of FILE (docs/simulator.md); with --seeds, "
     "many "
     "times\n"
@@ -74,10 +77,13 @@ enum option_id {
     SEEDS,
     DURATION,
     LOSS,
+    CRON_RUNS,
     WRITES,
     FAULTS,
     NO_FAULTS,
     LIAR,
+    RUN_ONCE,
+    CRON_FORBIDS,
     NO_SHRINK,
     SCENARIO,
     CSV,
@@ -97,6 +103,9 @@ static const struct option long_options[] = {
     {"writes", required_argument, NULL, WRITES},
     {"faults", required_argument, NULL, FAULTS},
     {"liar", no_argument, NULL, LIAR},
+    {"run-once", no_argument, NULL, RUN_ONCE},
+    {"cron-runs", required_argument, NULL, CRON_RUNS},
+    {"cron-forbids", no_argument, NULL, CRON_FORBIDS},
     {"scenario", required_argument, NULL, SCENARIO},
     {"csv", required_argument, NULL, CSV},
     {"svg", required_argument, NULL, SVG},
@@ -160,7 +169,8 @@ static int take_option(struct command *command, int id, const char *value)
     bool numeric = id >= NODES && id <= WRITES;
     static const uint64_t limits[] = {
         [NODES] = SIM_NODES_MAX, [SEED] = UINT64_MAX, [SEEDS] = UINT64_MAX,
-        [DURATION] = 86400,      [LOSS] = 100,        [WRITES] = UINT32_MAX};
+        [DURATION] = 86400,      [LOSS] = 100,        [WRITES] = UINT32_MAX,
+        [CRON_RUNS] = UINT32_MAX};
     if (numeric && !parse_number(value, limits[id], &number))
         return bad_value(name, value);
     switch (id) {
@@ -188,6 +198,15 @@ static int take_option(struct command *command, int id, const char *value)
         return parse_faults(command, "none") ? -1 : 2;
     case LIAR:
         command->options.liar = true;
+        return -1;
+    case RUN_ONCE:
+        command->options.run_once = true;
+        return -1;
+    case CRON_RUNS:
+        command->options.cron_runs = (uint32_t)number;
+        return number > 0 ? -1 : bad_value(name, value);
+    case CRON_FORBIDS:
+        command->options.cron_forbids = true;
         return -1;
     case SCENARIO:
         command->options.script = script_load(value);
@@ -237,6 +256,8 @@ static void print_replay(const struct sim_options *options)
     print_faults(options->faults);
     if (options->writes_max != UINT32_MAX)
         (void)printf(" --writes %" PRIu32, options->writes_max);
+    if (options->run_once)
+        (void)fputs(" --run-once", stdout);
     (void)fputs(options->liar ? " --liar --no-shrink --trace\n" : " --no-shrink --trace\n", stdout);
 }
 
@@ -278,8 +299,10 @@ static bool run_one(const struct command *command, struct sim_options options)
 {
     struct sim_result result;
     if (command->swarm)
-        options.faults = options.script != NULL ? 0 : sim_faults_draw(options.seed);
-    if (options.script != NULL || options.csv != NULL || command->svg_path != NULL)
+        options.faults =
+            options.script != NULL || options.cron_runs > 0 ? 0 : sim_faults_draw(options.seed);
+    if (options.script != NULL || options.cron_runs > 0 || options.csv != NULL ||
+        command->svg_path != NULL)
         return run_measured(command, options);
     sim_run_apart(&options, &result);
     bool broken = result.broken;

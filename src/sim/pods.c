@@ -85,6 +85,9 @@ void sim_pods_start(struct sim *sim, struct sim_machine *machine, const struct e
         if (jobs_has(&claim))
             schedule_pod(sim, machine, pod->uid, SIM_POD_ENDED,
                          prng_between(&sim->job_prng, 300, 3000));
+        uint64_t runs_ms = once_pod_started(sim, pod, &claim);
+        if (runs_ms > 0)
+            schedule_pod(sim, machine, pod->uid, SIM_POD_ENDED, runs_ms);
     }
     wire_arena_fini(&arena);
 }
@@ -141,7 +144,8 @@ static void end_pod(struct sim *sim, struct sim_machine *machine, struct sim_pod
     ASSERT(wire_claim_decode(pod->tag, &arena, &claim) == WIRE_OK);
     pod->finished = true;
     pod->ready = false;
-    pod->failed = jobs_pod_fails(sim, &claim);
+    pod->failed = jobs_has(&claim) ? jobs_pod_fails(sim, &claim)
+                                   : pod->is_run && prng_below(&sim->job_prng, 8) == 0;
     machine->used_cpu_milli -= pod->cpu_milli;
     machine->used_memory_bytes -= pod->memory_bytes;
     pod->cpu_milli = pod->memory_bytes = 0;
@@ -184,6 +188,7 @@ static void start_again(struct sim *sim, struct sim_machine *machine, struct sim
     sim_trace(sim, "m%u starts %.*s again", machine->index, (int)claim.pod_name.size_bytes,
               (const char *)claim.pod_name.data);
     members_pod_started(sim, machine, &claim);
+    (void)once_pod_started(sim, pod, &claim);
     schedule_pod(sim, machine, pod->uid, SIM_POD_READY, prng_between(&sim->prng, 20, 300));
     wire_arena_fini(&arena);
 }
@@ -204,7 +209,7 @@ void sim_pods_limit(struct sim *sim, struct sim_machine *machine, const struct e
 void sim_pods_expire(struct sim *sim, struct sim_machine *machine, const struct sim_event *event)
 {
     struct sim_pod *pod = sim_pods_find(machine, event->pod_uid);
-    if (pod == NULL || pod->until_boot_ms > machine_now(sim, machine).boot_ms)
+    if (pod == NULL || pod->finished || pod->until_boot_ms > machine_now(sim, machine).boot_ms)
         return;
     sim_trace(sim, "m%u the keeper ends pod %02x%02x, whose time is over", machine->index,
               pod->uid[0], pod->uid[1]);

@@ -56,6 +56,8 @@ bool sim_run_until(struct sim *sim, uint64_t until_ms)
             users_update(sim, (size_t)event.number);
         else if (event.kind == SIM_LOOK)
             check_reasons(sim);
+        else if (event.kind == SIM_WRITE && !sim->quiet && sim->options.run_once)
+            once_write(sim);
         else if (event.kind == SIM_WRITE && !sim->quiet)
             users_write(sim);
         else if (event.kind == SIM_LEASE)
@@ -90,6 +92,10 @@ static void settle(struct sim *sim)
         check_undo,    check_canary, check_drains,    check_alone,    check_services};
     uint64_t begin_ms = sim->now_ms;
     faults_end(sim);
+    if (sim->options.run_once) {
+        once_settle(sim);
+        return;
+    }
     members_faults_end(sim);
     (void)sim_await_quiet(sim, "after the last fault");
     sim->result->settled_ms = sim->now_ms - begin_ms;
@@ -167,6 +173,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     init(sim, options, ret_result);
     if (options->script != NULL)
         run_scenario(sim);
+    else if (options->cron_runs > 0)
+        soak_run(sim);
     else
         run_swarm(sim);
     if (options->csv != NULL)
@@ -184,6 +192,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     mem_free(sim->side);
     mem_free(sim->pending);
     mem_free(sim->volumes);
+    mem_free(sim->once);
     promises_free(sim);
     intern_free(sim->shared);
     stats_free(sim);

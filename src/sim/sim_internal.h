@@ -63,6 +63,7 @@ struct sim_pod {
     struct bytes tag; /* owned */
     bool ready, stopping;
     bool finished, failed;   /* of a Job */
+    bool is_run;             /* of the CronJob that forbids concurrent runs */
     bool is_member;          /* of the StatefulSet */
     boot_ms_t until_boot_ms; /* nothing of it may run then; 0: it is not limited */
     bool late;               /* it does not run for that reason, until it is told a later time */
@@ -226,6 +227,7 @@ struct sim {
     uint64_t requests;
     struct sim_leases *leases;
     struct sim_absences *absences; /* NULL outside the statement `absences` */
+    struct sim_once *once; /* NULL without options.run_once */
     struct sim_rollout rollout;
     struct sim_drain *drain;  /* NULL: pods that stop are not judged (check_drain.c) */
     uint64_t broken_template; /* its pods are never Ready */
@@ -302,6 +304,8 @@ void sim_disk_collect(struct buf *batch, const struct effect *effect);
 void sim_disk_commit(struct sim *sim, struct sim_machine *machine, struct buf *batch,
                      uint64_t sequence);
 void sim_disk_apply(struct sim *sim, struct sim_machine *machine, struct bytes batch);
+/* Adds what is on the disk to both numbers. */
+void sim_disk_measure(struct sim_machine *machine, uint64_t *records_count, uint64_t *size_bytes);
 /* The agent dies in the middle of what it does. */
 void sim_disk_die(struct sim *sim, struct sim_machine *machine);
 /* Everything on it into a brain that has not started. */
@@ -341,6 +345,27 @@ void jobs_pod_started(struct sim *sim, const struct sim_machine *machine,
 bool jobs_pod_fails(struct sim *sim, const struct wire_claim *claim);
 /* All machines see all Jobs finished; false: `reason` says which is not. */
 bool jobs_settled(struct sim *sim, char *reason);
+
+/* ---- once.c: with options.run_once */
+/* A user creates or edits a Pod with restartPolicy Never; the first one also creates a CronJob. */
+void once_write(struct sim *sim);
+/* Checks a pod that starts, or starts again. Returns how long it runs; 0: until it is stopped. */
+uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod, const struct wire_claim *claim);
+/* Runs after the faults, in place of the other checks. */
+void once_settle(struct sim *sim);
+/* Creates Pod "o<number>", which runs until it is stopped unless it `ends`. Returns the number. */
+uint32_t once_create(struct sim *sim, struct sim_machine *machine, bool ends);
+/* Returns true if the machine shows that Pod in this final phase; NULL: in any. */
+bool once_has_ended(struct sim_machine *machine, uint32_t number, const char *phase);
+/* Creates a CronJob "f" that runs each minute. */
+void once_create_cronjob(struct sim *sim, struct sim_machine *machine, const char *policy,
+                         uint32_t parallelism);
+
+/* ---- check_waits.c */
+void check_waits(struct sim *sim);
+
+/* ---- soak.c: with options.cron_runs */
+void soak_run(struct sim *sim);
 
 /* ---- daemons.c */
 /* A user changes the DaemonSet, now and then. */

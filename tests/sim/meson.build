@@ -3,6 +3,10 @@ test('sim/small', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds'
 test('sim/alone', sim_run, args: ['--nodes', '1', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/pair', sim_run, args: ['--nodes', '2', '--first-seed', '1', '--seeds', '5', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/liar', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds', '3', '--liar', '--no-shrink', '--quiet'], suite: 'sim', timeout: 600)
+foreach nodes : ['1', '2', '3']
+  test('sim/run-once-' + nodes, sim_run, args: ['--run-once', '--nodes', nodes, '--duration', '60', '--faults', 'partition,stall,full-disk,crash,power', '--quiet'], suite: 'sim', timeout: 300)
+endforeach
+test('sim/cron', sim_run, args: ['--nodes', '1', '--cron-runs', '120', '--cron-forbids', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
 test('sim/linear', executable('test_sim_linear', 'test_linear.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim')), suite: 'property', timeout: 120)

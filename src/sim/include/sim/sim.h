@@ -50,6 +50,9 @@ struct sim_options {
     uint32_t faults;       /* 1 << enum sim_fault */
     uint32_t writes_max;   /* of the users */
     bool liar;             /* the last machine lies all the time (three machines at least) */
+    bool run_once;         /* users create only work that must not run twice */
+    uint32_t cron_runs;    /* not 0: one CronJob runs this often, and nothing else happens */
+    bool cron_forbids;     /* its concurrencyPolicy is Forbid */
     bool trace;            /* every trace line and fault, to stdout */
     struct script *script; /* a scenario in place of users and faults; NULL: none */
     FILE *csv, *svg;       /* what was measured; NULL: not wanted */

@@ -1,0 +1,200 @@
+/*
+ * One node is unreachable for a known time, with nothing else going wrong.
+ * 47: a pod waits for it as long as its toleration says, visibly and not ready, and no longer; its
+ * deletion ends the wait. A run-once Pod waits for 300 s and then fails. Its outcome outlives its
+ * node and a restart of all others.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "sim_internal.h"
+
+#define DEPLOYMENT_KEY "deployments.apps/default/t"
+#define TOLERATED_MS   60000
+/* Enough to detect a death, to heal, or to agree again after a partition. */
+#define SLACK_MS 30000
+#define ONCE_MS  300000
+/* Members are forgotten after a day. */
+#define FORGOTTEN_MS (25 * 3600 * 1000)
+
+struct census {
+    uint32_t count, ready_count;
+    uint64_t node; /* of the last one */
+    uint8_t pod_uid[16];
+    char pod_key[128];
+};
+
+static bool count_pod(void *context, const struct wire_claim *claim)
+{
+    struct census *census = context;
+    census->count++;
+    census->ready_count += claim->ready;
+    census->node = claim->node;
+    memcpy(census->pod_uid, claim->pod_uid, sizeof(census->pod_uid));
+    (void)snprintf(census->pod_key, sizeof(census->pod_key), "pods/default/%.*s",
+                   (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data);
+    return true;
+}
+
+static struct census census_of(const struct sim_machine *machine, const char *key)
+{
+    struct census census = {.count = 0};
+    struct brain_object object;
+    if (machine->brain != NULL && brain_object(machine->brain, key, &object))
+        brain_each_claim_of(machine->brain, object.uid, count_pod, &census);
+    return census;
+}
+
+static void pass(struct sim *sim, uint64_t ms)
+{
+    (void)sim_run_until(sim, sim->now_ms + ms);
+}
+
+static void expect(struct sim *sim, bool holds, const char *what)
+{
+    if (!holds && !sim->result->broken)
+        sim_break(sim, "invariant 47: %s", what);
+}
+
+/* The one pod of a workload, its machine, and another machine. */
+struct subject {
+    const char *key;
+    struct census before;
+    struct sim_machine *holder, *other;
+};
+
+static struct subject subject_of(struct sim *sim, const char *key)
+{
+    struct subject subject = {.key = key, .before = census_of(&sim->machines[0], key)};
+    uint32_t index = 0;
+    while (index + 1 < sim->options.nodes && sim->machines[index].node != subject.before.node)
+        index++;
+    subject.holder = &sim->machines[index];
+    subject.other = &sim->machines[(index + 1) % sim->options.nodes];
+    expect(sim, subject.before.count == 1, "a workload does not have exactly one pod");
+    return subject;
+}
+
+static void cut_off(struct sim *sim, const struct subject *subject, uint64_t ms)
+{
+    sim_trace(sim, "m%u is cut off", subject->holder->index);
+    sim->side[subject->holder->index] = 1;
+    pass(sim, ms);
+}
+
+static void reconnect(struct sim *sim)
+{
+    fault_heal(sim);
+    pass(sim, 2 * SLACK_MS);
+}
+
+/* Returns true if the other machine shows the same pod as before, and no second one. */
+static bool is_shown(const struct subject *subject, bool ready)
+{
+    const struct census now = census_of(subject->other, subject->key);
+    return now.count == 1 && now.ready_count == ready &&
+           memcmp(now.pod_uid, subject->before.pod_uid, sizeof(now.pod_uid)) == 0;
+}
+
+static bool is_replaced(const struct subject *subject)
+{
+    const struct census now = census_of(subject->other, subject->key);
+    return now.count == 1 && now.ready_count == 1 && now.node != subject->before.node;
+}
+
+static bool runs(const struct subject *subject)
+{
+    return sim_pods_find(subject->holder, subject->before.pod_uid) != NULL;
+}
+
+static void delete (struct sim *sim, struct sim_machine *machine, const char *key)
+{
+    machine_step(
+        sim, machine,
+        &(struct event){.kind = EVENT_REQUEST,
+                        .request = {.id = ++sim->requests, .verb = BRAIN_DELETE, .key = key}});
+}
+
+static void check_toleration(struct sim *sim)
+{
+    static const char *const tolerations[] = {"key: node.kubernetes.io/unreachable",
+                                              "key: node.kubernetes.io/not-ready", "key: ''"};
+    char text[512];
+    (void)snprintf(
+        text, sizeof(text),
+        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: t}, spec: {selector: "
+        "{matchLabels: {a: t}}, template: {metadata: {labels: {a: t}}, spec: {"
+        "tolerations: [{%s, operator: Exists, effect: NoExecute, tolerationSeconds: %d}], "
+        "containers: [{name: c, image: 'i:0'}]}}}}",
+        tolerations[sim->options.seed % 3], TOLERATED_MS / 1000);
+    jobs_create(sim, &sim->machines[0], DEPLOYMENT_KEY, text);
+    pass(sim, SLACK_MS);
+    struct subject subject = subject_of(sim, DEPLOYMENT_KEY);
+    cut_off(sim, &subject, TOLERATED_MS - 1000);
+    expect(sim, is_shown(&subject, false), "a pod does not wait as long as it tolerates");
+    pass(sim, SLACK_MS);
+    expect(sim, is_replaced(&subject), "a pod waits longer than it tolerates");
+    reconnect(sim);
+
+    subject = subject_of(sim, DEPLOYMENT_KEY);
+    cut_off(sim, &subject, SLACK_MS);
+    delete (sim, subject.other, subject.before.pod_key);
+    pass(sim, SLACK_MS / 2);
+    expect(sim, is_replaced(&subject), "a deleted pod still waits for its node");
+    reconnect(sim);
+    expect(sim, is_replaced(&subject) && !runs(&subject), "a deleted pod came back with its node");
+}
+
+static void check_running_pod(struct sim *sim)
+{
+    char key[64];
+    uint32_t number = once_create(sim, &sim->machines[0], false);
+    (void)snprintf(key, sizeof(key), "pods/default/o%u", number);
+    pass(sim, SLACK_MS);
+    const struct subject subject = subject_of(sim, key);
+    /* The node that is cut off itself must not give up on the others. */
+    const struct subject bystander = {.holder = subject.other};
+    if (sim->options.nodes > 2) {
+        cut_off(sim, &bystander, ONCE_MS + SLACK_MS);
+        reconnect(sim);
+        expect(sim, is_shown(&subject, true), "a node that was cut off failed the Pod of another");
+    }
+    cut_off(sim, &subject, ONCE_MS - SLACK_MS);
+    expect(sim, is_shown(&subject, false), "a run-once Pod does not wait for its node");
+    reconnect(sim);
+    fault_crash(sim, subject.holder, 1000);
+    pass(sim, SLACK_MS);
+    expect(sim, is_shown(&subject, true), "a run-once Pod does not continue when its node returns");
+    cut_off(sim, &subject, ONCE_MS + SLACK_MS);
+    expect(sim, once_has_ended(subject.other, number, "Failed"), "a run-once Pod does not fail");
+    reconnect(sim);
+    expect(sim, once_has_ended(subject.holder, number, "Failed") && !runs(&subject),
+           "a failed Pod is not stopped when its node returns");
+}
+
+static void check_finished_pod(struct sim *sim)
+{
+    char key[64];
+    uint32_t number = once_create(sim, &sim->machines[0], true);
+    (void)snprintf(key, sizeof(key), "pods/default/o%u", number);
+    pass(sim, SLACK_MS);
+    const struct subject subject = subject_of(sim, key);
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        machine_power_off(sim, &sim->machines[i]);
+        if (&sim->machines[i] != subject.holder)
+            fault_crash(sim, &sim->machines[i], 1000);
+    }
+    pass(sim, sim->options.seed % 16 == 0 ? FORGOTTEN_MS : ONCE_MS + SLACK_MS);
+    expect(sim, sim->result->broken || once_has_ended(subject.other, number, "Succeeded"),
+           "the outcome of a Pod was lost with its node");
+}
+
+void check_waits(struct sim *sim)
+{
+    static void (*const checks[])(struct sim * sim) = {check_toleration, check_running_pod,
+                                                       check_finished_pod};
+    delete (sim, &sim->machines[0], "cronjobs.batch/default/f");
+    for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++)
+        if (sim->options.nodes > 1 && !sim->result->broken)
+            checks[i](sim);
+}

@@ -1,0 +1,92 @@
+/*
+ * 48: a CronJob that runs each minute misses no run, and leaves nothing behind in memory or on disk
+ * except tombstones, whose number stops growing.
+ */
+#include <inttypes.h>
+#include <malloc.h>
+
+#include "sim_internal.h"
+
+#define MINUTE_MS     60000
+#define SAMPLES_COUNT 8
+/* What one tombstone may take on one node, with the simulated disk and half-empty tables. */
+#define TOMBSTONE_BYTES_MAX 1024
+/* Buffers and tables that reach their size late. */
+#define HEAP_SLACK_BYTES (UINT64_C(128) << 10)
+/* One run more or less: its objects with their versions, and its claim. */
+#define RECORDS_SLACK 16
+/* Half of this is longer than tombstones are kept. */
+#define TOMBSTONES_FLAT_RUNS (120 * 1440)
+
+/* Sums over all machines. */
+struct usage {
+    uint64_t heap_bytes, disk_bytes, disk_records, objects, claims, tombstones;
+};
+
+static struct usage measure(struct sim *sim)
+{
+    struct usage usage = {.heap_bytes = 0};
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct sim_machine *machine = &sim->machines[i];
+        struct brain_stats stats;
+        check_starts_free(machine); /* the simulator's own record of every slot */
+        brain_stats(machine->brain, &stats);
+        usage.objects += stats.objects;
+        usage.claims += stats.claims;
+        usage.tombstones += stats.tombstones;
+        sim_disk_measure(machine, &usage.disk_records, &usage.disk_bytes);
+    }
+    const struct mallinfo2 heap = mallinfo2();
+    usage.heap_bytes = heap.uordblks + heap.hblkhd;
+    return usage;
+}
+
+static void expect_flat(struct sim *sim, const char *what, uint64_t half, uint64_t end,
+                        uint64_t slack)
+{
+    if (end > half + slack && !sim->result->broken)
+        sim_break(sim, "invariant 48: %s grew from %" PRIu64 " to %" PRIu64 " in the second half",
+                  what, half, end);
+}
+
+static void judge(struct sim *sim, const struct usage *half, const struct usage *end)
+{
+    uint64_t nodes = sim->options.nodes, slack = RECORDS_SLACK * nodes;
+    uint64_t added = end->tombstones > half->tombstones ? end->tombstones - half->tombstones : 0;
+    if (sim->options.cron_runs >= TOMBSTONES_FLAT_RUNS)
+        expect_flat(sim, "tombstones", half->tombstones, end->tombstones, half->tombstones / 20);
+    expect_flat(sim, "objects", half->objects, end->objects, slack);
+    expect_flat(sim, "claims", half->claims, end->claims, slack);
+    expect_flat(sim, "records on disk", half->disk_records, end->disk_records, added + slack);
+    expect_flat(sim, "bytes of heap", half->heap_bytes, end->heap_bytes,
+                added * TOMBSTONE_BYTES_MAX + HEAP_SLACK_BYTES * nodes);
+}
+
+void soak_run(struct sim *sim)
+{
+    struct usage half = {.heap_bytes = 0}, usage = half;
+    sim->quiet = true;
+    for (uint32_t i = 0; i < sim->options.nodes; i++)
+        machine_boot(sim, &sim->machines[i]);
+    /* Samples are taken in the middle of a minute, between two runs. */
+    uint64_t begin_ms = MINUTE_MS + MINUTE_MS / 2 - SIM_EPOCH_WALL_MS % MINUTE_MS;
+    if (!sim_run_until(sim, begin_ms))
+        return;
+    once_create_cronjob(sim, &sim->machines[0], sim->options.cron_forbids ? "Forbid" : "Allow", 1);
+    for (uint64_t sample = 1; sample <= SAMPLES_COUNT; sample++) {
+        uint64_t runs = sim->options.cron_runs * sample / SAMPLES_COUNT;
+        if (!sim_run_until(sim, begin_ms + runs * MINUTE_MS))
+            return;
+        usage = measure(sim);
+        half = sample == SAMPLES_COUNT / 2 ? usage : half;
+        (void)printf("%" PRIu64 " runs: heap %" PRIu64 " KiB, disk %" PRIu64 " KiB in %" PRIu64
+                     " records, %" PRIu64 " objects, %" PRIu64 " claims, %" PRIu64 " tombstones\n",
+                     sim->result->pods_started, usage.heap_bytes >> 10, usage.disk_bytes >> 10,
+                     usage.disk_records, usage.objects, usage.claims, usage.tombstones);
+        (void)fflush(stdout);
+        if (sim->result->pods_started < runs)
+            sim_break(sim, "invariant 48: only %" PRIu64 " of %" PRIu64 " runs have started",
+                      sim->result->pods_started, runs);
+    }
+    judge(sim, &half, &usage);
+}
