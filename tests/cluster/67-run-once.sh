@@ -1,0 +1,44 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
+# Work that must not run twice, as users see it. The simulator covers the long waits and the races (--run-once).
+
+_sleeper='terminationGracePeriodSeconds: 1, containers: [{name: c, image: "shoal.example/busybox:1", command: [sleep, "600"]}]'
+_pod_field() { machine_exec "$1" shoal get pod "$2" -o json | jq -r "$3"; }
+_status_mentions() { grep -q "$2" <<<"$(machine_exec "$1" shoal status)"; }
+
+case_run_once_work_survives_a_partition_and_a_power_cut() {
+    local waiting
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    machine_exec m1 shoal apply -f - <<END
+{apiVersion: v1, kind: Pod, metadata: {name: once}, spec: {restartPolicy: Never, nodeName: m4, $_sleeper}}
+---
+{apiVersion: batch/v1, kind: Job, metadata: {name: patient}, spec: {template: {spec: {restartPolicy: Never, nodeName: m4,
+  tolerations: [{operator: Exists}], $_sleeper}}}}
+---
+{apiVersion: batch/v1, kind: CronJob, metadata: {name: yearly}, spec: {schedule: '0 0 29 2 *', concurrencyPolicy: Forbid,
+  jobTemplate: {spec: {template: {spec: {restartPolicy: Never, $_sleeper}}}}}}
+END
+    expect_soon 30 "both run" eval '[[ $(pods m1 "[.items[] | select(ready)] | length") == 2 ]]'
+    waiting=$(pods m1 '.items[].metadata.name | select(startswith("patient"))')
+
+    machine_link_down m4
+    expect_soon 20 "the Pod waits" _status_mentions m1 'pod/once.*waiting for unreachable node m4; the pod fails'
+    expect_soon 5 "the Job waits" _status_mentions m1 "$waiting.*without a time limit"
+    expect_soon 30 "the minority says why no run starts" _status_mentions m4 'no majority.*default/yearly'
+    machine_exec m1 shoal delete pod "$waiting"
+    machine_link_up m4
+    cluster_await_members m4 5
+    expect_soon 20 "the Pod continues" eval '[[ $(_pod_field m1 once ".status.containerStatuses[0].ready") == true ]]'
+    expect_soon 30 "the deleted pod is stopped" eval '! machine_exec m4 shoal get pod "$waiting"'
+    machine_exec m1 shoal delete job/patient cronjob/yearly
+
+    machine_power_off m4
+    machine_power_on m4
+    cluster_agent_start m4
+    cluster_await_members m1 5
+    expect_soon 20 "the Pod fails" eval '[[ $(_pod_field m1 once .status.phase) == Failed ]]'
+    machine_exec m1 shoal delete pod once
+    expect_soon 10 "its record goes with it" eval '[[ -z $(machine_exec m2 shoal get jobprogresses -o name) ]]'
+    then_clean
+}
