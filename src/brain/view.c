@@ -3,7 +3,9 @@
 #include "base/assert.h"
 #include "brain_internal.h"
 #include "control/mounts.h"
+#include "shoal/deleted_version.h"
 #include "shoal/volume_moves.h"
+#include "store/deleted_version.h"
 #include "store/revision.h"
 
 /* Handed out as they are: the structs have the same members in the same order. */
@@ -53,6 +55,11 @@ void brain_each_raw_object_after(const struct brain *brain, const char *prefix, 
 bool brain_is_deleted(const struct brain *brain, const char *key, const uint8_t uid[static 16])
 {
     return store_is_deleted(brain->store, key, uid);
+}
+
+uint64_t brain_deleted_version(const struct brain *brain, const char *key)
+{
+    return store_deleted_version(brain->store, key);
 }
 
 void brain_each_object(const struct brain *brain, const char *prefix, brain_object_visit visit,

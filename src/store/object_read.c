@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "records.h"
+#include "store/deleted_version.h"
 #include "store/quarantine.h"
 #include "store/revision.h"
 
@@ -151,6 +152,12 @@ uint64_t store_last_deletion(const struct store *store, const char *key)
 {
     uint32_t id = entry_newest_tombstone(store, key);
     return id != INDEX_NONE ? entry_at(store, id)->head->view.version.hlc : 0;
+}
+
+uint64_t store_deleted_version(const struct store *store, const char *key)
+{
+    uint32_t id = entry_newest_tombstone(store, key);
+    return id != INDEX_NONE ? entry_at(store, id)->head->parent_hlc : 0;
 }
 
 bool store_name_known(const struct store *store, const char *key)
