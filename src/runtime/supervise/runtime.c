@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "link.h"
+#include "runtime/mount_users.h"
 #include "runtime_internal.h"
 
 #define LOG_FILE_BYTES_DEFAULT  (UINT64_C(10) << 20)
@@ -498,15 +499,32 @@ void runtime_check_quit(struct runtime *runtime)
     worker_post(&runtime->worker, &job->job);
 }
 
+static bool mounts(const struct pod_life *pod, const char *host_path)
+{
+    for (size_t i = 0; i < pod->spec.volumes_count; i++)
+        if (pod->spec.volumes[i].host_path != NULL &&
+            strcmp(pod->spec.volumes[i].host_path, host_path) == 0)
+            return true;
+    return false;
+}
+
 bool runtime_uses_path(struct runtime *runtime, const char *host_path)
 {
     struct pod_life *pod;
     RB_FOREACH (pod, pod_lives, &runtime->pods)
-        for (size_t i = 0; i < pod->spec.volumes_count; i++)
-            if (pod->spec.volumes[i].host_path != NULL &&
-                strcmp(pod->spec.volumes[i].host_path, host_path) == 0)
-                return true;
+        if (mounts(pod, host_path))
+            return true;
     return false;
+}
+
+void runtime_each_user(struct runtime *runtime, const char *host_path,
+                       void (*visit)(void *context, const char *id, uint32_t grace_ms),
+                       void *context)
+{
+    struct pod_life *pod;
+    RB_FOREACH (pod, pod_lives, &runtime->pods)
+        if (!pod->gone && !pod->record.stopping && pod->stage != POD_REST && mounts(pod, host_path))
+            visit(context, pod->spec.id, pod->spec.grace_ms);
 }
 
 size_t runtime_pods_count(const struct runtime *runtime)

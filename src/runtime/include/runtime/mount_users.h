@@ -1,0 +1,12 @@
+#ifndef SHOAL_RUNTIME_MOUNT_USERS_H
+#define SHOAL_RUNTIME_MOUNT_USERS_H
+
+#include "runtime/runtime.h"
+
+/* Visits the pods that have this host path as a volume, unless they have finished or are stopping.
+ * The visitor may stop the pod. O(pods). */
+void runtime_each_user(struct runtime *runtime, const char *host_path,
+                       void (*visit)(void *context, const char *id, uint32_t grace_ms),
+                       void *context);
+
+#endif
