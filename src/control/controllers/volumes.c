@@ -11,16 +11,26 @@
 #include "spec/stored.h"
 #include "spec/volume.h"
 
+/* The volume's node deletes the data only if it has seen the last version of the PersistentVolume
+ * (volume/state.h). This gives that version time to arrive, and also a change to Retain that was
+ * written just before the claim was deleted. */
+#define RECLAIM_DELAY_MS 2000
+
 static json_t *parse(struct bytes body)
 {
     return spec_stored_parse(body.data, body.size_bytes);
 }
 
-/* As the claim's StorageClass says; without one, the data goes with the claim. */
-static const char *reclaim_policy(const struct store *store, const json_t *claim)
+/* As the claim's StorageClass says; without one, the data goes with the claim. A volume that
+ * replaces a deleted one is retained, because the policy of that one is not known any more. */
+static const char *reclaim_policy(const struct store *store, const json_t *claim,
+                                  const char *volume)
 {
     struct spec_key key;
     char text[SPEC_KEY_TEXT_BYTES_MAX];
+    if (spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", volume) &&
+        store_last_deletion(store, spec_key_format(&key, text)) != 0)
+        return "Retain";
     const char *name = field_text(claim, "spec.storageClassName");
     const struct store_object *object = spec_key_set(&key, SPEC_KIND_STORAGECLASS, "", name)
                                             ? store_object(store, spec_key_format(&key, text))
@@ -47,10 +57,11 @@ static json_t *volume_of(const struct store *store, const struct store_object *c
         json_object_get(spec, "accessModes"), "claimRef", "apiVersion", "v1", "kind",
         "PersistentVolumeClaim", "name", key.name, "namespace", key.namespace_name, "uid",
         spec_uid_format(claim->uid, uid), "persistentVolumeReclaimPolicy",
-        reclaim_policy(store, json), "storageClassName", json_object_get(spec, "storageClassName"),
-        "csi", "driver", SPEC_VOLUME_DRIVER, "volumeHandle", binding->volume, "nodeAffinity",
-        "required", "nodeSelectorTerms", "matchExpressions", "key", "kubernetes.io/hostname",
-        "operator", "In", "values", binding->node_name);
+        reclaim_policy(store, json, binding->volume), "storageClassName",
+        json_object_get(spec, "storageClassName"), "csi", "driver", SPEC_VOLUME_DRIVER,
+        "volumeHandle", binding->volume, "nodeAffinity", "required", "nodeSelectorTerms",
+        "matchExpressions", "key", "kubernetes.io/hostname", "operator", "In", "values",
+        binding->node_name);
     json_decref(json);
     return volume;
 }
@@ -102,27 +113,37 @@ static boot_ms_t make_volume(const struct object_view *view, const struct object
     return BOOT_MS_NEVER;
 }
 
-/* Of a volume that was made for a claim. */
-static bool has_lost_claim(const struct object_view *view, const json_t *volume)
+/* Of a volume that was made for a claim: returns the version of the claim's deletion, or 0. */
+static uint64_t claim_deletion(const struct object_view *view, const json_t *volume)
 {
     struct spec_key key;
     char text[SPEC_KEY_TEXT_BYTES_MAX];
     uint8_t uid[16];
-    return spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM,
-                        field_text(volume, "spec.claimRef.namespace"),
-                        field_text(volume, "spec.claimRef.name")) &&
-           spec_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
-           store_is_deleted(view->store, spec_key_format(&key, text), uid);
+    bool deleted = spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM,
+                                field_text(volume, "spec.claimRef.namespace"),
+                                field_text(volume, "spec.claimRef.name")) &&
+                   spec_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
+                   store_is_deleted(view->store, spec_key_format(&key, text), uid);
+    return deleted ? store_last_deletion(view->store, text) : 0;
 }
 
-static void reclaim(const struct object_view *view, const struct object_writer *writer)
+static boot_ms_t reclaim(const struct object_view *view, const struct object_writer *writer)
 {
     json_t *volume = parse(view->object->body);
     bool own = strcmp(field_text(volume, "spec.csi.driver"), SPEC_VOLUME_DRIVER) == 0;
     bool deletes = strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Delete") == 0;
-    if (own && deletes && has_lost_claim(view, volume))
-        object_delete(writer, view->object->key);
+    uint64_t hlc = own && deletes ? claim_deletion(view, volume) : 0;
     json_decref(volume);
+    if (hlc == 0)
+        return BOOT_MS_NEVER;
+    if (hlc < view->object->version.hlc)
+        hlc = view->object->version.hlc;
+    wall_ms_t due_wall_ms = hlc_wall_ms(hlc) + RECLAIM_DELAY_MS;
+    /* A much longer wait comes from a wrong clock. */
+    if (view->now.wall_ms < due_wall_ms && due_wall_ms - view->now.wall_ms <= 2 * RECLAIM_DELAY_MS)
+        return view->now.boot_ms + (due_wall_ms - view->now.wall_ms);
+    object_delete(writer, view->object->key);
+    return BOOT_MS_NEVER;
 }
 
 static bool concerns(const struct object_view *view)
@@ -135,8 +156,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 {
     if (spec_key_kind(view->object->key) == &spec_kind_volumebinding)
         return make_volume(view, writer);
-    reclaim(view, writer);
-    return BOOT_MS_NEVER;
+    return reclaim(view, writer);
 }
 
 const struct object_controller object_controller_volumes = {.concerns = concerns,
