@@ -6,6 +6,7 @@
 #include "kinds.h"
 #include "spec/canonical.h"
 #include "spec/field.h"
+#include "spec/owner.h"
 #include "spec/stored.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
@@ -237,4 +238,56 @@ void binding_set_target(struct binding_change *change, uint64_t node, const char
     (void)snprintf(binding->moving_to_name, sizeof(binding->moving_to_name), "%s",
                    node != 0 ? name : "");
     binding_write(change, done);
+}
+
+/* ---- the first binding */
+
+static void on_created(void *user, enum error_code code, const char *message, struct bytes answer)
+{
+    struct binding_change *change = user;
+    struct spec_key claim, key;
+    size_t size_bytes = 0;
+    (void)answer;
+    if (code != ERROR_NONE || !spec_key_parse(change->claim, &claim) ||
+        !spec_key_parse(change->key, &key)) {
+        change->done(change, code != ERROR_NONE ? code : ERROR_INVALID, message);
+        return;
+    }
+    json_t *json =
+        json_pack("{s:s, s:s, s:{s:s, s:s, s:[o]}, s:o}", "apiVersion", "shoal.dev/v1", "kind",
+                  "VolumeBinding", "metadata", "name", key.name, "namespace", key.namespace_name,
+                  "ownerReferences", spec_owner_reference(&claim, change->binding.claim_uid),
+                  "spec", spec_binding_encode(&change->binding));
+    char *text = spec_dump_made(json, &size_bytes);
+    const struct brain_request request = {.verb = BRAIN_APPLY,
+                                          .key = change->key,
+                                          .body = {(const uint8_t *)text, size_bytes},
+                                          .ack = BRAIN_ACK_SHOWN};
+    change->api->host.submit(change->api->host.context, &request, on_published, change);
+    mem_free(text);
+    json_decref(json);
+}
+
+static void on_read_first(void *user, enum error_code code, const char *message,
+                          struct bytes answer)
+{
+    struct binding_change *change = user;
+    struct spec_binding stored;
+    bool has_value = code == ERROR_NONE && take_answer(change, answer, &stored);
+    if (code != ERROR_NONE)
+        change->done(change, code, message);
+    else if (has_value && is_superseded(change, &stored))
+        change->done(change, ERROR_NOT_FOUND, DELETED);
+    else if (has_value && stored.node != change->binding.node &&
+             memcmp(stored.claim_uid, change->binding.claim_uid, sizeof(stored.claim_uid)) == 0)
+        change->done(change, ERROR_CONFLICT, "a pod has bound the PVC meanwhile");
+    else
+        write_register(change, on_created);
+}
+
+void binding_create(struct binding_change *change, binding_done done)
+{
+    change->done = done;
+    ask_register(change, &(struct brain_register_request){.verb = BRAIN_REGISTER_READ},
+                 (struct bytes){.data = NULL}, on_read_first);
 }

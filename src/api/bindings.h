@@ -34,5 +34,8 @@ void binding_publish(struct binding_change *change, binding_done done);
 /* After binding_read: sets the node that the data is moving to. 0 cancels a move. */
 void binding_set_target(struct binding_change *change, uint64_t node, const char *name,
                         binding_done done);
+/* Gives a PVC that has no VolumeBinding the one in `binding`. The caller fills the change.
+ * ERROR_CONFLICT: a pod has bound the PVC meanwhile. */
+void binding_create(struct binding_change *change, binding_done done);
 
 #endif

@@ -10,6 +10,7 @@
 #include "set_aside.h"
 #include "spec/absent.h"
 #include "spec/name.h"
+#include "volumes_adopt.h"
 #include "volumes_move.h"
 
 static const struct route routes[] = {
@@ -81,6 +82,7 @@ static const struct route routes[] = {
     {HTTP_DELETE, "/shoal/v1/set-aside", set_aside_discard, NULL, RULE_OWNER},
     {HTTP_GET, "/shoal/v1/usage", usage_handle, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP_GET, "/shoal/v1/volumes", volumes_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP_POST, "/shoal/v1/volumes/adopt", volumes_adopt, NULL, RULE_OWNER},
     {HTTP_GET, "/shoal/v1/volumes/here", volumes_here, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP_GET, "/shoal/v1/volumes/move", volumes_move_check, NULL, RULE_OWNER},
     {HTTP_POST, "/shoal/v1/volumes/move", volumes_move, NULL, RULE_OWNER},

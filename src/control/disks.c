@@ -85,6 +85,10 @@ void disk_choose(const struct control_view *view, const struct store_object *cla
     *ret_choice = (struct disk_choice){.kind = DISK_NONE, .read_bytes = claim->body.size_bytes};
     if (!spec_claim_decode(claim->body, &search.claim) || !spec_key_parse(claim->key, &search.key))
         return;
+    if (search.claim.adopts) {
+        spec_claim_fini(&search.claim);
+        return;
+    }
     if (search.claim.source[0] != '\0') {
         ret_choice->kind = DISK_COPY;
         (void)snprintf(ret_choice->source, sizeof(ret_choice->source), "%s", search.claim.source);

@@ -61,8 +61,9 @@ int format_check(const char *state_path, MDB_val record, uint32_t *ret_format, s
 int record_corrupt(const char *state_path, const char *what, struct error *error)
 {
     return error_set(error, ERROR_CORRUPT,
-                     "%s is damaged (%s). Nothing was changed. Put a backup in its place; or move "
-                     "it away and start again "
-                     "with --join: every object is also on the other members",
+                     "%s is damaged (%s). Nothing was changed. If the cluster has other nodes, "
+                     "move only this file away and start the agent with --join: it gets the "
+                     "objects from them and finds its volumes again. Otherwise run `shoal "
+                     "restore`. Keep the rest of the directory, which holds the volumes",
                      state_path, what);
 }

@@ -24,6 +24,7 @@
 #include "quarantine.h"
 #include "seal/random.h"
 #include "services.h"
+#include "volumereview.h"
 
 /* Open files: connections of net and api, and what pods, images and state need besides. */
 #define FILES_MAX 16384
@@ -237,7 +238,7 @@ static void init_handles(struct agent *agent)
         &agent->commit_retry,  &agent->commit_gather, &agent->resolve_timer, &agent->image_timer,
         &agent->configs_timer, &agent->brain_timer,   &agent->api_timer,     &agent->secrets_timer,
         &agent->usage_timer,   &agent->left_timer,    &agent->start_timer,   &agent->clones_timer,
-        &agent->health_timer};
+        &agent->health_timer,  &agent->volumes_timer};
     uv_signal_t *const signals[] = {&agent->sigterm, &agent->sigint};
     for (size_t i = 0; i < sizeof(timers) / sizeof(timers[0]); i++) {
         ASSERT(uv_timer_init(agent->loop, timers[i]) == 0);
@@ -351,10 +352,11 @@ static void close_all(struct agent *agent)
         (uv_handle_t *)&agent->left_timer,    (uv_handle_t *)&agent->clones_timer,
         (uv_handle_t *)&agent->start_timer,   (uv_handle_t *)&agent->sigterm,
         (uv_handle_t *)&agent->sigint,        (uv_handle_t *)&agent->socket,
-        (uv_handle_t *)&agent->turns.prepare};
+        (uv_handle_t *)&agent->turns.prepare, (uv_handle_t *)&agent->volumes_timer};
     for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++)
         close_handle(handles[i]);
     (void)uv_run(agent->loop, UV_RUN_DEFAULT);
+    volumereview_close(agent);
     gate_free(agent);
     api_free(agent->api);
     network_free(agent);

@@ -179,7 +179,11 @@ struct agent {
     bool volume_making;  /* claims.c */
     char volume_failed[SPEC_NAME_CHARS_MAX + 1]; /* the last one, and why */
     char volume_error[ERROR_MESSAGE_BYTES_MAX];
-    boot_ms_t volumes_boot_ms;                /* not before: volumes are looked at */
+    struct volumereview *volumereview; /* NULL until the pods are adopted */
+    uv_timer_t volumes_timer;
+    boot_ms_t volumes_synced_boot_ms; /* when volumes were first reviewed */
+    /* When the agent started with a known identity but no record of its volumes; 0: it did not. */
+    boot_ms_t volumes_unrecorded_boot_ms;
     uv_timer_t clones_timer;                  /* volumeclone.c */
     boot_ms_t clones_boot_ms;                 /* not before: claims are copied */
     char clone_last[SPEC_KEY_TEXT_BYTES_MAX]; /* the claim whose turn it was last */

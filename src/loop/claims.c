@@ -5,19 +5,16 @@
 #include "base/jsontext.h"
 #include "base/memory.h"
 #include "jobs.h"
-#include "quarantine.h"
 #include "spec/canonical.h"
 #include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/podsecurity.h"
 #include "spec/stored.h"
 #include "spec/volume.h"
+#include "volume/manifest.h"
 #include "volume/receipt.h"
 #include "volume/volume.h"
-#include "volumesend.h"
-
-/* How often it is looked which volumes have lost their claims. */
-#define REVIEW_MS 30000
+#include "volumereview.h"
 
 /* ---- what the cluster knows */
 
@@ -27,6 +24,42 @@ static json_t *read_object(const struct agent *agent, const char *key,
     return brain_object(agent->brain, key, ret_object)
                ? spec_stored_parse(ret_object->body.data, ret_object->body.size_bytes)
                : NULL;
+}
+
+bool claims_find(const struct agent *agent, const char *claim_key, struct bound_claim *ret_bound)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    struct brain_object object;
+    if (!brain_object(agent->brain, claim_key, &ret_bound->claim) ||
+        !spec_binding_key(claim_key, ret_bound->claim.uid, key) ||
+        !brain_object(agent->brain, key, &object))
+        return false;
+    ret_bound->bound_wall_ms = object.created_wall_ms;
+    return spec_binding_read(object.body, &ret_bound->binding);
+}
+
+bool claims_of_binding(const struct agent *agent, const struct brain_object *binding,
+                       struct bound_claim *ret_bound)
+{
+    struct spec_owner owners[SPEC_OWNERS_MAX];
+    return spec_owners_of(binding->body, owners) > 0 &&
+           claims_find(agent, owners[0].key, ret_bound) &&
+           memcmp(ret_bound->claim.uid, owners[0].uid, sizeof(owners[0].uid)) == 0;
+}
+
+bool claims_names_this_host(const struct agent *agent, const struct spec_binding *binding)
+{
+    return strncmp(binding->node_name, agent->name, sizeof(binding->node_name) - 1) == 0;
+}
+
+bool claims_is_inherited(const struct agent *agent, const struct bound_claim *bound)
+{
+    char own[SPEC_NAME_CHARS_MAX + 1];
+    const struct instant now = agent_now();
+    spec_binding_volume_name(bound->binding.claim_uid, own);
+    return agent->volumes_unrecorded_boot_ms != 0 && bound->binding.node == agent->identity.id &&
+           strcmp(bound->binding.volume, own) == 0 &&
+           bound->bound_wall_ms + (now.boot_ms - agent->volumes_unrecorded_boot_ms) < now.wall_ms;
 }
 
 /* {"server", "path", "options"}, the last one as mount(2) takes it. */
@@ -44,9 +77,7 @@ static json_t *describe_nfs(const json_t *volume)
     return json;
 }
 
-/* Where a volume that a user has described has its data. NULL: this node keeps its folders to
- * itself, or there is no such volume, which is no error yet. */
-static json_t *described_data(const struct agent *agent, const char *name, struct error *error)
+json_t *claims_described_data(const struct agent *agent, const char *name, struct error *error)
 {
     spec_privileges_t forbidden = 0;
     struct spec_key key;
@@ -77,13 +108,9 @@ static json_t *described_data(const struct agent *agent, const char *name, struc
 static bool is_of_another_claim(const struct agent *agent, const char *volume,
                                 const char *claim_key)
 {
-    uint8_t data[VOLUME_ABOUT_BYTES_MAX];
-    const struct bytes text = volume_about(agent->options->data_dir, volume, data);
-    json_t *about = spec_stored_parse(text.data, text.size_bytes);
-    const char *owner = field_text(about, "claim");
-    bool another = owner[0] != '\0' && strcmp(owner, claim_key) != 0;
-    json_decref(about);
-    return another;
+    struct volume_manifest manifest;
+    volume_manifest_read(agent->options->data_dir, volume, &manifest);
+    return manifest.claim[0] != '\0' && strcmp(manifest.claim, claim_key) != 0;
 }
 
 json_t *claims_data(const struct agent *agent, const char *claim_key,
@@ -102,9 +129,12 @@ json_t *claims_data(const struct agent *agent, const char *claim_key,
         /* Its own volume, or one that was retained of an earlier claim. */
         text = json_string(buf_text(&path));
     } else if (strcmp(binding->volume, own) != 0) {
-        text = described_data(agent, binding->volume, error);
+        text = claims_described_data(agent, binding->volume, error);
         if (text == NULL && error->code == ERROR_NONE)
-            (void)error_set(error, ERROR_NOT_FOUND, "persistentvolume \"%s\" not found",
+            (void)error_set(error, ERROR_NOT_FOUND,
+                            volume_was_made(agent->options->data_dir, binding->volume)
+                                ? VOLUME_MISSING
+                                : "persistentvolume \"%s\" not found",
                             binding->volume);
     }
     buf_fini(&path);
@@ -141,8 +171,10 @@ static void on_made(void *context)
     bool made = making->error.code == ERROR_NONE;
     mem_free(making->about);
     mem_free(making);
-    if (made && !agent->closing)
+    if (made && !agent->closing) {
         pods_try_waiting(agent);
+        volumereview_soon(agent); /* completes the manifest */
+    }
 }
 
 /* One at a time: it takes milliseconds. */
@@ -176,25 +208,25 @@ static int read_claim(struct agent *agent, const struct spec_pod *spec, const ch
                       json_t *claims, struct error *error)
 {
     struct spec_key key;
-    char claim_key[SPEC_KEY_TEXT_BYTES_MAX], binding_key[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object claim, object;
-    struct spec_binding binding;
+    char claim_key[SPEC_KEY_TEXT_BYTES_MAX];
+    struct bound_claim bound;
+    const struct spec_binding *binding = &bound.binding;
     if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, spec->namespace_name, name) ||
-        !brain_object(agent->brain, spec_key_format(&key, claim_key), &claim))
+        !brain_object(agent->brain, spec_key_format(&key, claim_key), &bound.claim))
         return error_set(error, ERROR_NOT_FOUND, "persistentvolumeclaim \"%s\" not found", name);
-    if (!spec_binding_key(claim_key, claim.uid, binding_key) ||
-        !brain_object(agent->brain, binding_key, &object) ||
-        !spec_binding_read(object.body, &binding) ||
-        (binding.node != agent->identity.id && !binding.anywhere))
+    if (!claims_find(agent, claim_key, &bound) ||
+        (binding->node != agent->identity.id && !binding->anywhere))
         return error_set(error, ERROR_CONFLICT, "the data of its claim \"%s\" is not here", name);
-    if (binding.moving_to != 0)
+    if (binding->moving_to != 0)
         return error_set(error, ERROR_CONFLICT, "the data of its claim \"%s\" is being moved to %s",
-                         name, binding.moving_to_name);
-    if (volume_receipt_revoke(agent->options->data_dir, binding.volume, error) < 0)
+                         name, binding->moving_to_name);
+    if (volume_receipt_revoke(agent->options->data_dir, binding->volume, error) < 0)
         return -1;
-    json_t *text = claims_data(agent, claim_key, &binding, error);
+    json_t *text = claims_data(agent, claim_key, binding, error);
+    if (text == NULL && error->code == ERROR_NONE && claims_is_inherited(agent, &bound))
+        return error_set(error, ERROR_UNAVAILABLE, VOLUME_MISSING, binding->volume);
     if (text == NULL && error->code == ERROR_NONE)
-        (void)begin_making(agent, claim_key, &binding, error);
+        (void)begin_making(agent, claim_key, binding, error);
     return text != NULL ? json_object_set_new(claims, name, text) : -1;
 }
 
@@ -207,122 +239,4 @@ int claims_read(struct agent *agent, struct podspec *podspec, struct error *erro
             read_claim(agent, spec, spec->volumes[i].claim, podspec->claims, error) < 0)
             return error_prefix(error, "volume %s", spec->volumes[i].name);
     return 0;
-}
-
-/* ---- giving volumes up */
-
-/* Asked from a thread, about one volume. */
-struct question {
-    const char *name;
-    const json_t *about;
-    bool gone;    /* its claim is deleted, and no pod uses the data */
-    bool moved;   /* another machine has the data now, and no pod here uses it */
-    bool retains; /* its PersistentVolume says so, or did so last */
-};
-
-/* A later claim may have taken the volume. */
-static bool note_binding(void *context, const struct brain_object *object)
-{
-    struct question *question = context;
-    struct spec_binding binding;
-    question->gone =
-        !spec_binding_read(object->body, &binding) || strcmp(binding.volume, question->name) != 0;
-    return question->gone;
-}
-
-static void answer(void *owner, void *context)
-{
-    struct agent *agent = owner;
-    struct question *question = context;
-    struct spec_key key;
-    char text[SPEC_KEY_TEXT_BYTES_MAX];
-    struct brain_object object;
-    uint8_t uid[16];
-    const char *claim = field_text(question->about, "claim");
-    uint64_t hidden_count = brain_hidden_count(agent->brain);
-    json_t *volume = spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", question->name)
-                         ? read_object(agent, spec_key_format(&key, text), &object)
-                         : NULL;
-    question->retains =
-        volume == NULL
-            ? field_true(question->about, "retain")
-            : strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Retain") == 0;
-    if (spec_uid_parse(field_text(question->about, "uid"), uid)) {
-        struct buf path = BUF_INIT;
-        bool there = volume_find(agent->options->data_dir, question->name, &path);
-        bool used = there && runtime_uses_path(agent->runtime, buf_text(&path));
-        question->gone = volume == NULL && !used && brain_is_deleted(agent->brain, claim, uid);
-        if (question->gone)
-            brain_each_object(agent->brain, spec_key_prefix(&spec_kind_volumebinding, NULL, text),
-                              note_binding, question);
-        question->moved = there && !used && volumesend_has_moved(agent, question->name);
-        buf_fini(&path);
-    }
-    if (brain_hidden_count(agent->brain) != hidden_count) /* quarantined is not deleted */
-        question->gone = question->moved = false;
-    json_decref(volume);
-}
-
-struct review {
-    struct agent *agent;
-    bool first; /* since the agent started */
-    struct error error;
-};
-
-static bool review_volume(void *context, const char *name, struct bytes about)
-{
-    struct review *review = context;
-    const char *data_dir = review->agent->options->data_dir;
-    json_t *json = spec_stored_parse(about.data, about.size_bytes);
-    struct question question = {.name = name, .about = json};
-    if (json != NULL && !atomic_load(jobs_closing(review->agent->jobs)))
-        jobs_ask(review->agent->jobs, answer, &question);
-    bool retained = field_true(json, "retain");
-    if (question.gone && !retained) {
-        (void)volume_discard(data_dir, name, agent_now().wall_ms / 1000, &review->error);
-    } else if (question.moved) {
-        (void)volume_release(data_dir, name, agent_now().wall_ms / 1000, &review->error);
-    } else if (question.retains != retained && !question.gone && json != NULL) {
-        size_t size_bytes = 0;
-        (void)json_object_set_new(json, "retain", json_boolean(question.retains));
-        char *text = spec_dump_made(json, &size_bytes);
-        (void)volume_make(data_dir, name, (struct bytes){(const uint8_t *)text, size_bytes},
-                          &review->error);
-        mem_free(text);
-    }
-    json_decref(json);
-    return !atomic_load(jobs_closing(review->agent->jobs));
-}
-
-static void run_review(void *context)
-{
-    struct review *review = context;
-    const char *data_dir = review->agent->options->data_dir;
-    if (review->first)
-        volume_forget_received(data_dir);
-    (void)volume_each(data_dir, review_volume, review, &review->error);
-    (void)volume_empty_trash(data_dir, agent_now().wall_ms / 1000, &review->error);
-}
-
-static void on_reviewed(void *context)
-{
-    struct review *review = context;
-    if (review->error.code != ERROR_NONE)
-        agent_log(review->agent, "%s", review->error.message);
-    review->agent->volumes_reviewing = false;
-    review->agent->volumes_tidied = true;
-    mem_free(review);
-}
-
-void claims_review(struct agent *agent)
-{
-    boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (agent->volumes_reviewing || now_boot_ms < agent->volumes_boot_ms)
-        return;
-    struct review *review = MEM_NEW(struct review);
-    *review = (struct review){.agent = agent, .first = !agent->volumes_tidied, .error = ERROR_INIT};
-    agent->volumes_boot_ms = now_boot_ms + REVIEW_MS;
-    agent->volumes_reviewing = jobs_start(agent->jobs, run_review, on_reviewed, review);
-    if (!agent->volumes_reviewing)
-        mem_free(review);
 }

@@ -1,6 +1,6 @@
 /*
  * PersistentVolumeClaims of this node's pods: where their data is. The brain starts a pod only
- * where its claims are bound; what is left is to make the folder, and to give it up with the claim.
+ * where its claims are bound; what is left is to create the directory.
  */
 #ifndef SHOAL_LOOP_CLAIMS_H
 #define SHOAL_LOOP_CLAIMS_H
@@ -8,6 +8,23 @@
 #include "agent_internal.h"
 #include "podspec.h"
 #include "spec/volume.h"
+
+/* Valid until the next step. */
+struct bound_claim {
+    struct brain_object claim;
+    struct spec_binding binding;
+    wall_ms_t bound_wall_ms;
+};
+
+/* Both return false unless the PVC exists and is bound. */
+bool claims_find(const struct agent *agent, const char *claim_key, struct bound_claim *ret_bound);
+bool claims_of_binding(const struct agent *agent, const struct brain_object *binding,
+                       struct bound_claim *ret_bound);
+/* Returns true if the binding's node has or had this node's name. */
+bool claims_names_this_host(const struct agent *agent, const struct spec_binding *binding);
+/* Returns true if this node's identity was restored onto a disk that has no record of its volumes,
+ * and the PVC got its volume before that. Such a volume must not be created empty. */
+bool claims_is_inherited(const struct agent *agent, const struct bound_claim *bound);
 
 /* Fills podspec->claims. ERROR_UNAVAILABLE: a volume is being made; then pods that wait are tried
  * again. Others: the claim is gone, or its data is not here. */
@@ -17,7 +34,8 @@ int claims_read(struct agent *agent, struct podspec *podspec, struct error *erro
  * ERROR_DENIED: the volume was made for another claim with the same UID. */
 json_t *claims_data(const struct agent *agent, const char *claim_key,
                     const struct spec_binding *binding, struct error *error);
-/* From time to time: gives up the volumes whose claims are deleted, unless they are to be kept. */
-void claims_review(struct agent *agent);
+/* The same for a PersistentVolume that a user has described. NULL without an error: there is no
+ * such volume. ERROR_DENIED: this node forbids host paths. */
+json_t *claims_described_data(const struct agent *agent, const char *name, struct error *error);
 
 #endif

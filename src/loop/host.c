@@ -18,6 +18,7 @@
 #include "prune.h"
 #include "pulls.h"
 #include "seal/random.h"
+#include "volumeassign.h"
 #include "volumecopy.h"
 #include "volumelist.h"
 #include "volumesend.h"
@@ -453,6 +454,7 @@ void host_init(struct agent *agent, struct api_host *ret_host)
         .volume_open = volumesend_open,
         .volume_read = volumesend_read,
         .volume_close = volumesend_close,
+        .volume_assign = volumeassign_begin,
         .volume_copy = volumecopy_begin,
         .volume_copied_bytes = volumecopy_bytes,
         .volume_copy_cancel = volumecopy_cancel,

@@ -191,8 +191,8 @@ static int consider_token(struct agent *agent, bool stored, struct error *error)
     if (agent->cluster_id[0] != '\0' && memcmp(given.id, agent->cluster.id, sizeof(given.id)) != 0)
         return error_set(error, ERROR_CONFLICT,
                          "%s belongs to another cluster than the token in %s; use another "
-                         "--data-dir, or remove it to "
-                         "give up what this node holds",
+                         "--data-dir, or move its files state.mdb and ring away. Keep the "
+                         "directory volumes, which holds the data of PVCs",
                          options->data_dir, options->token_file);
     uint8_t key_id = given.keys[0].id;
     if (stored &&

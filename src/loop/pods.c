@@ -21,6 +21,7 @@
 #include "service/service.h"
 #include "stepfiles.h"
 #include "volumeclone.h"
+#include "volumereview.h"
 
 static int compare_pods(const struct agent_pod *a, const struct agent_pod *b)
 {
@@ -425,6 +426,7 @@ static void on_adoption_done(void *user)
     network_settle(agent);
     configs_look_again(agent); /* tokens may have ended meanwhile */
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
+    volumereview_open(agent);
 }
 
 static void on_problem(void *user, const char *pod_id, const struct error *error)
@@ -464,7 +466,6 @@ static void on_image_timer(uv_timer_t *timer)
     pods_try_waiting(timer->data);
     loaded_review(timer->data);
     stepfiles_review(timer->data);
-    claims_review(timer->data);
     volumeclone_look(timer->data);
     struct agent *agent = timer->data;
     if (agent->api != NULL)

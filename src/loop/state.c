@@ -11,6 +11,7 @@
 #include "problems.h"
 #include "quarantine.h"
 #include "seal/random.h"
+#include "volume/volume.h"
 
 /* An attempt costs time in proportion to the batch, so each of these delays the next one more. */
 #define RETRY_BYTES ((size_t)64 << 20)
@@ -44,8 +45,11 @@ static int load_identity(struct agent *agent, struct disk_batch *batch, struct e
         seal_identity_seed(&agent->identity, seed);
         disk_batch_put(batch, DISK_META, text_bytes("node-seed"),
                        (struct bytes){seed, sizeof(seed)});
+        (void)volume_records_exist(agent->options->data_dir, true); /* it has no volumes yet */
         result = 0;
     }
+    if (!volume_records_exist(agent->options->data_dir, false))
+        agent->volumes_unrecorded_boot_ms = agent_now().boot_ms;
     buf_fini(&value);
     return result;
 }
@@ -119,9 +123,9 @@ int state_restore(struct agent *agent, struct error *error)
             return -1;
         if (restoring.result < 0)
             return error_prefix(error,
-                                "%s (restore a backup, or remove the directory: a node of a "
-                                "cluster gets everything back "
-                                "from its peers)",
+                                "%s/state.mdb is damaged (move only this file away and start the "
+                                "agent with --join, or run `shoal restore`; keep the rest of the "
+                                "directory, which holds the volumes)",
                                 agent->options->data_dir);
     }
     return 0;

@@ -10,6 +10,7 @@
 #include "spec/field.h"
 #include "spec/owner.h"
 #include "volume/volume.h"
+#include "volumereview.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
 /* Several claims of one file arrive together, and their sources with them. */
@@ -194,7 +195,7 @@ static void copy(void *context)
     struct clone *clone = context;
     (void)volume_copy(clone->agent->options->data_dir, clone->binding.volume, clone->from,
                       (struct bytes){(const uint8_t *)clone->about, clone->about_bytes},
-                      agent_now().wall_ms / 1000, jobs_closing(clone->agent->jobs), &clone->error);
+                      jobs_closing(clone->agent->jobs), &clone->error);
 }
 
 static void on_copied(void *context)
@@ -322,4 +323,7 @@ void volumeclone_changed(struct agent *agent, struct bytes key)
     const struct spec_kind_info *kind = spec_key_kind(text);
     if (kind == &spec_kind_persistentvolumeclaim || kind == &spec_kind_volumebinding)
         look_soon(agent);
+    if (kind == &spec_kind_persistentvolumeclaim || kind == &spec_kind_volumebinding ||
+        kind == &spec_kind_persistentvolume)
+        volumereview_soon(agent);
 }

@@ -75,7 +75,6 @@ static void run(void *context)
         .read = read_piece,
         .context = copy,
         .about = {(const uint8_t *)copy->about, copy->about_bytes},
-        .now_seconds = agent_now().wall_ms / 1000,
         .cancelled = &copy->cancelled};
     volume_forget_received(data_dir); /* of an agent that was killed */
     if (ask(copy, &copy->exchange) < 0) {

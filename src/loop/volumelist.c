@@ -6,7 +6,9 @@
 #include "spec/field.h"
 #include "spec/when.h"
 #include "volume/import.h"
+#include "volume/manifest.h"
 #include "volume/volume.h"
+#include "volumereview.h"
 #include "volumesend.h"
 
 /* For all volumes together: whoever gathers the answers of all members waits for 1.5 s. */
@@ -34,11 +36,11 @@ static json_t *add(const struct volumelist *volumelist, json_t *list, const char
                            : 1;
     const struct dirtree_size size =
         volume_measure(volumelist->agent->options->data_dir, name, since_seconds, left_ms);
-    json_t *whose = json_loadb((const char *)about.data, about.size_bytes, 0, NULL);
-    json_t *item =
-        json_pack("{s:s, s:s, s:I, s:b}", "name", name, "claim", field_text(whose, "claim"),
-                  "bytes", (json_int_t)size.bytes, "incomplete", (int)size.is_incomplete);
-    json_decref(whose);
+    struct volume_manifest manifest;
+    volume_manifest_decode(about, &manifest);
+    json_t *item = json_pack("{s:s, s:s, s:s, s:I, s:b}", "name", name, "claim", manifest.claim,
+                             "size", manifest.size, "bytes", (json_int_t)size.bytes, "incomplete",
+                             (int)size.is_incomplete);
     (void)json_array_append_new(list, item);
     return item;
 }
@@ -80,6 +82,7 @@ static void on_worked(uv_work_t *request, int status)
     (void)status;
     for (size_t i = 0; i < json_array_size(volumelist->volumes); i++) {
         json_t *volume = json_array_get(volumelist->volumes, i);
+        volumereview_describe(volumelist->agent, field_text(volume, "name"), volume);
         if (volumesend_has_moved(volumelist->agent, field_text(volume, "name")))
             (void)json_object_set_new(volume, "state", json_string("Moved"));
     }

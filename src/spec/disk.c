@@ -44,6 +44,8 @@ bool spec_claim_decode(struct bytes canonical, struct spec_claim *ret_claim)
         .class = spec_decode_text(&decoder, spec, "storageClassName"),
         .volume = spec_decode_text(&decoder, spec, "volumeName"),
         .source = spec_decode_text(&decoder, source, "name"),
+        .adopts = json_object_get(field_at(json, "metadata.annotations"),
+                                  SPEC_ANNOTATION_ADOPTING) != NULL,
         .selects = selector != NULL,
         .selector = spec_decode_selector(&decoder, spec, "selector"),
     };

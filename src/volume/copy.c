@@ -43,14 +43,14 @@ static int copy(const char *from, const char *to, const char *name, const atomic
 }
 
 int volume_copy(const char *data_dir, const char *name, const char *from, struct bytes about,
-                uint64_t now_seconds, const atomic_bool *cancelled, struct error *error)
+                const atomic_bool *cancelled, struct error *error)
 {
     struct buf path = BUF_INIT;
     int result = volume_receive(data_dir, name, &path, error);
     if (result == 0)
         result = copy(from, buf_text(&path), name, cancelled, error);
     if (result == 0)
-        result = volume_accept(data_dir, name, about, now_seconds, error);
+        result = volume_accept(data_dir, name, about, error);
     volume_forget_received(data_dir);
     buf_fini(&path);
     return result;

@@ -60,7 +60,7 @@ int volume_import(const char *data_dir, const char *name, const struct volume_ar
     bool imported = fd >= 0 && receive(arrival, buf_text(&path), fd, ret_digest, error) == 0 &&
                     verify(arrival, fd, *ret_digest, error) == 0 &&
                     volume_receipt_revoke(data_dir, name, error) == 0 &&
-                    volume_accept(data_dir, name, arrival->about, arrival->now_seconds, error) == 0;
+                    volume_accept(data_dir, name, arrival->about, error) == 0;
     if (fd >= 0)
         (void)close(fd);
     volume_forget_received(data_dir);

@@ -114,6 +114,7 @@ static const struct {
     {"DELETE /shoal/v1/set-aside", OWNER},
     {"GET /shoal/v1/usage", CLUSTER "p"},
     {"GET /shoal/v1/volumes", CLUSTER},
+    {"POST /shoal/v1/volumes/adopt", OWNER},
     {"GET /shoal/v1/volumes/here", CLUSTER "p"},
     {"GET /shoal/v1/volumes/move", OWNER},
     {"POST /shoal/v1/volumes/move", OWNER},

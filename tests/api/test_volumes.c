@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/adopt.h"
 #include "api_internal.h"
 #include "bindings.h"
 #include "client.h"
@@ -189,6 +190,113 @@ START_TEST(the_agent_refuses_to_strand_volumes)
 }
 END_TEST
 
+/* ---- adoption */
+
+#define ADOPT "/shoal/v1/volumes/adopt?node=n1&volume=lost&namespace=default&claim=data"
+
+static int assigned_count;
+static bool assigning_fails;
+
+static void assign(void *context, const struct api_volume_assignment *assignment,
+                   void (*done)(void *user, const struct error *error), void *user)
+{
+    struct error error = ERROR_INIT;
+    (void)context;
+    ck_assert_str_eq(assignment->volume, "lost");
+    assigned_count++;
+    (void)error_set(&error, ERROR_CONFLICT, "it is in use");
+    done(user, assigning_fails ? &error : NULL);
+}
+
+START_TEST(a_claim_that_awaits_adoption_gets_no_other_volume)
+{
+    rig.api->host.volume_assign = assign;
+    again("POST", ADOPT, "", 404);
+    again("POST", CLAIMS,
+          "{\"metadata\":{\"name\":\"data\",\"annotations\":{\"" SPEC_ANNOTATION_ADOPTING
+          "\":\"true\"}},"
+          "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":"
+          "\"1Gi\"}}}}",
+          201);
+    again("POST", "/api/v1/namespaces/default/pods", POD, 201);
+    pass(5);
+    again("GET", CLAIMS "/data", NULL, 200);
+    ck_assert_str_eq(at(&answer, "status.phase"), "Pending");
+    again("POST", ADOPT, "", 200);
+    ck_assert_uint_eq(look()->node, RIG_NODE);
+    ck_assert_str_eq(at(&answer, "volume"), look()->volume);
+}
+END_TEST
+
+START_TEST(data_is_replaced_only_on_request_and_all_at_once)
+{
+    rig.api->host.volume_assign = assign;
+    bind_claim();
+    rebind(OTHER_NODE, 0);
+    again("POST", ADOPT, "", 409);
+    ck_assert_int_eq(assigned_count, 0);
+    assigning_fails = true;
+    again("POST", ADOPT "&replace=true", "", 409);
+    ck_assert_uint_eq(look()->node, OTHER_NODE);
+    assigning_fails = false;
+    again("POST", ADOPT "&replace=true", "", 200);
+    ck_assert_uint_eq(look()->node, RIG_NODE);
+}
+END_TEST
+
+static void on_recovered(void *user, const char *claim, const struct error *error)
+{
+    (void)user, (void)claim;
+    replied = error != NULL ? error->code : ERROR_NONE;
+}
+
+START_TEST(a_volume_is_recovered_only_from_the_node_that_has_it)
+{
+    bind_claim();
+    rebind(OTHER_NODE, 0);
+    api_recover_volume(rig.api, known.claim, OTHER_NODE + 1, on_recovered, NULL);
+    pass(1);
+    ck_assert_int_eq(replied, ERROR_CONFLICT);
+    ck_assert_uint_eq(look()->node, OTHER_NODE);
+    api_recover_volume(rig.api, known.claim, OTHER_NODE, on_recovered, NULL);
+    await_change();
+    ck_assert_uint_eq(look()->node, RIG_NODE);
+}
+END_TEST
+
+/* ---- the reclaim policy */
+
+static const char *volume_path(void)
+{
+    static char path[512];
+    (void)snprintf(path, sizeof(path), "/api/v1/persistentvolumes/%s", look()->volume);
+    return path;
+}
+
+START_TEST(a_volume_is_deleted_shortly_after_its_claim)
+{
+    bind_claim();
+    const char *path = volume_path();
+    again("DELETE", "/api/v1/namespaces/default/pods/p", NULL, 200);
+    again("DELETE", CLAIMS "/data", NULL, 200);
+    pass(1);
+    again("GET", path, NULL, 200);
+    pass(3);
+    again("GET", path, NULL, 404);
+}
+END_TEST
+
+START_TEST(a_volume_that_is_created_again_is_retained)
+{
+    bind_claim();
+    again("DELETE", volume_path(), NULL, 200);
+    rebind(RIG_NODE, 0);
+    pass(1);
+    again("GET", volume_path(), NULL, 200);
+    ck_assert_str_eq(at(&answer, "spec.persistentVolumeReclaimPolicy"), "Retain");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api volumes");
@@ -200,6 +308,11 @@ int main(void)
     tcase_add_loop_test(tcase, a_stale_register_does_not_undo_a_move, 0, 2);
     tcase_add_test(tcase, registers_are_restored_after_a_reset);
     tcase_add_test(tcase, the_agent_refuses_to_strand_volumes);
+    tcase_add_test(tcase, a_claim_that_awaits_adoption_gets_no_other_volume);
+    tcase_add_test(tcase, data_is_replaced_only_on_request_and_all_at_once);
+    tcase_add_test(tcase, a_volume_is_recovered_only_from_the_node_that_has_it);
+    tcase_add_test(tcase, a_volume_is_deleted_shortly_after_its_claim);
+    tcase_add_test(tcase, a_volume_that_is_created_again_is_retained);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

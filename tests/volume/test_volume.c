@@ -1,4 +1,4 @@
-/* A volume is made once, found again, and given up by way of the trash. */
+/* A volume is made once, found again, and deleted only with a proof. */
 #include <check.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "dirtree/dirtree.h"
-#include "volume/volume.h"
+#include "volume/trash.h"
 
 #define NOW 1000000
 
@@ -48,6 +48,41 @@ static int make(const char *name)
     return result < 0 ? (int)error.code : 0;
 }
 
+static const struct volume_manifest deletable = {.policy_version = 7, .nodes = {1}};
+static const struct volume_facts deleted = {.claim.deleted = true, .pv.deleted_version = 7};
+static const struct volume_facts moved = {
+    .self = 1,
+    .claim.exists = true,
+    .binding = {.node = 2, .names_volume = true, .confirms_receipt = true}};
+
+static int discard(const char *name)
+{
+    struct error error = ERROR_INIT;
+    return volume_delete(place, volume_proof_of_tombstone(name, &deletable, &deleted), NOW, &error);
+}
+
+static bool exists(const char *path)
+{
+    char text[256];
+    (void)snprintf(text, sizeof(text), "%s/volumes/%s", place, path);
+    return access(text, F_OK) == 0;
+}
+
+static void move(const char *from, const char *to)
+{
+    char old[256], new[256];
+    (void)snprintf(old, sizeof(old), "%s/volumes/%s", place, from);
+    (void)snprintf(new, sizeof(new), "%s/volumes/%s", place, to);
+    ck_assert_int_eq(rename(old, new), 0);
+}
+
+static void add_directory(const char *path)
+{
+    char text[256];
+    (void)snprintf(text, sizeof(text), "%s/volumes/%s", place, path);
+    ck_assert_int_eq(mkdir(text, 0700), 0);
+}
+
 static bool count(void *context, const char *name, struct bytes what)
 {
     ck_assert_str_eq(name, "a");
@@ -84,20 +119,83 @@ START_TEST(a_volume_that_is_missing_is_not_made_anew)
 }
 END_TEST
 
-START_TEST(what_is_given_up_stays_in_the_trash_for_a_day)
+START_TEST(what_is_deleted_stays_in_the_trash_for_a_day_of_running_time)
 {
     struct error error = ERROR_INIT;
-    char trash[64];
     ck_assert_int_eq(make("a"), 0);
-    ck_assert_int_eq(volume_discard(place, "a", NOW, &error), 0);
-    ck_assert_int_eq(volume_discard(place, "a", NOW, &error), 0);
+    ck_assert_int_eq(discard("a"), 0);
     ck_assert(!is_there("a"));
-    (void)snprintf(trash, sizeof(trash), "%s/volumes/.trash/%d-a/data", place, NOW);
-    ck_assert_int_eq(volume_empty_trash(place, NOW + VOLUME_TRASH_SECONDS - 1, &error), 0);
-    ck_assert_int_eq(access(trash, F_OK), 0);
-    ck_assert_int_eq(volume_empty_trash(place, NOW + VOLUME_TRASH_SECONDS, &error), 0);
-    ck_assert_int_ne(access(trash, F_OK), 0);
+    ck_assert_int_eq(volume_rescue_trash(place, &error), 0);
+    ck_assert_int_eq(volume_age_trash(place, VOLUME_TRASH_SECONDS - 1, &error), 0);
+    ck_assert(exists(".trash/1000000-a/data"));
+    ck_assert_int_eq(volume_age_trash(place, 1, &error), 0);
+    ck_assert(!exists(".trash/1000000-a"));
     ck_assert_int_eq(make("a"), 0); /* of the same name, and new */
+}
+END_TEST
+
+START_TEST(nothing_is_deleted_without_a_proof)
+{
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(make("a"), 0);
+    ck_assert_ptr_null(volume_proof_of_tombstone("a", &deletable, &moved));
+    ck_assert_ptr_null(volume_proof_of_move("a", &deletable, &deleted));
+    ck_assert_int_eq(volume_delete(place, NULL, NOW, &error), -1);
+    ck_assert(is_there("a"));
+}
+END_TEST
+
+/* Earlier versions moved the data alone, and left the manifest. */
+START_TEST(trash_without_a_proof_never_expires_and_is_rescued)
+{
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(make("a"), 0);
+    add_directory("a/data/new");
+    add_directory(".trash");
+    add_directory(".trash/10-a");
+    move("a/data", ".trash/10-a/data");
+    add_directory(".trash/9-a");
+    add_directory(".trash/9-a/data");
+    ck_assert_int_eq(volume_age_trash(place, 2 * VOLUME_TRASH_SECONDS, &error), 0);
+    ck_assert_int_eq(volume_rescue_trash(place, &error), 0);
+    ck_assert(exists("a/data/new") && exists("a-old-1/data"));
+}
+END_TEST
+
+START_TEST(renaming_keeps_the_data_that_had_the_name)
+{
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(make("a") + make("b") + make("c"), 0);
+    add_directory("a/data/first");
+    add_directory("b/data/second");
+    add_directory("c/data/third");
+    ck_assert_int_eq(volume_rename(place, "b", "a", &error), 0);
+    ck_assert_int_eq(volume_rename(place, "c", "a", &error), 0);
+    ck_assert(exists("a-old-1/data/first") && exists("a-old-2/data/second"));
+    ck_assert_int_eq(volume_rename(place, "a", "d", &error), 0);
+    ck_assert(exists("d/data/third") && volume_was_made(place, "d"));
+    ck_assert_int_eq(volume_rename(place, "a", "d", &error), -1);
+    ck_assert(exists("d/data/third"));
+}
+END_TEST
+
+START_TEST(a_manifest_is_stored_and_read_in_both_formats)
+{
+    static const char old[] = "{\"claim\":\"c\",\"uid\":\"u\",\"retain\":true}";
+    struct error error = ERROR_INIT;
+    struct volume_manifest manifest, read;
+    volume_manifest_decode((struct bytes){(const uint8_t *)old, strlen(old)}, &manifest);
+    ck_assert(manifest.retain && manifest.claim[0] == 'c' && manifest.uid[0] == 'u');
+    for (uint64_t i = 0; i <= VOLUME_NODES_MAX; i++)
+        volume_manifest_add_node(&manifest, UINT64_MAX - i);
+    manifest.stale = true;
+    ck_assert_int_eq(volume_manifest_write(place, "a", &manifest, &error), -1);
+    ck_assert_int_eq(make("a"), 0);
+    ck_assert_int_eq(volume_manifest_write(place, "a", &manifest, &error), 0);
+    volume_manifest_read(place, "a", &read);
+    ck_assert(volume_manifest_equal(&manifest, &read) && read.stale);
+    ck_assert(volume_manifest_has_node(&read, UINT64_MAX - VOLUME_NODES_MAX));
+    ck_assert(!volume_manifest_has_node(&read, UINT64_MAX));
 }
 END_TEST
 
@@ -129,7 +227,7 @@ START_TEST(volumes_are_measured_also_in_the_trash)
         (void)fputc('x', file);
     (void)fclose(file);
     ck_assert_uint_ge(volume_measure(place, "a", 0, 1000).bytes, empty_bytes + 100000);
-    ck_assert_int_eq(volume_discard(place, "a", NOW, &error), 0);
+    ck_assert_int_eq(discard("a"), 0);
     ck_assert_int_eq(volume_each_discarded(place, note_discarded, &discarded, &error), 0);
     ck_assert_int_eq(discarded.count, 1);
     ck_assert_uint_eq(discarded.since_seconds, NOW);
@@ -170,10 +268,15 @@ START_TEST(a_volume_comes_from_another_machine)
     ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
     make_folder(buf_text(&path));
     write_file(buf_text(&path), "whole", "");
-    ck_assert_int_eq(volume_accept(place, "a", about, NOW, &error), 0);
+    ck_assert_int_eq(volume_accept(place, "a", about, &error), 0);
     ck_assert(is_there("a"));
     (void)snprintf(file, sizeof(file), "%s/volumes/a/data/whole", place);
     ck_assert_int_eq(access(file, F_OK), 0);
+    buf_clear(&path);
+    ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
+    make_folder(buf_text(&path));
+    ck_assert_int_eq(volume_accept(place, "a", about, &error), 0);
+    ck_assert(exists("a-old-1/data/whole"));
     buf_fini(&path);
 }
 END_TEST
@@ -187,10 +290,10 @@ START_TEST(a_volume_begins_as_a_copy)
     ck_assert_int_eq(make("a"), 0);
     ck_assert(volume_find(place, "a", &path));
     write_file(buf_text(&path), "file", "text");
-    ck_assert_int_eq(volume_copy(place, "b", buf_text(&path), about, NOW, &cancelled, &error), -1);
+    ck_assert_int_eq(volume_copy(place, "b", buf_text(&path), about, &cancelled, &error), -1);
     ck_assert(!is_there("b"));
     error = ERROR_INIT;
-    ck_assert_msg(volume_copy(place, "b", buf_text(&path), about, NOW, NULL, &error) == 0, "%s",
+    ck_assert_msg(volume_copy(place, "b", buf_text(&path), about, NULL, &error) == 0, "%s",
                   error.message);
     ck_assert(is_there("a") && is_there("b"));
     (void)snprintf(file, sizeof(file), "%s/volumes/b/data/file", place);
@@ -208,14 +311,13 @@ START_TEST(a_volume_that_went_to_another_machine_is_not_made_anew)
     struct error error = ERROR_INIT;
     struct buf path = BUF_INIT;
     ck_assert_int_eq(make("a"), 0);
-    ck_assert_int_eq(volume_release(place, "a", NOW, &error), 0);
-    ck_assert_int_eq(volume_release(place, "a", NOW + 1, &error), 0);
-    ck_assert_int_eq(volume_release(place, "unknown", NOW, &error), 0);
+    ck_assert_int_eq(
+        volume_delete(place, volume_proof_of_move("a", &deletable, &moved), NOW, &error), 0);
     ck_assert(!is_there("a"));
     ck_assert_int_eq(make("a"), ERROR_NOT_FOUND);
     ck_assert_int_eq(volume_receive(place, "a", &path, &error), 0);
     make_folder(buf_text(&path));
-    ck_assert_int_eq(volume_accept(place, "a", about, NOW + 2, &error), 0);
+    ck_assert_int_eq(volume_accept(place, "a", about, &error), 0);
     ck_assert(is_there("a"));
     ck_assert_int_eq(make("a"), 0);
     buf_fini(&path);
@@ -226,10 +328,9 @@ START_TEST(names_lead_nowhere_else)
 {
     static const char *const names[] = {"", ".", "..", ".trash", "../a", "a/b"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        struct error error = ERROR_INIT;
         ck_assert_int_eq(make(names[i]), ERROR_INVALID);
         ck_assert(!is_there(names[i]));
-        ck_assert_int_lt(volume_discard(place, names[i], NOW, &error), 0);
+        ck_assert_int_lt(discard(names[i]), 0);
     }
 }
 END_TEST
@@ -241,7 +342,11 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_volume_is_made_once_and_listed);
     tcase_add_test(tcase, a_volume_that_is_missing_is_not_made_anew);
-    tcase_add_test(tcase, what_is_given_up_stays_in_the_trash_for_a_day);
+    tcase_add_test(tcase, what_is_deleted_stays_in_the_trash_for_a_day_of_running_time);
+    tcase_add_test(tcase, nothing_is_deleted_without_a_proof);
+    tcase_add_test(tcase, trash_without_a_proof_never_expires_and_is_rescued);
+    tcase_add_test(tcase, renaming_keeps_the_data_that_had_the_name);
+    tcase_add_test(tcase, a_manifest_is_stored_and_read_in_both_formats);
     tcase_add_test(tcase, volumes_are_measured_also_in_the_trash);
     tcase_add_test(tcase, a_volume_comes_from_another_machine);
     tcase_add_test(tcase, a_volume_begins_as_a_copy);

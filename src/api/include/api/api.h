@@ -181,6 +181,8 @@ struct api_volume_copy {
     uint64_t from;
 };
 
+struct api_volume_assignment; /* api/adopt.h */
+
 struct api_peer_callbacks {
     void *context;
     void (*on_data)(void *context, struct bytes data);
@@ -220,8 +222,8 @@ struct api_host {
     void (*net_check)(void *context, void (*done)(void *user, json_t *probes), void *user);
     /* What the volumes of claims take of this node's disk; `done` as above, with an object that it
      * takes:
-     * {"node", "volumes": [{"name", "claim", "bytes", "incomplete"}], "discarded": [... "since"],
-     * "availableBytes"}.
+     * {"node", "volumes": [{"name", "claim", "size", "bytes", "incomplete", "state", "reason",
+     * "reclaimPolicy"}], "discarded": [... "since"], "availableBytes"}.
      */
     void (*volumes_measure)(void *context, void (*done)(void *user, json_t *volumes), void *user);
     /* The data of a claim that is being moved to the node `to`, as a stream of a tree; like logs.
@@ -239,6 +241,9 @@ struct api_host {
                        void *user, void **ret_copy, struct error *error);
     uint64_t (*volume_copied_bytes)(void *context, void *copy);
     void (*volume_copy_cancel)(void *context, void *copy);
+    /* Calls `done` exactly once, possibly before it returns; with NULL on success. */
+    void (*volume_assign)(void *context, const struct api_volume_assignment *assignment,
+                          void (*done)(void *user, const struct error *error), void *user);
     /* Randomness for secrets. */
     void (*random)(void *context, void *ret_data, size_t size_bytes);
     /* ERROR_INVALID says why no server can use this certificate with this key (both PEM). */

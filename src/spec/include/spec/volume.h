@@ -22,6 +22,9 @@
 /* A claim that `shoal volume snapshot` made has the name of its source here, if that fits. */
 #define SPEC_LABEL_SNAPSHOT_OF "shoal.dev/snapshot-of"
 
+/* A claim with this annotation gets no volume until it adopts one (`shoal volume adopt`). */
+#define SPEC_ANNOTATION_ADOPTING "shoal.dev/adopting"
+
 struct spec_binding {
     uint8_t claim_uid[16];
     wall_ms_t claim_created_wall_ms; /* of two claims of one name the later one counts */
@@ -80,6 +83,7 @@ struct spec_claim {
     bool class_is_empty; /* "" was written: no volume is made for it */
     const char *volume;  /* "": any */
     const char *source;  /* the claim of its namespace whose data it copies; "": it begins empty */
+    bool adopts;         /* it has SPEC_ANNOTATION_ADOPTING */
     bool selects;
     struct spec_selector selector;
     void *memory;

@@ -3,8 +3,8 @@
  * apart from those of pods:
  *
  *     DATA_DIR/volumes/NAME/data     what pods see
- *     DATA_DIR/volumes/NAME/about    whose it is, as the caller wrote it
- *     DATA_DIR/volumes/.trash/TIME-NAME    what was given up; it stays for VOLUME_TRASH_SECONDS
+ *     DATA_DIR/volumes/NAME/about    whose it is (volume/manifest.h)
+ *     DATA_DIR/volumes/.trash/TIME-NAME    what was deleted (volume/trash.h)
  *     DATA_DIR/volumes/.incoming/NAME/data    what is copied here, until it is complete
  *     DATA_DIR/volumes-made/NAME     says that the volume was made
  *
@@ -26,7 +26,8 @@
 
 #define VOLUME_NAME_BYTES_MAX  256
 #define VOLUME_ABOUT_BYTES_MAX 4096
-#define VOLUME_TRASH_SECONDS   86400
+/* A format for the name of the volume. */
+#define VOLUME_MISSING "the data of volume %s is missing from this node; see `shoal status`"
 /* A copy or a move must leave this share of the disk free. Below 10%, a node evicts pods
  * (runtime/policy/evict.h). */
 #define VOLUME_FREE_PERCENT_MIN 12
@@ -42,26 +43,31 @@ int volume_make(const char *data_dir, const char *name, struct bytes about, stru
 /* Calls `visit` for each volume, with what is known about it; false ends. Nothing there is fine. */
 typedef bool (*volume_visit)(void *context, const char *name, struct bytes about);
 int volume_each(const char *data_dir, volume_visit visit, void *context, struct error *error);
-/* Moves the volume to the trash. Pods that still use it go on with it. Nothing there is fine. */
-int volume_discard(const char *data_dir, const char *name, uint64_t now_seconds,
-                   struct error *error);
-/* Moves the volume's data alone to the trash, because another machine has it now. What is left
- * makes volume_make() fail, so that no pod starts with an empty folder. Nothing there is fine. */
-int volume_release(const char *data_dir, const char *name, uint64_t now_seconds,
-                   struct error *error);
+/* Gives the volume `from` the name `to`, durably, and atomically where the file system can exchange
+ * two directories. Data that had that name is kept as "TO-old-NUMBER". */
+int volume_rename(const char *data_dir, const char *from, const char *to, struct error *error);
+bool volume_is_name(const char *name);
+
+/* Returns true if the volume has had data on this node. volume_make never creates it again. */
+bool volume_was_made(const char *data_dir, const char *name);
+int volume_note_made(const char *data_dir, const char *name, struct error *error);
+/* Returns true if the data directory has these records. Otherwise volume_was_made knows nothing,
+ * as after the node's state was restored onto an empty disk. `create` starts the records. */
+bool volume_records_exist(const char *data_dir, bool create);
+
 /* Appends the path at which to put the data of a volume that comes from another machine; nothing is
  * there then. */
 int volume_receive(const char *data_dir, const char *name, struct buf *path, struct error *error);
-/* It is complete: it becomes the volume, durably. Data that the volume had goes to the trash. */
-int volume_accept(const char *data_dir, const char *name, struct bytes about, uint64_t now_seconds,
-                  struct error *error);
+/* It is complete: it becomes the volume, durably. Data that the volume had is kept as
+ * "NAME-old-NUMBER". */
+int volume_accept(const char *data_dir, const char *name, struct bytes about, struct error *error);
 /* Removes what came and was not accepted. */
 void volume_forget_received(const char *data_dir);
 /* Makes the volume of the data in the folder `from`, which others may write to meanwhile (see
  * dirtree_copy). The volume is there once it is complete, durably. ERROR_NO_SPACE: the node would
  * have too little room left for its pods. `cancelled` ends it soon. */
 int volume_copy(const char *data_dir, const char *name, const char *from, struct bytes about,
-                uint64_t now_seconds, const atomic_bool *cancelled, struct error *error);
+                const atomic_bool *cancelled, struct error *error);
 
 /* Calls `visit` for each volume in the trash, with the time at which it was given up. */
 typedef void (*volume_trash_visit)(void *context, const char *name, uint64_t since_seconds,
@@ -72,7 +78,5 @@ int volume_each_discarded(const char *data_dir, volume_trash_visit visit, void *
  * in use. Stops after about `time_ms_max`. */
 struct dirtree_size volume_measure(const char *data_dir, const char *name, uint64_t since_seconds,
                                    uint32_t time_ms_max);
-/* Removes what has been in the trash for long enough. Takes as long as the files are many. */
-int volume_empty_trash(const char *data_dir, uint64_t now_seconds, struct error *error);
 
 #endif

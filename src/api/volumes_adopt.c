@@ -1,0 +1,255 @@
+/*
+ * Binds a PVC to a volume that is already on this node's disk (docs/adr/0061). The volume first
+ * gets the name of the PVC's own volume, and the binding then names this node. Whichever of these
+ * steps comes last is the only one that changes the PVC's data.
+ */
+#include "volumes_adopt.h"
+
+#include <string.h>
+
+#include "api/adopt.h"
+#include "base/memory.h"
+#include "bindings.h"
+#include "spec/owner.h"
+
+struct adoption {
+    struct binding_change change;      /* first, so that callbacks can cast it */
+    struct api_connection *connection; /* NULL: there is no client, or it is gone */
+    struct api_volume_assignment assignment;
+    bool is_bound; /* the PVC, before the adoption */
+    /* Of api_recover_volume. */
+    uint64_t from;
+    void (*done)(void *user, const char *claim_key, const struct error *error);
+    void *user;
+};
+
+static void name_this_node(struct binding_change *change)
+{
+    struct spec_binding *binding = &change->binding;
+    binding->node = relay_self(change->api);
+    (void)snprintf(binding->node_name, sizeof(binding->node_name), "%.*s",
+                   (int)sizeof(binding->node_name) - 1, change->api->host.node_name);
+    binding->moving_to = 0;
+    binding->moving_to_name[0] = '\0';
+}
+
+static void finish(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct adoption *adoption = (struct adoption *)change;
+    struct api_connection *connection = adoption->connection;
+    struct error error = ERROR_INIT;
+    if (code != ERROR_NONE)
+        (void)error_set(&error, code, "%s", message);
+    if (adoption->done != NULL)
+        adoption->done(adoption->user, change->claim, code != ERROR_NONE ? &error : NULL);
+    if (connection != NULL)
+        connection->ongoing = (struct ongoing){.state = NULL};
+    if (connection != NULL && code != ERROR_NONE)
+        respond_error(connection, code, error.message);
+    else if (connection != NULL)
+        respond_json(connection, 200, json_pack("{s:s}", "volume", adoption->assignment.name));
+    mem_free(adoption);
+}
+
+/* ---- a node that has lost its state */
+
+static void on_outdated(struct binding_change *change, enum error_code code, const char *message)
+{
+    if (code == ERROR_NONE && change->binding.node != relay_self(change->api))
+        finish(change, ERROR_CONFLICT, "the PVC is bound to another node now");
+    else
+        finish(change, code, message);
+}
+
+static void on_recovery_read(struct binding_change *change, enum error_code code,
+                             const char *message)
+{
+    if (code != ERROR_NONE) {
+        finish(change, code, message);
+    } else if (change->binding.node != ((struct adoption *)change)->from) {
+        binding_publish(change, on_outdated);
+    } else {
+        name_this_node(change);
+        binding_write(change, finish);
+    }
+}
+
+void api_recover_volume(struct api *api, const char *claim_key, uint64_t from,
+                        void (*done)(void *user, const char *claim_key, const struct error *error),
+                        void *user)
+{
+    struct brain_object claim;
+    struct adoption *adoption = MEM_NEW(struct adoption);
+    *adoption = (struct adoption){.from = from, .done = done, .user = user};
+    if (brain_object(api->host.brain(api->host.context), claim_key, &claim) &&
+        binding_find(api, &claim, &adoption->change))
+        binding_read(&adoption->change, on_recovery_read);
+    else
+        finish(&adoption->change, ERROR_CONFLICT, "the PVC was deleted meanwhile");
+}
+
+/* ---- an operator's request */
+
+static void on_bound(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct error error = ERROR_INIT;
+    if (code != ERROR_NONE)
+        (void)error_set(&error, code,
+                        "%s. The volume is kept, and is now named %s; see `shoal volume list -A` "
+                        "and try again",
+                        code == ERROR_CONFLICT ? "the PVC's binding has changed" : message,
+                        ((struct adoption *)change)->assignment.name);
+    finish(change, code, error.message);
+}
+
+static void on_assigned(void *user, const struct error *error)
+{
+    struct adoption *adoption = user;
+    struct binding_change *change = &adoption->change;
+    if (error != NULL) {
+        finish(change, error->code, error->message);
+    } else if (adoption->assignment.is_bound_here) {
+        binding_publish(change, on_bound);
+    } else {
+        name_this_node(change);
+        /* This is no move, so the node that had the data must keep it. */
+        change->binding.moved_from = change->binding.moved_digest = 0;
+        if (adoption->is_bound)
+            binding_write(change, on_bound);
+        else
+            binding_create(change, on_bound);
+    }
+}
+
+static void assign(struct adoption *adoption)
+{
+    const struct api_host *host = &adoption->change.api->host;
+    memcpy(adoption->assignment.name, adoption->change.binding.volume,
+           sizeof(adoption->assignment.name));
+    host->volume_assign(host->context, &adoption->assignment, on_assigned, adoption);
+}
+
+/* Returns true if Shoal created the volume, as opposed to one that a user has described. */
+static bool is_provisioned(const char *volume)
+{
+    uint8_t uid[16];
+    return strncmp(volume, "pvc-", 4) == 0 && spec_uid_parse(volume + 4, uid);
+}
+
+#define NOT_PROVISIONED                                                                            \
+    "the PVC gets its data from a PersistentVolume or another PVC; name a new PVC instead"
+
+static void on_read(struct binding_change *change, enum error_code code, const char *message)
+{
+    struct adoption *adoption = (struct adoption *)change;
+    const struct spec_binding *binding = &change->binding;
+    struct error error = ERROR_INIT;
+    adoption->assignment.is_bound_here = binding->node == relay_self(change->api);
+    if (code != ERROR_NONE)
+        (void)error_set(&error, code, "%s", message);
+    else if (binding->anywhere || !is_provisioned(binding->volume))
+        (void)error_set(&error, ERROR_INVALID, NOT_PROVISIONED);
+    else if (binding->moving_to != 0)
+        (void)error_set(&error, ERROR_CONFLICT,
+                        "the PVC is being moved to %s; wait for that, or name a new PVC",
+                        binding->moving_to_name);
+    else if (!adoption->assignment.is_bound_here && !adoption->assignment.replace)
+        (void)error_set(&error, ERROR_EXISTS, API_ADOPT_HAS_DATA, binding->node_name);
+    if (error.code != ERROR_NONE)
+        finish(change, error.code, error.message);
+    else
+        assign(adoption);
+}
+
+static void adopt_unbound(struct adoption *adoption, const struct brain_object *object)
+{
+    struct binding_change *change = &adoption->change;
+    struct spec_claim claim = {.size_bytes = 0};
+    bool is_plain = spec_claim_decode(object->body, &claim) && claim.volume[0] == '\0' &&
+                    claim.source[0] == '\0';
+    spec_claim_fini(&claim);
+    change->binding =
+        (struct spec_binding){.claim_created_wall_ms = object->created_wall_ms, .revision = 1};
+    memcpy(change->binding.claim_uid, object->uid, sizeof(object->uid));
+    spec_binding_volume_name(object->uid, change->binding.volume);
+    if (!is_plain)
+        finish(change, ERROR_INVALID, NOT_PROVISIONED);
+    else if (!spec_binding_key(object->key, object->uid, change->key))
+        finish(change, ERROR_INVALID, "the PVC's name is too long for a volume");
+    else
+        assign(adoption);
+}
+
+static void abandon(void *state)
+{
+    ((struct adoption *)state)->connection = NULL;
+}
+
+static const char *query(const struct api_connection *connection, const char *name)
+{
+    const char *value = request_query(&connection->request, name);
+    return value != NULL ? value : "";
+}
+
+static void adopt_here(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    struct api_volume_assignment wanted = {
+        .replace = strcmp(query(connection, "replace"), "true") == 0,
+        .discard = strcmp(query(connection, "discard"), "true") == 0};
+    struct spec_key key;
+    struct brain_object claim;
+    (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(connection, "volume"));
+    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, query(connection, "namespace"),
+                      query(connection, "claim")) ||
+        !brain_object(api->host.brain(api->host.context), spec_key_format(&key, wanted.claim),
+                      &claim)) {
+        respond_not_found(connection, &spec_kind_persistentvolumeclaim, query(connection, "claim"));
+        return;
+    }
+    memcpy(wanted.claim_uid, claim.uid, sizeof(claim.uid));
+    struct adoption *adoption = MEM_NEW(struct adoption);
+    *adoption = (struct adoption){.connection = connection, .assignment = wanted};
+    connection->ongoing =
+        (struct ongoing){.state = adoption, .abandon = abandon, .times_out = true};
+    adoption->is_bound = binding_find(api, &claim, &adoption->change);
+    if (adoption->is_bound)
+        binding_read(&adoption->change, on_read);
+    else
+        adopt_unbound(adoption, &claim);
+}
+
+struct node_search {
+    const char *name;
+    uint64_t node;
+    size_t count;
+};
+
+static bool note_node(void *context, const struct brain_member *member)
+{
+    struct node_search *search = context;
+    const struct bytes name = member->record->name;
+    if (member->status == BRAIN_MEMBER_ALIVE && name.size_bytes == strlen(search->name) &&
+        memcmp(name.data, search->name, name.size_bytes) == 0) {
+        search->node = member->node;
+        search->count++;
+    }
+    return true;
+}
+
+void volumes_adopt(struct api_connection *connection)
+{
+    const struct api_host *host = &connection->api->host;
+    struct node_search search = {.name = query(connection, "node")};
+    brain_each_member(host->brain(host->context), note_node, &search);
+    if (search.count == 0)
+        respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is not up", search.name);
+    else if (search.count > 1)
+        respond_error(connection, ERROR_CONFLICT, "several nodes have that name; rename one first");
+    else if (search.node == relay_self(connection->api))
+        adopt_here(connection);
+    else if (connection->from_peer)
+        respond_error(connection, ERROR_UNAVAILABLE, "the membership is changing; try again");
+    else
+        relay(connection, search.node, "the node that has the volume");
+}

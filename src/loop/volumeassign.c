@@ -1,0 +1,128 @@
+#include "volumeassign.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "jobs.h"
+#include "spec/owner.h"
+#include "volume/volume.h"
+#include "volumefacts.h"
+#include "volumereview.h"
+
+struct assigning {
+    struct agent *agent;
+    struct api_volume_assignment wanted;
+    bool displaced; /* other data had the new name */
+    bool released;  /* the volume has a PersistentVolume of its own, and no PVC */
+    struct error error;
+    void (*done)(void *user, const struct error *error);
+    void *user;
+};
+
+static bool is_here(const struct agent *agent, const char *name)
+{
+    struct buf path = BUF_INIT;
+    bool here = volume_find(agent->options->data_dir, name, &path);
+    buf_fini(&path);
+    return here;
+}
+
+static int check(struct assigning *assigning, struct volume_inquiry *ret_inquiry)
+{
+    struct agent *agent = assigning->agent;
+    const struct api_volume_assignment *wanted = &assigning->wanted;
+    struct error *error = &assigning->error;
+    if (!is_here(agent, wanted->volume))
+        return error_set(error, ERROR_NOT_FOUND, "node %s has no volume %s", agent->name,
+                         wanted->volume);
+    if (!volumefacts_assess(agent, wanted->volume, ret_inquiry))
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "an object that concerns the volume is quarantined; see `shoal status`");
+    enum volume_state state = ret_inquiry->verdict.state;
+    if (state != VOLUME_ORPHANED && state != VOLUME_RELEASED)
+        return error_set(error, ERROR_CONFLICT, "volume %s is %s, not Orphaned or Released",
+                         wanted->volume, volume_state_name(state));
+    if (ret_inquiry->facts.in_use)
+        return error_set(error, ERROR_CONFLICT, "a pod still uses volume %s", wanted->volume);
+    assigning->released = state == VOLUME_RELEASED;
+    assigning->displaced = wanted->is_bound_here && is_here(agent, wanted->name);
+    if (assigning->displaced && !wanted->replace)
+        return error_set(error, ERROR_EXISTS, API_ADOPT_HAS_DATA, agent->name);
+    return 0;
+}
+
+/* The manifest is marked stale until the binding names this node, so that a failure in between
+ * leaves an orphaned volume. */
+static void run(void *context)
+{
+    struct assigning *assigning = context;
+    const struct api_volume_assignment *wanted = &assigning->wanted;
+    const char *data_dir = assigning->agent->options->data_dir;
+    struct volume_inquiry inquiry = {.name = NULL};
+    uv_mutex_lock(volumereview_lock(assigning->agent));
+    if (check(assigning, &inquiry) == 0) {
+        struct volume_manifest manifest = {.retain = inquiry.manifest.retain && !wanted->discard,
+                                           .stale = true};
+        (void)snprintf(manifest.claim, sizeof(manifest.claim), "%s", wanted->claim);
+        (void)spec_uid_format(wanted->claim_uid, manifest.uid);
+        memcpy(manifest.size, inquiry.manifest.size, sizeof(manifest.size));
+        if (volume_manifest_write(data_dir, wanted->volume, &manifest, &assigning->error) == 0)
+            (void)volume_rename(data_dir, wanted->volume, wanted->name, &assigning->error);
+    }
+    uv_mutex_unlock(volumereview_lock(assigning->agent));
+}
+
+static void on_volume_deleted(void *user, enum error_code code, const char *message,
+                              struct bytes object)
+{
+    (void)object;
+    if (code != ERROR_NONE && code != ERROR_NOT_FOUND && code != ERROR_TIMEOUT)
+        agent_log(user, "cannot delete the PersistentVolume of an adopted volume: %s", message);
+}
+
+/* The PersistentVolume of the old name has no data any more. */
+static void delete_old_volume(struct agent *agent, const char *name)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    if (spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", name))
+        host_submit(agent,
+                    &(struct brain_request){.verb = BRAIN_DELETE,
+                                            .key = spec_key_format(&key, text),
+                                            .ack = BRAIN_ACK_LOCAL},
+                    on_volume_deleted, agent);
+}
+
+static void on_ended(void *context)
+{
+    struct assigning *assigning = context;
+    struct agent *agent = assigning->agent;
+    const struct api_volume_assignment *wanted = &assigning->wanted;
+    if (agent->closing)
+        (void)error_set(&assigning->error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
+    bool assigned = assigning->error.code == ERROR_NONE;
+    if (assigned && wanted->is_bound_here) { /* its pods still have the old directory mounted */
+        volumefacts_stop_users(agent, wanted->name);
+        pods_try_waiting(agent);
+    }
+    if (assigned && assigning->released && strcmp(wanted->volume, wanted->name) != 0)
+        delete_old_volume(agent, wanted->volume);
+    volumereview_soon(agent);
+    assigning->done(assigning->user, assigned ? NULL : &assigning->error);
+    mem_free(assigning);
+}
+
+void volumeassign_begin(void *context, const struct api_volume_assignment *assignment,
+                        void (*done)(void *user, const struct error *error), void *user)
+{
+    struct agent *agent = context;
+    struct assigning *assigning = MEM_NEW(struct assigning);
+    *assigning = (struct assigning){
+        .agent = agent, .wanted = *assignment, .error = ERROR_INIT, .done = done, .user = user};
+    if (volumereview_lock(agent) != NULL && !agent->closing &&
+        jobs_start(agent->jobs, run, on_ended, assigning))
+        return;
+    (void)error_set(&assigning->error, ERROR_UNAVAILABLE, "node %s is not ready; try again",
+                    agent->name);
+    on_ended(assigning);
+}

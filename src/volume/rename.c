@@ -1,0 +1,74 @@
+/* Gives volumes other names. No data is replaced or removed. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "volume_internal.h"
+
+/* Bounds the search for a free name. */
+#define OLD_COPIES_MAX 10000
+
+bool volume_has_data(int dir_fd, const char *name)
+{
+    char path[VOLUME_NAME_BYTES_MAX + 64];
+    struct stat status;
+    (void)snprintf(path, sizeof(path), "%s/" DATA, name);
+    return fstatat(dir_fd, path, &status, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+/* The kernel never renames a directory over one that has entries. */
+int volume_rename_aside(int from_fd, const char *from, int volumes_fd, const char *name)
+{
+    for (unsigned i = 1; i <= OLD_COPIES_MAX; i++) {
+        char to[VOLUME_NAME_BYTES_MAX];
+        (void)snprintf(to, sizeof(to), "%.200s-old-%u", name, i);
+        if (renameat(from_fd, from, volumes_fd, to) == 0)
+            return 0;
+        if (errno != ENOTEMPTY && errno != EEXIST && errno != ENOTDIR)
+            break;
+    }
+    return -1;
+}
+
+int volume_vacate(int volumes_fd, const char *name)
+{
+    char about[VOLUME_NAME_BYTES_MAX + 64];
+    (void)snprintf(about, sizeof(about), "%s/" ABOUT, name);
+    /* Earlier versions left the manifest behind when a volume moved away. */
+    if (!volume_has_data(volumes_fd, name) && errno == ENOENT) {
+        (void)unlinkat(volumes_fd, about, 0);
+        if (unlinkat(volumes_fd, name, AT_REMOVEDIR) == 0 || errno == ENOENT)
+            return 0;
+    }
+    return volume_rename_aside(volumes_fd, name, volumes_fd, name);
+}
+
+static int replace(int volumes_fd, const char *from, const char *to)
+{
+    if (volume_has_data(volumes_fd, to) &&
+        renameat2(volumes_fd, from, volumes_fd, to, RENAME_EXCHANGE) == 0) {
+        /* If this fails, the displaced data keeps the name `from`. */
+        (void)volume_rename_aside(volumes_fd, from, volumes_fd, to);
+        return 0;
+    }
+    return volume_vacate(volumes_fd, to) < 0 ? -1 : renameat(volumes_fd, from, volumes_fd, to);
+}
+
+int volume_rename(const char *data_dir, const char *from, const char *to, struct error *error)
+{
+    if (!volume_is_name(from) || !volume_is_name(to))
+        return error_set(error, ERROR_INVALID, "invalid volume name: %s or %s", from, to);
+    int fd = volume_open_below(data_dir, VOLUMES, false, error);
+    if (fd < 0)
+        return -1;
+    int result = volume_has_data(fd, from)
+                     ? volume_note_made(data_dir, to, error)
+                     : error_set(error, ERROR_NOT_FOUND, "volume %s not found", from);
+    if (result == 0 && strcmp(from, to) != 0 && (replace(fd, from, to) < 0 || fsync(fd) < 0))
+        result = error_set_errno(error, errno, "cannot rename volume %s to %s", from, to);
+    (void)close(fd);
+    return result;
+}

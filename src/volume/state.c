@@ -1,0 +1,122 @@
+#include "volume/state.h"
+
+#include "volume_internal.h"
+
+bool volume_is_deleted(const struct volume_manifest *manifest, const struct volume_facts *facts)
+{
+    /* If the deleted version is not the one that was seen, a change to Retain may be missing. */
+    bool policy_is_delete = !manifest->retain && manifest->policy_version != 0 &&
+                            manifest->policy_version == facts->pv.deleted_version;
+    return facts->claim.deleted && !facts->claim.exists && facts->pv.version == 0 &&
+           policy_is_delete && !manifest->stale && !facts->in_use;
+}
+
+bool volume_is_moved(const struct volume_manifest *manifest, const struct volume_facts *facts)
+{
+    return facts->claim.exists && facts->binding.names_volume && facts->binding.confirms_receipt &&
+           facts->binding.node != 0 && facts->binding.node != facts->self && !manifest->stale &&
+           !facts->in_use;
+}
+
+/* A PersistentVolume that was created again, or restored from a backup, does not undo Retain. */
+static void note_policy(struct volume_manifest *manifest, const struct volume_facts *facts)
+{
+    if (facts->pv.version == 0)
+        return;
+    manifest->retain = facts->pv.retains || (manifest->retain && !facts->pv.edited);
+    manifest->policy_version = facts->pv.version;
+}
+
+static struct volume_verdict in_state(enum volume_state state)
+{
+    return (struct volume_verdict){.state = state, .reason = ""};
+}
+
+static struct volume_verdict orphaned(const char *reason)
+{
+    return (struct volume_verdict){.state = VOLUME_ORPHANED, .reason = reason};
+}
+
+/* Returns why this node must not take the volume over from the node that it is bound to, or NULL
+ * if that node is a former identity of this disk. */
+static const char *find_obstacle(const struct volume_manifest *manifest,
+                                 const struct volume_facts *facts)
+{
+    bool is_old_format = manifest->nodes[0] == 0;
+    bool was_here = is_old_format ? facts->binding.names_host
+                                  : volume_manifest_has_node(manifest, facts->binding.node);
+    if (!facts->binding.names_volume)
+        return "its PVC has another volume";
+    if (!was_here)
+        return "its PVC is bound to another node";
+    if (facts->binding.presence == VOLUME_NODE_UP)
+        return "it is a copy of a volume on another node";
+    if (manifest->stale || manifest->moved_digest != facts->binding.moved_digest)
+        return "it may be older than the data of its PVC";
+    if (manifest->inode != facts->inode && !facts->binding.names_host)
+        return "it is a copy of a volume on another node";
+    return NULL;
+}
+
+static struct volume_verdict assess_elsewhere(struct volume_manifest *manifest,
+                                              const struct volume_facts *facts)
+{
+    const char *obstacle = find_obstacle(manifest, facts);
+    if (volume_is_moved(manifest, facts))
+        return in_state(VOLUME_MOVED);
+    if (obstacle == NULL)
+        return in_state(facts->binding.presence == VOLUME_NODE_GONE && !facts->in_use
+                            ? VOLUME_RECOVERED
+                            : VOLUME_UNDECIDED);
+    if (facts->binding.names_volume && facts->binding.moving_to == facts->self)
+        return in_state(VOLUME_INCOMING);
+    manifest->stale = true;
+    return orphaned(obstacle);
+}
+
+static struct volume_verdict assess_deleted(const struct volume_manifest *manifest,
+                                            const struct volume_facts *facts)
+{
+    if (volume_is_deleted(manifest, facts))
+        return in_state(VOLUME_DELETED);
+    if (manifest->stale)
+        return orphaned("it is an earlier copy of a PVC that no longer exists");
+    if (facts->pv.version != 0 || facts->in_use)
+        return in_state(VOLUME_RELEASED);
+    if (!facts->claim.deleted)
+        return orphaned("its PVC is not known in this cluster");
+    return orphaned(manifest->retain ? "its PVC was deleted, and its reclaim policy is Retain"
+                                     : "its PVC was deleted, and its reclaim policy is not known");
+}
+
+struct volume_verdict volume_assess(struct volume_manifest *manifest,
+                                    const struct volume_facts *facts)
+{
+    note_policy(manifest, facts);
+    if (!facts->claim.exists)
+        return manifest->claim[0] != '\0' ? assess_deleted(manifest, facts)
+                                          : orphaned("it has no manifest");
+    if (facts->binding.node == 0)
+        return facts->claim.is_copy ? in_state(VOLUME_INCOMING)
+                                    : orphaned("its PVC is not bound to it");
+    if (facts->binding.node != facts->self || !facts->binding.names_volume) {
+        struct volume_verdict verdict = assess_elsewhere(manifest, facts);
+        verdict.is_displaced = true;
+        return verdict;
+    }
+    volume_manifest_add_node(manifest, facts->self);
+    manifest->inode = facts->inode;
+    manifest->moved_digest = facts->binding.moved_digest;
+    manifest->stale = false;
+    return in_state(VOLUME_BOUND);
+}
+
+const char *volume_state_name(enum volume_state state)
+{
+    static const char *const names[] = {
+        [VOLUME_BOUND] = "Bound",          [VOLUME_INCOMING] = "Incoming",
+        [VOLUME_RELEASED] = "Released",    [VOLUME_UNDECIDED] = "Recovering",
+        [VOLUME_RECOVERED] = "Recovering", [VOLUME_DELETED] = "Deleted",
+        [VOLUME_MOVED] = "Moved",          [VOLUME_ORPHANED] = "Orphaned"};
+    return names[state];
+}

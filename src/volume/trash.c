@@ -1,0 +1,192 @@
+#include "volume/trash.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "volume_internal.h"
+
+/* In an entry of the trash: "AGE_SECONDS EVIDENCE". */
+#define PROOF           "proof"
+#define PROOF_BYTES_MAX (VOLUME_CLAIM_BYTES_MAX + 128)
+#define ENTRY_BYTES_MAX (VOLUME_NAME_BYTES_MAX + 32)
+
+struct volume_proof {
+    char name[VOLUME_NAME_BYTES_MAX];
+    char text[PROOF_BYTES_MAX];
+    bool claim_is_gone;
+};
+
+static struct volume_proof *proof_new(const char *name, const struct volume_manifest *manifest,
+                                      bool claim_is_gone)
+{
+    if (!volume_is_name(name))
+        return NULL;
+    struct volume_proof *proof = MEM_NEW(struct volume_proof);
+    proof->claim_is_gone = claim_is_gone;
+    (void)snprintf(proof->name, sizeof(proof->name), "%s", name);
+    (void)snprintf(proof->text, sizeof(proof->text), "0 %s (%s) was %s\n", manifest->claim,
+                   manifest->uid, claim_is_gone ? "deleted with policy Delete" : "moved");
+    return proof;
+}
+
+struct volume_proof *volume_proof_of_tombstone(const char *name,
+                                               const struct volume_manifest *manifest,
+                                               const struct volume_facts *facts)
+{
+    return volume_is_deleted(manifest, facts) ? proof_new(name, manifest, true) : NULL;
+}
+
+struct volume_proof *volume_proof_of_move(const char *name, const struct volume_manifest *manifest,
+                                          const struct volume_facts *facts)
+{
+    return volume_is_moved(manifest, facts) ? proof_new(name, manifest, false) : NULL;
+}
+
+static int open_directory(int dir_fd, const char *name)
+{
+    return openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+}
+
+static int write_proof(int trash_fd, const char *entry, const char *text)
+{
+    int fd = open_directory(trash_fd, entry);
+    if (fd < 0)
+        return -1;
+    int result = volume_write_file(fd, PROOF, (struct bytes){(const uint8_t *)text, strlen(text)});
+    int errnum = errno;
+    (void)close(fd);
+    errno = errnum;
+    return result;
+}
+
+/* A PVC of the same name and UID may be created later, and then starts empty. */
+static void forget_made(const char *data_dir, const char *name)
+{
+    struct error missing = ERROR_INIT;
+    int fd = volume_open_below(data_dir, MADE, false, &missing);
+    if (fd < 0)
+        return;
+    (void)unlinkat(fd, name, 0);
+    (void)close(fd);
+}
+
+/* The proof is written last. After a crash before that, volume_rescue_trash starts over. */
+int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now_seconds,
+                  struct error *error)
+{
+    char entry[ENTRY_BYTES_MAX];
+    if (proof == NULL)
+        return error_set(error, ERROR_DENIED, "a volume cannot be deleted without proof");
+    (void)snprintf(entry, sizeof(entry), "%" PRIu64 "-%s", now_seconds, proof->name);
+    int fd = volume_open_below(data_dir, VOLUMES, false, error);
+    int trash_fd = fd < 0 ? -1 : volume_open_below(data_dir, VOLUMES "/" TRASH, true, error);
+    int result = trash_fd < 0 ? -1 : 0;
+    if (result == 0 && (renameat(fd, proof->name, trash_fd, entry) < 0 || fsync(fd) < 0 ||
+                        write_proof(trash_fd, entry, proof->text) < 0))
+        result = error_set_errno(error, errno, "cannot delete volume %s", proof->name);
+    if (result == 0 && proof->claim_is_gone)
+        forget_made(data_dir, proof->name);
+    if (trash_fd >= 0)
+        (void)close(trash_fd);
+    if (fd >= 0)
+        (void)close(fd);
+    mem_free(proof);
+    return result;
+}
+
+/* Returns the evidence, which points into `text`, or NULL if the entry has no proof. */
+static const char *read_proof(int trash_fd, const char *entry, char text[static PROOF_BYTES_MAX],
+                              uint64_t *ret_age_seconds)
+{
+    char path[ENTRY_BYTES_MAX + sizeof(PROOF)], *end = NULL;
+    (void)snprintf(path, sizeof(path), "%s/" PROOF, entry);
+    int fd = openat(trash_fd, path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return NULL;
+    ssize_t size_bytes = read(fd, text, PROOF_BYTES_MAX - 1);
+    (void)close(fd);
+    text[size_bytes > 0 ? size_bytes : 0] = '\0';
+    *ret_age_seconds = strtoull(text, &end, 10);
+    return end != text && *end == ' ' ? end + 1 : NULL;
+}
+
+static int age_entry(int trash_fd, const char *entry, uint64_t elapsed_seconds)
+{
+    char text[PROOF_BYTES_MAX], aged[PROOF_BYTES_MAX + 32], data[ENTRY_BYTES_MAX + sizeof(DATA)];
+    uint64_t age_seconds = 0;
+    const char *evidence = read_proof(trash_fd, entry, text, &age_seconds);
+    if (evidence == NULL)
+        return 0;
+    age_seconds += elapsed_seconds;
+    (void)snprintf(aged, sizeof(aged), "%" PRIu64 " %s", age_seconds, evidence);
+    if (age_seconds < VOLUME_TRASH_SECONDS)
+        return write_proof(trash_fd, entry, aged);
+    /* The proof goes last, so that half of the data is never taken for a volume. */
+    (void)snprintf(data, sizeof(data), "%s/" DATA, entry);
+    return dirtree_remove(trash_fd, data) < 0 ? -1 : dirtree_remove(trash_fd, entry);
+}
+
+static int is_entry(const struct dirent *entry)
+{
+    uint64_t since_seconds = 0;
+    return volume_parse_discarded(entry->d_name, &since_seconds) != NULL;
+}
+
+/* Calls `visit`, which returns -1 with errno set, for each entry of the trash, newest first. */
+static int each_entry(const char *data_dir, int (*visit)(int, const char *, uint64_t),
+                      uint64_t argument, struct error *error)
+{
+    struct error missing = ERROR_INIT;
+    struct dirent **entries = NULL;
+    int fd = volume_open_below(data_dir, VOLUMES "/" TRASH, false, &missing);
+    if (fd < 0)
+        return 0;
+    int count = scandirat(fd, ".", &entries, is_entry, versionsort);
+    int result = count < 0 ? error_set_errno(error, errno, "cannot list the trash") : 0;
+    while (count-- > 0) {
+        if (visit(fd, entries[count]->d_name, argument) < 0)
+            result = error_set_errno(error, errno, "%s in the trash", entries[count]->d_name);
+        free(entries[count]);
+    }
+    free(entries);
+    (void)close(fd);
+    return result;
+}
+
+int volume_age_trash(const char *data_dir, uint64_t elapsed_seconds, struct error *error)
+{
+    return each_entry(data_dir, age_entry, elapsed_seconds, error);
+}
+
+static int rescue_entry(int trash_fd, const char *entry, uint64_t unused)
+{
+    char text[PROOF_BYTES_MAX];
+    uint64_t seconds = 0;
+    const char *name = volume_parse_discarded(entry, &seconds);
+    (void)unused;
+    if (read_proof(trash_fd, entry, text, &seconds) != NULL || !volume_has_data(trash_fd, entry))
+        return 0;
+    int fd = open_directory(trash_fd, "..");
+    if (fd < 0)
+        return -1;
+    int result = volume_has_data(fd, name)     ? volume_rename_aside(trash_fd, entry, fd, name)
+                 : volume_vacate(fd, name) < 0 ? -1
+                                               : renameat(trash_fd, entry, fd, name);
+    int errnum = errno;
+    (void)close(fd);
+    errno = errnum;
+    return result;
+}
+
+int volume_rescue_trash(const char *data_dir, struct error *error)
+{
+    return each_entry(data_dir, rescue_entry, 0, error);
+}

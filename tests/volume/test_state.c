@@ -1,0 +1,168 @@
+/* What a volume is: examples, and laws that hold for every combination of facts. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "volume/trash.h"
+
+enum { SELF = 1, FORMER, OTHER };
+
+#define MINE(...)                                                                                  \
+    {                                                                                              \
+        .claim = "c", .nodes = {SELF}, .policy_version = 7, __VA_ARGS__                            \
+    }
+#define FOUND(...)                                                                                 \
+    {                                                                                              \
+        .claim = "c", .nodes = {FORMER}, __VA_ARGS__                                               \
+    }
+#define BOUND(...)                                                                                 \
+    {                                                                                              \
+        .claim.exists = true, .binding = {.names_volume = true, __VA_ARGS__ }                      \
+    }
+#define DELETED(...)                                                                               \
+    {                                                                                              \
+        .claim.deleted = true, __VA_ARGS__                                                         \
+    }
+#define GONE .presence = VOLUME_NODE_GONE
+
+static const struct example {
+    const char *title;
+    struct volume_manifest manifest;
+    struct volume_facts facts;
+    enum volume_state state;
+} examples[] = {
+    {"bound", MINE(), BOUND(.node = SELF), VOLUME_BOUND},
+    {"deleted", MINE(), DELETED(.pv.deleted_version = 7), VOLUME_DELETED},
+    {"deleted, but in use", MINE(), DELETED(.pv.deleted_version = 7, .in_use = true),
+     VOLUME_RELEASED},
+    {"retained", MINE(), DELETED(.pv = {.version = 8, .retains = true}), VOLUME_RELEASED},
+    {"retained, without a PV", MINE(.retain = true), DELETED(.pv.deleted_version = 7),
+     VOLUME_ORPHANED},
+    {"a change of policy was missed", MINE(), DELETED(.pv.deleted_version = 8), VOLUME_ORPHANED},
+    {"the tombstones have expired", MINE(), {.in_use = false}, VOLUME_ORPHANED},
+    {"only the PV was deleted", MINE(), {.pv.deleted_version = 7}, VOLUME_ORPHANED},
+    {"a displaced copy", MINE(.stale = true), DELETED(.pv.deleted_version = 7), VOLUME_ORPHANED},
+    {"moved", MINE(), BOUND(.node = OTHER, .confirms_receipt = true), VOLUME_MOVED},
+    {"bound elsewhere without a receipt", MINE(), BOUND(.node = OTHER), VOLUME_ORPHANED},
+    {"moving here", {.claim = "c"}, BOUND(.node = OTHER, .moving_to = SELF), VOLUME_INCOMING},
+    {"the state was lost", FOUND(), BOUND(.node = FORMER, GONE), VOLUME_RECOVERED},
+    {"too early to tell", FOUND(), BOUND(.node = FORMER), VOLUME_UNDECIDED},
+    {"a clone", FOUND(), BOUND(.node = FORMER, .presence = VOLUME_NODE_UP), VOLUME_ORPHANED},
+    {"a clone whose original died later", FOUND(.stale = true), BOUND(.node = FORMER, GONE),
+     VOLUME_ORPHANED},
+    {"files copied to another node", FOUND(.inode = 5), BOUND(.node = FORMER, GONE),
+     VOLUME_ORPHANED},
+    {"files restored on their node", FOUND(.inode = 5),
+     BOUND(.node = FORMER, .names_host = true, GONE), VOLUME_RECOVERED},
+    {"left by a move", FOUND(), BOUND(.node = OTHER, GONE), VOLUME_ORPHANED},
+    {"older than a move away and back", FOUND(), BOUND(.node = FORMER, .moved_digest = 9, GONE),
+     VOLUME_ORPHANED},
+    {"an old manifest on its node",
+     {.claim = "c"},
+     BOUND(.node = FORMER, .names_host = true, GONE),
+     VOLUME_RECOVERED},
+    {"an old manifest on another node",
+     {.claim = "c"},
+     BOUND(.node = FORMER, GONE),
+     VOLUME_ORPHANED},
+};
+
+START_TEST(examples_have_their_states)
+{
+    struct example example = examples[_i];
+    example.facts.self = SELF;
+    enum volume_state state = volume_assess(&example.manifest, &example.facts).state;
+    ck_assert_msg(state == example.state, "%s: %s", example.title, volume_state_name(state));
+}
+END_TEST
+
+START_TEST(only_an_edit_undoes_retain)
+{
+    struct volume_manifest manifest = MINE(.retain = true);
+    (void)volume_assess(&manifest, &(struct volume_facts){.pv.version = 8});
+    ck_assert(manifest.retain);
+    (void)volume_assess(&manifest, &(struct volume_facts){.pv = {.version = 9, .edited = true}});
+    ck_assert(!manifest.retain && manifest.policy_version == 9);
+}
+END_TEST
+
+/* Takes one digit of the given base from `*number`. */
+static unsigned pick(unsigned *number, unsigned base)
+{
+    unsigned digit = *number % base;
+    *number /= base;
+    return digit;
+}
+
+/* Returns false once `number` is beyond the last combination. */
+static bool combine(unsigned number, struct volume_manifest *manifest, struct volume_facts *facts)
+{
+    *manifest = (struct volume_manifest){.claim = "c"};
+    *facts = (struct volume_facts){.self = SELF};
+    manifest->retain = pick(&number, 2);
+    manifest->stale = pick(&number, 2);
+    manifest->policy_version = pick(&number, 2);
+    manifest->nodes[0] = pick(&number, 3);
+    facts->in_use = pick(&number, 2);
+    facts->claim.exists = pick(&number, 2);
+    facts->claim.deleted = pick(&number, 2);
+    facts->binding.node = pick(&number, 4);
+    facts->binding.names_volume = pick(&number, 2);
+    facts->binding.names_host = pick(&number, 2);
+    facts->binding.presence = (enum volume_presence)pick(&number, 3);
+    facts->binding.moving_to = pick(&number, 2);
+    facts->binding.confirms_receipt = pick(&number, 2);
+    facts->pv.version = pick(&number, 2);
+    facts->pv.retains = pick(&number, 2);
+    facts->pv.deleted_version = pick(&number, 3);
+    return number == 0;
+}
+
+static bool obeys_the_laws(const struct volume_manifest *before, const struct volume_facts *facts)
+{
+    struct volume_manifest manifest = *before;
+    enum volume_state state = volume_assess(&manifest, facts).state;
+    struct volume_proof *tombstone = volume_proof_of_tombstone("a", &manifest, facts);
+    struct volume_proof *move = volume_proof_of_move("a", &manifest, facts);
+    bool deleted = tombstone != NULL, moved = move != NULL;
+    bool was_current = !before->stale && !facts->in_use;
+    mem_free(tombstone);
+    mem_free(move);
+    if (deleted != (state == VOLUME_DELETED) || moved != (state == VOLUME_MOVED))
+        return false;
+    if (deleted)
+        return was_current && facts->claim.deleted && !before->retain &&
+               before->policy_version != 0;
+    if (moved)
+        return was_current && facts->binding.confirms_receipt && facts->binding.node > SELF;
+    return state != VOLUME_RECOVERED ||
+           (was_current && facts->binding.presence == VOLUME_NODE_GONE &&
+            facts->binding.names_volume);
+}
+
+START_TEST(data_is_deleted_or_taken_over_only_with_evidence)
+{
+    struct volume_manifest manifest;
+    struct volume_facts facts;
+    for (unsigned number = 0; combine(number, &manifest, &facts); number++)
+        if (!obeys_the_laws(&manifest, &facts))
+            ck_abort_msg("combination %u", number);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("volume state");
+    TCase *tcase = tcase_create("all");
+    tcase_set_timeout(tcase, 50);
+    tcase_add_loop_test(tcase, examples_have_their_states, 0,
+                        sizeof(examples) / sizeof(examples[0]));
+    tcase_add_test(tcase, only_an_edit_undoes_retain);
+    tcase_add_test(tcase, data_is_deleted_or_taken_over_only_with_evidence);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? 0 : 1;
+}
