@@ -96,6 +96,8 @@ static const struct {
         &command_image_prune,
         &command_image_save,
         &command_volume_list,
+        &command_volume_adopt,
+        &command_volume_delete,
         &command_volume_move,
         &command_volume_snapshot}},
     {"Machines", {

@@ -61,8 +61,7 @@ bool volume_is_used(const json_t *claim, const json_t *pod)
                0;
 }
 
-/* The volume as the machine that has it tells; NULL: none does. */
-static const json_t *find_volume(const json_t *machines, const char *machine, const char *name)
+const json_t *volume_on_node(const json_t *machines, const char *machine, const char *name)
 {
     const json_t *item = field_find(field_at(machines, "items"), "node", machine);
     return field_find(field_at(item, "volumes"), "name", name);
@@ -72,7 +71,7 @@ static json_t *describe_claim(const struct volumes *volumes, const json_t *claim
 {
     const char *machine = field_text(claim, "status.shoal.node");
     const json_t *volume =
-        find_volume(volumes->machines, machine, field_text(claim, "spec.volumeName"));
+        volume_on_node(volumes->machines, machine, field_text(claim, "spec.volumeName"));
     json_t *users = json_array();
     for (size_t i = 0; i < json_array_size(volumes->pods); i++) {
         const json_t *pod = json_array_get(volumes->pods, i);
@@ -96,32 +95,49 @@ static json_t *describe_claim(const struct volumes *volumes, const json_t *claim
     return item;
 }
 
-/* `namespace_name` NULL: of all. */
-static json_t *describe_trash(const json_t *machines, const char *namespace_name)
+/* Returns a new array of the volumes in the list `field` of all nodes that `filter` accepts.
+ * `namespace_name` NULL: of all. */
+static json_t *collect(const json_t *machines, const char *field, const char *namespace_name,
+                       bool (*filter)(const json_t *volume))
 {
     json_t *list = json_array();
     size_t i = 0, j = 0;
     json_t *machine = NULL, *volume = NULL;
     json_array_foreach(field_at(machines, "items"), i, machine)
     {
-        json_array_foreach(field_at(machine, "discarded"), j, volume)
+        json_array_foreach(field_at(machine, field), j, volume)
         {
             struct spec_key key;
             bool known = spec_key_parse(field_text(volume, "claim"), &key);
-            if (namespace_name != NULL &&
-                (!known || strcmp(key.namespace_name, namespace_name) != 0))
+            if ((filter != NULL && !filter(volume)) ||
+                (namespace_name != NULL && known &&
+                 strcmp(key.namespace_name, namespace_name) != 0))
                 continue;
             (void)json_array_append_new(
                 list,
-                json_pack("{s:s, s:s, s:s, s:s, s:O, s:O, s:O}", "namespace",
+                json_pack("{s:s, s:s, s:s, s:s, s:O*, s:O*, s:O*, s:O*, s:O*, s:O*}", "namespace",
                           known ? key.namespace_name : "", "claim", known ? key.name : "",
                           "machine", field_text(machine, "node"), "volume",
                           field_text(volume, "name"), "usedBytes", json_object_get(volume, "bytes"),
                           "incomplete", json_object_get(volume, "incomplete"), "givenUpAt",
-                          json_object_get(volume, "since")));
+                          json_object_get(volume, "since"), "size", json_object_get(volume, "size"),
+                          "state", json_object_get(volume, "state"), "reason",
+                          json_object_get(volume, "reason")));
         }
     }
     return list;
+}
+
+static bool is_unbound(const json_t *volume)
+{
+    const char *state = field_text(volume, "state");
+    return strcmp(state, "Orphaned") == 0 || strcmp(state, "Released") == 0 ||
+           strcmp(state, "Recovering") == 0;
+}
+
+json_t *volume_orphans(const json_t *machines, const char *namespace_name)
+{
+    return collect(machines, "volumes", namespace_name, is_unbound);
 }
 
 static json_t *describe(const struct volumes *volumes, const char *namespace_name)
@@ -130,8 +146,9 @@ static json_t *describe(const struct volumes *volumes, const char *namespace_nam
     for (size_t i = 0; i < json_array_size(volumes->claims); i++)
         (void)json_array_append_new(claims,
                                     describe_claim(volumes, json_array_get(volumes->claims, i)));
-    return json_pack("{s:o, s:o}", "claims", claims, "trash",
-                     describe_trash(volumes->machines, namespace_name));
+    return json_pack("{s:o, s:o, s:o}", "claims", claims, "orphans",
+                     volume_orphans(volumes->machines, namespace_name), "trash",
+                     collect(volumes->machines, "discarded", namespace_name, NULL));
 }
 
 /* ---- tables */
@@ -193,6 +210,28 @@ static void print_claims(const struct cli *cli, const json_t *claims, bool names
     table_fini(&table);
 }
 
+static void print_orphans(const struct cli *cli, const json_t *orphans, bool namespaces,
+                          bool headers)
+{
+    static const char *const names[] = {"Volume",   "Machine", "Used", "State",
+                                        "Last PVC", "Reason",  NULL};
+    struct table table;
+    begin_table(&table, namespaces, names);
+    for (size_t i = 0; i < json_array_size(orphans); i++) {
+        const json_t *volume = json_array_get(orphans, i);
+        if (namespaces)
+            put_text(&table, volume, "namespace");
+        put_text(&table, volume, "volume");
+        put_text(&table, volume, "machine");
+        put_used(&table, volume);
+        put_text(&table, volume, "state");
+        put_text(&table, volume, "claim");
+        put_text(&table, volume, "reason");
+    }
+    table_print(&table, cli, headers);
+    table_fini(&table);
+}
+
 static void print_trash(const struct cli *cli, const json_t *trash, bool namespaces, bool headers)
 {
     static const char *const names[] = {"Old data of", "Machine", "Used",
@@ -222,6 +261,10 @@ static void print_all(struct cli *cli, const json_t *json, bool namespaces, bool
         print_claims(cli, claims, namespaces, headers);
     else
         (void)fprintf(cli->io.err, "No claims found.\n");
+    if (json_array_size(field_at(json, "orphans")) > 0) {
+        (void)fprintf(cli->io.out, "\n");
+        print_orphans(cli, field_at(json, "orphans"), namespaces, headers);
+    }
     if (json_array_size(trash) > 0) {
         (void)fprintf(cli->io.out, "\n");
         print_trash(cli, trash, namespaces, headers);
@@ -267,7 +310,8 @@ const struct cli_command command_volume_list = {
     .summary = "show claims, where their data is and who uses it",
     .description =
         "SIZE is what the claim asks for, USED what its files take of the machine's disk.\n"
-        "Then the old data of claims that were deleted or moved: machines keep it for a day.",
+        "Then orphaned and released volumes, which stay until you adopt or delete them, and\n"
+        "the data of claims that were deleted or moved, which nodes keep for a day.",
     .examples = "shoal volume list\n"
                 "shoal volume list -A -o json",
     .options = list_options,

@@ -240,6 +240,21 @@ START_TEST(a_copy_that_fails_is_taken_back)
 }
 END_TEST
 
+#define ORPHAN "{\"name\":\"pvc-9\",\"bytes\":5,\"state\":\"Orphaned\",\"reason\":\"why\"}"
+#define ORPHANS                                                                                    \
+    LIST("{\"node\":\"m1\",\"volumes\":[" ORPHAN "]},{\"node\":\"m2\",\"volumes\":[" ORPHAN "]}")
+
+START_TEST(an_ambiguous_volume_is_not_deleted)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /shoal/v1/volumes", .status = 200, .body = ORPHANS}};
+    struct fake_run run = FAKE_RUN(script, "volume", "delete", "pvc-9");
+    ck_assert_int_eq(run.code, 1);
+    ck_assert_ptr_nonnull(strstr(run.err, "use --node"));
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli volume");
@@ -255,6 +270,7 @@ int main(void)
     tcase_add_test(tcase, leave_moves_volumes_to_where_their_pods_can_run);
     tcase_add_test(tcase, move_refuses_to_end_a_pod_for_good);
     tcase_add_test(tcase, a_copy_that_fails_is_taken_back);
+    tcase_add_test(tcase, an_ambiguous_volume_is_not_deleted);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
