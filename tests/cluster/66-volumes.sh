@@ -83,7 +83,12 @@ case_a_volume_of_another_claim_is_not_mounted() {
     expect_soon 20 "its successor is refused" _diary_is_refused
     machine_exec m1 shoal delete deployment/diary pvc/diary
     expect_soon 10 "the volume goes with its claim" no_volumes
+    expect_soon 10 "the other claim's data is kept" volume_is m1 "$volume" Orphaned
+    machine_exec m1 shoal volume delete "$volume"
     then_clean
+}
+volume_is() { # VIA VOLUME STATE
+    machine_exec "$1" shoal volume list -A -o json | jq -e --arg v "$2" --arg s "$3" 'any(.orphans[]; .volume == $v and .state == $s)'
 }
 _diary_is_refused() { [[ $(machine_exec m1 shoal get pods -o json) == *"holds the data of another claim"* ]]; }
 
@@ -105,6 +110,8 @@ case_a_retained_volume_is_claimed_again() {
     expect_soon 30 "the next claim has the data" diary_says 2
     expect_soon 20 "the volume names it" eval 'machine_exec m1 shoal get pv | grep -E "Bound +default/diary"'
     machine_exec m1 shoal delete deployment/diary pvc/diary "pv/$volume"
+    expect_soon 40 "it outlives its PersistentVolume" volume_is m1 "$volume" Orphaned
+    machine_exec m1 shoal volume delete "$volume"
     then_clean
 }
 
