@@ -67,6 +67,12 @@ bool archive_is_caught_up(const struct brain *brain, const struct wire_digest *d
            digest->archive == store_archive_hash(brain->store);
 }
 
+bool archive_is_busy(const struct brain *brain)
+{
+    return (brain->archive.source != 0 && brain->now.boot_ms < brain->archive.next_boot_ms) ||
+           store_sweep_is_due(brain->store);
+}
+
 static void take_page(struct brain *brain, const struct address *address,
                       const struct wire_archive_page *page)
 {

@@ -395,6 +395,8 @@ void archive_take_digest(struct brain *brain, uint64_t node, const struct addres
                          const struct wire_digest *digest);
 /* Returns true if this node has copied an archive since its start, or needs none from the peer. */
 bool archive_is_caught_up(const struct brain *brain, const struct wire_digest *digest);
+/* Returns true while this node may be about to find that some of its objects were deleted. */
+bool archive_is_busy(const struct brain *brain);
 /* Takes an archive_query, archive_page or deleted_serials. */
 void archive_take(struct brain *brain, uint64_t node, const struct address *address,
                   const struct wire_message *message);

@@ -68,7 +68,8 @@ void rounds_assume_synced(struct brain *brain)
     if ((brain->synced && !brain->stranger) || brain->bootstrap.pending)
         return;
     bool long_enough = brain->first_exchange_boot_ms != BOOT_MS_NEVER &&
-                       brain->now.boot_ms >= brain->first_exchange_boot_ms + SYNC_ASSUMED_MS;
+                       brain->now.boot_ms >= brain->first_exchange_boot_ms + SYNC_ASSUMED_MS &&
+                       !archive_is_busy(brain);
     bool nobody = swim_start_hold_over(brain) && member_live_count(brain->members) <= 1;
     if (long_enough || nobody)
         brain->synced = true;

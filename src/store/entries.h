@@ -77,6 +77,8 @@ void budgets_validate(const struct store *store);
 void tombstones_settle(struct store *store);
 /* Returns true if a tombstone that is about to be inserted is older than a settled one. */
 bool tombstone_is_among_settled(const struct store *store, const struct entry_probe *probe);
+/* Returns true if the tombstone is too old to keep, and its serial is already deleted. */
+bool tombstone_was_dropped(const struct store *store, const struct version *tombstone);
 /* Adds an entry to the digest, or to the hash of the old tombstones; and the reverse. */
 void entry_count(struct store *store, const struct entry *entry);
 void entry_uncount(struct store *store, const struct entry *entry);

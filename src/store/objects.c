@@ -120,6 +120,9 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
 {
     struct store *store = merge->store;
     enum store_verdict verdict = STORE_REPLACED;
+    /* Controllers derive UIDs from names, so the UID may belong to a later creation by now. */
+    if (merge->origin == STORE_REMOTE && tombstone_was_dropped(store, merge->version))
+        return STORE_STALE;
     if (id == INDEX_NONE) {
         id = entry_add(store, merge->version);
         verdict = STORE_NEW;

@@ -42,6 +42,15 @@ bool tombstone_is_among_settled(const struct store *store, const struct entry_pr
     return next != INDEX_NONE && entry_at(store, next)->settled;
 }
 
+bool tombstone_was_dropped(const struct store *store, const struct version *tombstone)
+{
+    if (store->settled_count < store->config.tombstones_max)
+        return false;
+    const struct entry *oldest = entry_at(store, index_get(&store->tombstones, index_first()));
+    return object_version_compare(tombstone, oldest->head) < 0 &&
+           serials_find(store, tombstone) != INDEX_NONE;
+}
+
 static void set_settled(struct store *store, uint32_t id, bool settled)
 {
     struct entry *entry = entry_at(store, id);

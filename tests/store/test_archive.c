@@ -176,6 +176,29 @@ START_TEST(absence_is_no_proof)
 }
 END_TEST
 
+START_TEST(a_dropped_tombstone_spares_a_later_creation_with_its_uid)
+{
+    struct store *stays = small_store(1, 1), *away = small_store(2, 1);
+    const struct store_request generated = {
+        .verb = STORE_CREATE, .key = "data-db-0", .body = {(const uint8_t *)"{}", 2}};
+    struct store_change change;
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(store_write(stays, at_ms(now_ms), &generated, &change, &error), 0);
+    write_body(stays, generated.key, "");
+    converge(stays, away);
+    churn(stays, 3 * TOMBSTONES_MAX);
+    ck_assert_int_eq(store_write(stays, at_ms(now_ms), &generated, &change, &error), 0);
+    (void)exchange(stays, away, at_ms(now_ms), NULL);
+    copy_archive(away, stays);
+    ck_assert_ptr_nonnull(store_object(stays, generated.key));
+    copy_archive(stays, away);
+    converge(stays, away);
+    ck_assert_ptr_nonnull(store_object(away, generated.key));
+    finish(stays);
+    finish(away);
+}
+END_TEST
+
 START_TEST(a_burst_of_deletions_takes_bounded_space_and_blocks_nothing)
 {
     struct store *store = small_store(1, 1), *peer = small_store(2, 1);
@@ -289,6 +312,7 @@ int main(void)
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, a_returning_node_sets_aside_what_was_deleted, 0, VARIANTS_COUNT);
     tcase_add_loop_test(tcase, absence_is_no_proof, 0, 3);
+    tcase_add_test(tcase, a_dropped_tombstone_spares_a_later_creation_with_its_uid);
     tcase_add_test(tcase, a_burst_of_deletions_takes_bounded_space_and_blocks_nothing);
     tcase_add_test(tcase, a_large_archive_is_copied_in_pages);
     tcase_add_loop_test(tcase, ranges_hold_exactly_the_serials_that_were_added, 0, 10);
