@@ -84,12 +84,11 @@ void store_put_archive_page(const struct store *store, const struct wire_archive
     wire_put_archive_page(stream, &page);
 }
 
+/* A known range is swept too: a peer may have sent it in response to an object of this node. */
 static void add_range(struct store *store, const struct wire_serial_range *range)
 {
-    uint64_t hash = store->deleted.hash;
     serials_add(store, (struct serial_range){range->epoch, range->first, range->last});
-    if (store->deleted.hash != hash)
-        set_aside_schedule_sweep(store);
+    set_aside_schedule_sweep(store);
 }
 
 void store_take_deleted_serials(struct store *store, const struct wire_deleted_serials *serials,
