@@ -81,9 +81,25 @@ static enum change replace(const struct operation *operation,
     return CHANGE_WRITE;
 }
 
-enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
-                          uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
-                          struct wire_register_value *ret_value)
+static enum change delete_value(const struct operation *operation,
+                                const struct wire_register_value *seen,
+                                struct wire_register_value *value)
+{
+    /* A value that was never decided can have the sequence of the one that was. */
+    if (seen == NULL || (operation->verb == VERB_EXPIRE && seen->operation != operation->token))
+        return CHANGE_CONFLICT;
+    /* 6.3: the tombstone's sequence is not below any sequence or token that the key has had. */
+    if (value->sequence < operation->ballot.counter)
+        value->sequence = operation->ballot.counter;
+    value->unknown = (struct bytes){.data = NULL};
+    return CHANGE_WRITE;
+}
+
+/* `seen` is no tombstone. */
+static enum change change_value(const struct operation *operation,
+                                const struct wire_register_value *seen, uint64_t age_ms,
+                                uint64_t writer, wall_ms_t wall_ms,
+                                struct wire_register_value *ret_value)
 {
     struct wire_register_value value = {.sequence = seen == NULL ? 1 : seen->sequence + 1,
                                         .writer = writer,
@@ -118,10 +134,30 @@ enum change change_decide(const struct operation *operation, const struct wire_r
         value.body = seen == NULL ? value.body : seen->body;
         change = with_token(operation, seen, wall_ms, &value.lease);
         break;
+    case REGISTER_DELETE:
+    case VERB_EXPIRE:
+        change = delete_value(operation, seen, &value);
+        break;
     default:
         return CHANGE_NOTHING; /* reads and copies */
     }
     if (change == CHANGE_WRITE)
         *ret_value = value;
+    return change;
+}
+
+enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
+                          uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
+                          struct wire_register_value *ret_value)
+{
+    bool deleted = seen != NULL && is_tombstone(seen);
+    enum change change =
+        change_value(operation, deleted ? NULL : seen, age_ms, writer, wall_ms, ret_value);
+    /* 6.3: what follows a tombstone, or frees it, has a counter above its sequence. */
+    if (deleted && (change == CHANGE_WRITE || operation->verb == VERB_COLLECT) &&
+        operation->ballot.counter <= seen->sequence)
+        return CHANGE_BALLOT;
+    if (change == CHANGE_WRITE && (deleted || (seen == NULL && operation->has_floor)))
+        ret_value->sequence = operation->ballot.counter;
     return change;
 }

@@ -52,7 +52,18 @@ static void persist_roster(struct registers *registers)
     buf_fini(&payload);
 }
 
-void roster_adopt(struct registers *registers, const struct register_roster *roster)
+/* 6.4: registers may have been freed without this node, and its records would revive them. The
+ * other voters have everything that was decided. */
+static bool has_stale_records(const struct registers *registers,
+                              const struct register_roster *roster)
+{
+    const struct register_roster *before = &registers->roster;
+    return !register_roster_is_voter(roster, registers->config.node) ||
+           roster->copied > before->epoch || roster->resets != before->resets ||
+           roster->origin != before->origin;
+}
+
+static void enter_roster(struct registers *registers, const struct register_roster *roster)
 {
     uint64_t node = registers->config.node;
     bool concerned =
@@ -71,11 +82,24 @@ void roster_adopt(struct registers *registers, const struct register_roster *ros
     else
         roster_tell(registers);
     if (concerned)
-        acceptor_forget_rosters(registers);
+        records_erase(registers, true);
     proposer_restart(registers);
     driver_clear(&registers->driver);
     if (registers->started)
         registers->driver.due_boot_ms = registers->now.boot_ms + DRIVER_PERIOD_MS;
+}
+
+void roster_adopt(struct registers *registers, const struct register_roster *roster)
+{
+    if (roster->origin != registers->roster.origin)
+        registers->counter_seen = 0; /* the other cluster's epoch may be lower */
+    /* On disk before the roster, or a crash in between would leave them in force. */
+    if (has_stale_records(registers, roster)) {
+        records_erase(registers, false);
+        if (register_roster_has(roster, registers->config.node))
+            records_set_floor(registers, roster->epoch << EPOCH_SHIFT);
+    }
+    enter_roster(registers, roster);
 }
 
 void roster_found(struct registers *registers)
@@ -84,7 +108,7 @@ void roster_found(struct registers *registers)
         .epoch = 1, .voters = {registers->config.node}, .voters_count = 1};
     while (roster.origin == 0)
         roster.origin = prng_next(&registers->prng);
-    roster_adopt(registers, &roster);
+    enter_roster(registers, &roster);
 }
 
 void roster_reset(struct registers *registers)
@@ -101,7 +125,8 @@ void roster_reset(struct registers *registers)
     roster.voters[0] = registers->config.node;
     roster.voters_count = 1;
     roster.next_count = 0;
-    roster_adopt(registers, &roster);
+    records_set_floor(registers, roster.epoch << EPOCH_SHIFT); /* the others may have known more */
+    enter_roster(registers, &roster);
 }
 
 /* ---- hearing of it */
@@ -170,15 +195,19 @@ static void propose(struct registers *registers, const struct register_roster *r
     operation_begin(registers, operation);
 }
 
-static void propose_voters(struct registers *registers, const uint64_t *voters, size_t voters_count)
+/* Ends a joint roster: with the new voters if all registers were copied, else with the old ones. */
+static void propose_voters(struct registers *registers, bool copied)
 {
     struct register_roster roster = registers->roster;
     if (roster.epoch >= ROSTER_EPOCH_MAX)
         return;
+    if (copied) {
+        roster.copied = roster.epoch;
+        roster.voters_count = roster.next_count;
+        memcpy(roster.voters, roster.next, sizeof(roster.voters));
+    }
     roster.epoch++;
     roster.next_count = 0;
-    roster.voters_count = voters_count;
-    memcpy(roster.voters, voters, voters_count * sizeof(voters[0]));
     propose(registers, &roster);
 }
 
@@ -221,7 +250,7 @@ static void copies_over(struct registers *registers)
     driver_clear(driver);
     driver->joint_since_boot_ms = joint_since_boot_ms;
     if (!failed)
-        propose_voters(registers, registers->roster.next, registers->roster.next_count);
+        propose_voters(registers, true);
 }
 
 static void take_keys(struct registers *registers, const struct operation *operation)
@@ -340,13 +369,27 @@ static bool drives(const struct registers *registers, const struct register_memb
 static void drive_joint(struct registers *registers)
 {
     struct driver *driver = &registers->driver;
-    const struct register_roster *roster = &registers->roster;
     if (driver->joint_since_boot_ms == 0)
         driver->joint_since_boot_ms = registers->now.boot_ms;
     if (registers->now.boot_ms - driver->joint_since_boot_ms > JOINT_MS_MAX)
-        propose_voters(registers, roster->voters, roster->voters_count);
+        propose_voters(registers, false);
     else
         list_keys(registers);
+}
+
+/* 6.4: an outdated agent keeps stale records, so it gets no vote once a register has been freed. */
+static size_t plan_voters(const struct registers *registers, const struct register_member *members,
+                          size_t members_count, uint64_t ret_voters[static ROSTER_VOTERS_MAX])
+{
+    bool has_freed = registers->floor % (UINT64_C(1) << EPOCH_SHIFT) != 0;
+    struct register_member *eligible = MEM_NEW_ARRAY(struct register_member, members_count);
+    for (size_t i = 0; i < members_count; i++) {
+        eligible[i] = members[i];
+        eligible[i].stable = members[i].stable && !(has_freed && members[i].outdated);
+    }
+    size_t count = register_roster_plan(&registers->roster, eligible, members_count, ret_voters);
+    mem_free(eligible);
+    return count;
 }
 
 /* True: something is under way, or will be if it looks the same the next time. */
@@ -364,7 +407,7 @@ static bool drive(struct registers *registers, const struct register_member *mem
         drive_joint(registers);
         return true;
     }
-    size_t count = register_roster_plan(roster, members, members_count, plan);
+    size_t count = plan_voters(registers, members, members_count, plan);
     bool same = count == driver->planned_count &&
                 memcmp(plan, driver->planned, count * sizeof(plan[0])) == 0;
     bool changes =

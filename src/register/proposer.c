@@ -61,8 +61,13 @@ void operation_finish(struct registers *registers, struct operation *operation,
     registers->operations[at] = registers->operations[--registers->operations_count];
     if (operation->request != 0)
         report(registers, operation, outcome);
+    else if (operation->verb == VERB_EXPIRE || operation->verb == VERB_COLLECT)
+        collector_done(registers, operation, outcome);
     else
         driver_done(registers, operation, outcome);
+    if (outcome == REGISTER_DONE &&
+        (operation->verb == REGISTER_DELETE || operation->verb == VERB_EXPIRE))
+        collector_collect(registers, operation->key);
     operation_free(operation);
 }
 
@@ -88,6 +93,7 @@ void operation_ask(struct registers *registers, struct operation *operation, uin
         struct wire_register_prepare prepare = {.operation = operation->id,
                                                 .epoch = operation->epoch,
                                                 .key = operation->key,
+                                                .collects = operation->verb == VERB_COLLECT,
                                                 .has_ballot = operation->phase == PHASE_PREPARING,
                                                 .ballot = ballot_to_wire(&operation->ballot)};
         if (!prepare.has_ballot)
@@ -150,12 +156,18 @@ void operation_begin(struct registers *registers, struct operation *operation)
         operation->phase = PHASE_PREPARING;
         operation->ballot = next_ballot(registers);
     }
+    if (operation->verb == VERB_COLLECT) /* 6.2; the roster is not joint */
+        operation->quorum.voters_needed = operation->quorum.targets_count;
     ask_all(registers, operation);
 }
 
 static void try_again(struct registers *registers, struct operation *operation)
 {
     uint64_t most_ms = (uint64_t)BACKOFF_MS << (operation->attempts < 6 ? operation->attempts : 6);
+    if (operation->verb == VERB_COLLECT) { /* it yields to whoever uses the key again */
+        operation_finish(registers, operation, REGISTER_UNAVAILABLE);
+        return;
+    }
     operation->attempts++;
     wait(registers, operation,
          prng_between(&registers->prng, 1, most_ms < BACKOFF_MS_MAX ? most_ms : BACKOFF_MS_MAX));
@@ -209,12 +221,15 @@ static void decide(struct registers *registers, struct operation *operation)
     bool any = operation->value_bytes > 0;
     if (any)
         ASSERT(wire_register_value_decode(encoded, &registers->arena, &seen) == WIRE_OK);
+    if (any && is_tombstone(&seen))
+        note_counter(registers, seen.sequence);
     if (any && seen.writer == registers->config.node && seen.operation == operation->id) {
         tell_value(registers, operation, REGISTER_DONE); /* an earlier attempt got through */
         return;
     }
-    /* 3.4: an earlier attempt may have been decided and replaced since. */
-    if (operation->uncertain && operation->base_sequence != (any ? seen.sequence : 0)) {
+    /* 3.4: an earlier attempt may have been decided and replaced since, or deleted and freed. */
+    if (operation->uncertain &&
+        (operation->base_sequence != (any ? seen.sequence : 0) || (!any && operation->has_floor))) {
         operation_finish(registers, operation, REGISTER_UNKNOWN);
         return;
     }
@@ -224,7 +239,10 @@ static void decide(struct registers *registers, struct operation *operation)
         write_value(registers, operation, &value, any ? seen.sequence : 0);
         return;
     case CHANGE_NOTHING:
-        tell_value(registers, operation, REGISTER_DONE);
+        if (operation->verb == VERB_COLLECT && any)
+            accept_value(registers, operation, REGISTER_DONE); /* to raise the floor this high */
+        else
+            tell_value(registers, operation, REGISTER_DONE);
         return;
     case CHANGE_CONFLICT:
         if (operation->uncertain)
@@ -313,6 +331,7 @@ void proposer_promise(struct registers *registers, uint64_t from,
     count_answer(operation, bit);
     note_counter(registers, promise->accepted.counter);
     note_value(operation, bit, promise);
+    operation->has_floor = operation->has_floor || promise->has_floor;
     if (!register_quorum_is_met(&operation->quorum, operation->answered))
         return;
     if (operation->phase == PHASE_READING)
@@ -410,7 +429,7 @@ void proposer_restart(struct registers *registers)
             continue;
         struct operation *operation = registers->operations[i];
         if (operation->verb == VERB_DECIDE || operation->verb == VERB_COPY ||
-            operation->verb == VERB_KEYS)
+            operation->verb == VERB_KEYS || operation->verb == VERB_COLLECT)
             operation_finish(registers, operation,
                              REGISTER_UNAVAILABLE); /* were of that epoch only */
         else

@@ -56,7 +56,8 @@ void registers_free(struct registers *registers)
     for (size_t i = 0; i < registers->waiting_count; i++)
         bytes_disown(registers->waiting[i].payload);
     mem_free(registers->waiting);
-    acceptor_free(registers);
+    records_free(registers);
+    bytes_disown(registers->collector.cursor);
     driver_clear(&registers->driver);
     buf_fini(&registers->inbox);
     wire_arena_fini(&registers->arena);
@@ -138,6 +139,9 @@ static bool take(struct registers *registers, uint64_t from, const struct wire_m
     case WIRE_MESSAGE_REGISTER_LIST:
         acceptor_list(registers, from, &message->as.register_list);
         return true;
+    case WIRE_MESSAGE_REGISTER_FORGET:
+        acceptor_forget(registers, &message->as.register_forget);
+        return true;
     case WIRE_MESSAGE_REGISTER_PROMISE:
         proposer_promise(registers, from, &message->as.register_promise);
         return true;
@@ -214,7 +218,7 @@ bool registers_restore(struct registers *registers, struct instant now, struct b
     registers->now = now;
     wire_arena_reset(&registers->arena);
     if (key.size_bytes > 0 && key.data[0] == 'k')
-        return acceptor_restore(registers, payload);
+        return records_restore(registers, payload);
     return key.size_bytes == 1 && key.data[0] == 'r' &&
            wire_roster_decode(payload, &registers->arena, &roster) == WIRE_OK &&
            register_roster_of_wire(&roster, &registers->roster);
@@ -253,6 +257,7 @@ static bool is_valid(const struct register_request *request)
     if (request->key.size_bytes > REGISTER_KEY_BYTES_MAX ||
         (request->key.size_bytes == 0 && !lists) ||
         request->body.size_bytes > REGISTER_BODY_BYTES_MAX ||
+        (request->body.size_bytes == 0 && request->verb == REGISTER_WRITE) ||
         request->holder.size_bytes > REGISTER_HOLDER_BYTES_MAX || !wire_is_text(request->key) ||
         !wire_is_text(request->holder) || (!lists && is_roster_key(request->key)))
         return false;
@@ -277,10 +282,8 @@ static void refuse_request(struct registers *registers, uint64_t id, enum regist
 
 static bool has_room(const struct registers *registers, const struct register_request *request)
 {
-    static const char prefix[] = "leases/";
     size_t lists_count = 0;
-    if (request->key.size_bytes < sizeof(prefix) - 1 ||
-        memcmp(request->key.data, prefix, sizeof(prefix) - 1) != 0)
+    if (register_pool_of(request->key) != REGISTER_POOL_LEASES)
         return true;
     for (size_t i = 0; i < registers->operations_count; i++)
         lists_count += registers->operations[i]->verb == REGISTER_LIST;
@@ -295,10 +298,9 @@ void registers_submit(struct registers *registers, struct instant now,
     enter(registers, now, output);
     struct operation *operation = NULL;
     if (!is_valid(request)) {
-        refuse_request(
-            registers, request->id, REGISTER_INVALID,
-            "a key has 1 to 253 bytes of UTF-8, a value at most 512, a holder 1 to 128 of "
-            "UTF-8, a lease 1 to 600 seconds");
+        refuse_request(registers, request->id, REGISTER_INVALID,
+                       "a key has 1 to 253 bytes of UTF-8, a value 1 to 512, a holder 1 to 128 of "
+                       "UTF-8, a lease 1 to 600 seconds");
     } else if (!has_room(registers, request) ||
                (operation = operation_new(registers, (int)request->verb, request->key,
                                           request->body, request->timeout_ms)) == NULL) {
@@ -331,6 +333,7 @@ void registers_timer(struct registers *registers, struct instant now,
     if (registers->started) {
         proposer_timer(registers);
         roster_timer(registers);
+        collector_timer(registers);
     }
     leave(registers);
 }
@@ -340,6 +343,8 @@ boot_ms_t registers_deadline(const struct registers *registers)
     if (!registers->started)
         return BOOT_MS_NEVER;
     boot_ms_t deadline_ms = roster_deadline(registers);
+    if (collector_deadline(registers) < deadline_ms)
+        deadline_ms = collector_deadline(registers);
     for (size_t i = 0; i < registers->operations_count; i++) {
         const struct operation *operation = registers->operations[i];
         boot_ms_t due_ms = operation->due_boot_ms < operation->give_up_boot_ms
@@ -366,7 +371,7 @@ void registers_stats(const struct registers *registers, struct registers_stats *
 void registers_validate(const struct registers *registers)
 {
     register_roster_validate(&registers->roster);
-    acceptor_validate(registers);
+    records_validate(registers);
     ASSERT(registers->operations_count <= REGISTER_OPERATIONS_MAX &&
            registers->waiting_count <= WAITING_MAX);
     ASSERT(registers->inbox.size_bytes == 0);

@@ -60,7 +60,13 @@ static inline struct wire_ballot ballot_to_wire(const struct ballot *ballot)
     return (struct wire_ballot){.counter = ballot->counter, .node = ballot->node};
 }
 
-/* ---- acceptor.c: one register as this node keeps it. Invariant: accepted <= promised; value_bytes
+/* A value with neither a body nor a lease records a deletion (proto/registers.md 6.1). */
+static inline bool is_tombstone(const struct wire_register_value *value)
+{
+    return !value->has_lease && value->body.size_bytes == 0;
+}
+
+/* ---- records.c: one register as this node keeps it. Invariant: accepted <= promised; value_bytes
  * > 0 exactly if something was accepted. */
 struct record {
     RB_ENTRY(record) link;
@@ -84,6 +90,8 @@ enum internal_verb {
     VERB_COPY = REGISTER_LIST + 1, /* makes the newest value stand at a joint quorum */
     VERB_DECIDE,                   /* the roster after this epoch's: body */
     VERB_KEYS,                     /* REGISTER_LIST for the driver, the roster's keys left out */
+    VERB_EXPIRE, /* REGISTER_DELETE for the collector, of the value (sequence, token = operation) */
+    VERB_COLLECT, /* makes a tombstone stand at every voter, and then frees it */
 };
 
 enum phase {
@@ -110,6 +118,7 @@ struct operation {
     uint32_t attempts;
     enum phase phase;
     bool read_failed; /* the cheap way did not give an answer: with a ballot then */
+    bool has_floor;   /* an acceptor may have freed the key before */
     bool full;        /* an acceptor has no room */
     bool uncertain;   /* it asked for the acceptance of a value of its own, after base_sequence */
     uint64_t base_sequence; /* of the value that it wanted to replace; 0: none */
@@ -146,6 +155,13 @@ struct driver {
     bool failed;
 };
 
+/* ---- collector.c */
+struct collector {
+    boot_ms_t due_boot_ms;
+    struct bytes cursor;     /* owned: the last key of the pass under way; empty: there is none */
+    size_t operations_count; /* under way */
+};
+
 struct registers {
     struct registers_config config;
     struct prng prng;
@@ -163,7 +179,9 @@ struct registers {
     boot_ms_t query_due_boot_ms;
 
     struct records records;
-    size_t records_count;
+    size_t records_count, pool_counts[REGISTER_POOLS_COUNT];
+    uint64_t
+        floor; /* a key without a record counts as promised to all ballots up to this counter */
     struct waiting *waiting;
     size_t waiting_count, waiting_capacity;
     uint64_t persisted_sequence;
@@ -172,6 +190,7 @@ struct registers {
     size_t operations_count;
     uint64_t counter_seen; /* the largest counter of any ballot that was seen or made */
     struct driver driver;
+    struct collector collector;
     struct registers_stats stats;
 };
 
@@ -198,12 +217,39 @@ void acceptor_accept(struct registers *registers, uint64_t from,
                      const struct wire_register_accept *accept);
 void acceptor_list(struct registers *registers, uint64_t from,
                    const struct wire_register_list *list);
-bool acceptor_restore(struct registers *registers, struct bytes payload);
-/* The keys by which earlier rosters were decided are of no use any more. */
-void acceptor_forget_rosters(struct registers *registers);
-void acceptor_free(struct registers *registers);
-void acceptor_validate(const struct registers *registers);
+void acceptor_forget(struct registers *registers, const struct wire_register_forget *forget);
+
+/* ---- records.c */
 bool is_roster_key(struct bytes key);
+struct record *acceptor_find(struct registers *registers, struct bytes key);
+/* The first record whose key is above `key`; NULL: none. */
+struct record *acceptor_after(struct registers *registers, struct bytes key);
+struct record *acceptor_next(struct record *record);
+struct record *acceptor_add(struct registers *registers, struct bytes key);
+/* Whether the key's pool has room; and whether its namespace may take more of that. */
+bool records_have_room(const struct registers *registers, struct bytes key);
+bool records_within_share(struct registers *registers, struct bytes key);
+/* Points into the record and the arena. */
+struct wire_register_record record_to_wire(const struct record *record, struct wire_arena *arena);
+void record_set_value(struct record *record, const struct wire_register_value *value);
+void record_persist(struct registers *registers, struct record *record);
+/* Raises the floor to the record's promise, and deletes the record. */
+void record_forget(struct registers *registers, struct record *record);
+void records_set_floor(struct registers *registers, uint64_t floor);
+/* Deletes the keys by which rosters are decided, or else all other keys. */
+void records_erase(struct registers *registers, bool roster_keys);
+bool records_restore(struct registers *registers, struct bytes payload);
+void records_free(struct registers *registers);
+void records_validate(const struct registers *registers);
+
+/* ---- collector.c */
+/* Frees the key's tombstone, if that is possible now; otherwise a later pass does. */
+void collector_collect(struct registers *registers, struct bytes key);
+/* A VERB_EXPIRE or VERB_COLLECT has ended. */
+void collector_done(struct registers *registers, const struct operation *operation,
+                    enum register_outcome outcome);
+void collector_timer(struct registers *registers);
+boot_ms_t collector_deadline(const struct registers *registers);
 
 /* ---- change.c: what an operation makes of the value that it finds. Pure. */
 enum change {
@@ -212,6 +258,7 @@ enum change {
     CHANGE_CONFLICT, /* the precondition does not hold */
     CHANGE_BALLOT,   /* a token has to rise: again, with a larger counter */
 };
+/* `seen` may be a tombstone; NULL: there is no value. */
 enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
                           uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
                           struct wire_register_value *ret_value);

@@ -92,7 +92,12 @@ static void put_text(const struct registers *registers, const struct operation *
         put_unavailable(registers, operation, text);
         return;
     case REGISTER_LIMIT:
-        (void)snprintf(text, TEXT_BYTES, "the voters keep as many registers as they may already");
+        (void)snprintf(text, TEXT_BYTES, "%s",
+                       register_pool_of(operation->key) == REGISTER_POOL_LEASES
+                           ? "the cluster's limit of Leases, or this namespace's share of it, is "
+                             "reached; delete Leases that are no longer used"
+                           : "the cluster's limit of volume bindings and workload leases, or this "
+                             "namespace's share of it, is reached");
         return;
     case REGISTER_INVALID:
         break;
@@ -108,6 +113,15 @@ static void count(struct registers *registers, enum register_outcome outcome)
     registers->stats.unavailable += outcome == REGISTER_UNAVAILABLE;
 }
 
+static size_t drop_tombstones(struct wire_register_record *records, size_t count)
+{
+    size_t kept_count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!is_tombstone(&records[i].value))
+            records[kept_count++] = records[i];
+    return kept_count;
+}
+
 void report(struct registers *registers, const struct operation *operation,
             enum register_outcome outcome)
 {
@@ -118,13 +132,16 @@ void report(struct registers *registers, const struct operation *operation,
         result.records_count = listing_count(operation->listing);
         records = MEM_NEW_ARRAY(struct wire_register_record, result.records_count + 1);
         listing_records(registers, operation->listing, records);
+        result.records_count = drop_tombstones(records, result.records_count);
         result.records = records;
     } else if (operation->value_bytes > 0 &&
                (outcome == REGISTER_DONE || outcome == REGISTER_CONFLICT)) {
         struct bytes value = {.data = operation->value, .size_bytes = operation->value_bytes};
         ASSERT(wire_register_value_decode(value, &registers->arena, &result.value) == WIRE_OK);
-        result.has_value = true;
+        result.has_value = !is_tombstone(&result.value);
         result.age_ms = operation->age_ms;
+        if (!result.has_value)
+            result.value = (struct wire_register_value){.sequence = 0};
     }
     bool grants = operation->verb == REGISTER_ACQUIRE || operation->verb == REGISTER_RENEW ||
                   (operation->verb == REGISTER_REPLACE && operation->holder.size_bytes > 0);

@@ -28,6 +28,7 @@ bool register_roster_of_wire(const struct wire_roster *wire, struct register_ros
     *ret_roster = (struct register_roster){.origin = wire->origin,
                                            .resets = wire->resets,
                                            .epoch = wire->epoch,
+                                           .copied = wire->copied,
                                            .voters_count = wire->voters_count,
                                            .next_count = wire->next_count};
     for (size_t i = 0; i < wire->voters_count; i++)
@@ -42,6 +43,7 @@ struct wire_roster register_roster_to_wire(const struct register_roster *roster)
     struct wire_roster wire = {.origin = roster->origin,
                                .resets = roster->resets,
                                .epoch = roster->epoch,
+                               .copied = roster->copied,
                                .voters_count = roster->voters_count,
                                .next_count = roster->next_count};
     const uint64_t *voters = roster->voters;

@@ -102,6 +102,7 @@ static const struct register_member *take_members(void *context, size_t *ret_cou
     for (uint32_t i = 0; i < group->count; i++)
         group->members[i] =
             (struct register_member){.node = group->nodes[i].id,
+                                     .outdated = group->nodes[i].outdated,
                                      .live = !group->nodes[i].cut,
                                      .stable = !group->nodes[i].cut && !group->nodes[i].gone,
                                      .gone = group->nodes[i].gone};
@@ -117,7 +118,8 @@ static struct register_output output_of(struct group *group)
                                     .reply = take_reply,
                                     .roster_changed = take_roster,
                                     .peer = take_peer,
-                                    .members = take_members};
+                                    .members = take_members,
+                                    .is_obsolete = group->is_obsolete};
 }
 
 /* ---- life */
@@ -368,6 +370,19 @@ enum register_outcome group_release(struct group *group, uint32_t node, const ch
     return group_ask(group, node,
                      (struct register_request){
                          .verb = REGISTER_RELEASE, .key = text_bytes(key), .token = token});
+}
+
+enum register_outcome group_delete(struct group *group, uint32_t node, const char *key)
+{
+    return group_ask(group, node,
+                     (struct register_request){.verb = REGISTER_DELETE, .key = text_bytes(key)});
+}
+
+uint64_t group_records(const struct group *group, uint32_t node)
+{
+    struct registers_stats stats;
+    registers_stats(group->nodes[node].registers, &stats);
+    return stats.records;
 }
 
 const char *group_body(const struct group *group)

@@ -24,6 +24,7 @@ struct group_node {
     bool cut;       /* hears and says nothing */
     bool slow_disk; /* syncs only in group_sync */
     bool gone;
+    bool outdated; /* as the others see it */
     uint64_t persist_sequence;
     struct group_record *disk; /* synced or not */
     size_t disk_count, disk_capacity;
@@ -34,6 +35,7 @@ struct group {
     uint32_t count, acting;
     uint64_t now_ms, requests;
     size_t registers_max; /* of nodes that start from now on; 0: the default */
+    bool (*is_obsolete)(void *context, const struct register_idle *idle);
     struct group_message *queue;
     size_t queue_count, queue_capacity;
     uint64_t sent;         /* messages */
@@ -79,6 +81,8 @@ enum register_outcome group_renew(struct group *group, uint32_t node, const char
                                   uint64_t token);
 enum register_outcome group_release(struct group *group, uint32_t node, const char *key,
                                     uint64_t token);
+enum register_outcome group_delete(struct group *group, uint32_t node, const char *key);
+uint64_t group_records(const struct group *group, uint32_t node); /* how many it holds */
 const char *group_body(const struct group *group); /* of the result; "" without a value */
 /* A message as if it came from another node. False: refused as nonsense. */
 bool group_inject(struct group *group, uint32_t to, uint64_t from, const struct buf *payload);

@@ -614,10 +614,16 @@ START_TEST(a_namespace_cannot_use_up_the_registers)
         (void)snprintf(key, sizeof(key), "leases/a/%u", count++);
     while (group_acquire(group, 0, key, "me", 5000) == REGISTER_DONE);
     ck_assert_uint_gt(count, 35);
-    ck_outcome(group_acquire(group, 0, "pods/a/db-0", "me", 5000), REGISTER_LIMIT);
+    ck_outcome(group_acquire(group, 0, "pods/a/db-0", "me", 5000), REGISTER_DONE);
     ck_outcome(group_acquire(group, 0, "leases/a/0", "me", 5000), REGISTER_DONE);
     ck_outcome(group_acquire(group, 0, "leases/ab/0", "me", 5000), REGISTER_DONE);
-    ck_outcome(group_write(group, 0, "volume/0", "here", -1), REGISTER_DONE);
+    /* Neither can the Leases of many namespaces. */
+    for (unsigned i = 0; i < 50; i++) {
+        (void)snprintf(key, sizeof(key), "leases/n%u/a", i);
+        (void)group_acquire(group, 0, key, "me", 5000);
+    }
+    ck_outcome(group->result.outcome, REGISTER_LIMIT);
+    ck_outcome(group_write(group, 0, "volume/a/data", "here", -1), REGISTER_DONE);
     group_free(group);
 }
 END_TEST

@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/limit.h"
 #include "base/time.h"
 #include "register/roster.h"
 #include "wire/wire.h"
@@ -37,17 +38,26 @@
 struct registers_config {
     uint64_t node;
     uint64_t seed;        /* of every random choice: different for each start of a node */
-    size_t registers_max; /* as acceptor; 0: REGISTERS_MAX_DEFAULT */
+    size_t registers_max; /* of each pool, as acceptor; 0: REGISTERS_MAX_DEFAULT */
 };
+
+/* Each pool has a limit of its own, so that Leases cannot use up what workloads need. */
+enum register_pool {
+    REGISTER_POOL_LEASES, /* keys that begin with "leases/": Lease objects of the API */
+    REGISTER_POOL_SYSTEM, /* all others */
+};
+#define REGISTER_POOLS_COUNT 2
+enum register_pool register_pool_of(struct bytes key);
 
 enum register_verb {
     REGISTER_READ,
-    REGISTER_WRITE,   /* body; compare-and-set with check_sequence */
+    REGISTER_WRITE,   /* body, not empty; compare-and-set with check_sequence */
     REGISTER_ACQUIRE, /* holder, duration_ms */
     REGISTER_RENEW,   /* token */
     REGISTER_RELEASE, /* token; the holder stops believing before it asks */
     REGISTER_REPLACE, /* holder, duration_ms: renew if it holds it, for so long, otherwise acquire;
                          release if there is no holder; conflict if there is no lease */
+    REGISTER_DELETE,  /* conflict if there is no value. Ends a lease, as a release does */
     REGISTER_LIST, /* all keys that begin with `key` (may be empty); not linearizable as a whole */
 };
 
@@ -90,6 +100,15 @@ struct register_result {
     const char *text; /* in words; "" when done */
 };
 
+/* A register that this voter holds and that could be deleted: it is not a lease, or its lease has
+ * expired. Valid during the callback. */
+struct register_idle {
+    struct bytes key;
+    const struct wire_register_value *value;
+    uint64_t age_ms; /* since the value was written, or since its lease expired or was released */
+    bool crowded;    /* its pool is more than half full */
+};
+
 struct register_output {
     void *context;
     /* One or more whole messages. */
@@ -106,6 +125,9 @@ struct register_output {
     uint64_t (*peer)(void *context);
     /* Who is there, in node id order; valid until the next call. */
     const struct register_member *(*members)(void *context, size_t *ret_count);
+    /* Whether to delete the register, if it still has this value (proto/registers.md 6.5). NULL:
+     * never. */
+    bool (*is_obsolete)(void *context, const struct register_idle *idle);
 };
 
 struct registers;
@@ -150,6 +172,8 @@ struct registers_stats {
     uint64_t done, conflicts, unknown, unavailable, refusals, rosters;
 };
 void registers_stats(const struct registers *registers, struct registers_stats *ret_stats);
+/* Sets LIMIT_REGISTERS, LIMIT_LEASES and LIMIT_NAMESPACE_REGISTERS. Only voters hold any. O(n). */
+void registers_measure_limits(const struct registers *registers, struct limits *limits);
 /* Asserts every invariant. O(n). */
 void registers_validate(const struct registers *registers);
 

@@ -25,6 +25,7 @@ struct register_roster {
     size_t voters_count;
     uint64_t next[ROSTER_VOTERS_MAX];
     size_t next_count;
+    uint64_t copied; /* the last joint epoch that ended with all registers copied; 0: none */
 };
 
 /* False when the invariant does not hold for what was received. */
@@ -66,6 +67,7 @@ uint32_t register_quorum_count(uint32_t mask);
 struct register_member {
     uint64_t node;
     uint64_t zone_hash; /* 0: none */
+    bool outdated;      /* has not left, and its agent does not know that registers are freed */
     bool live;          /* alive as far as we see */
     bool stable;        /* and has been so for long enough */
     bool gone;          /* is leaving, has left, or is dead for so long that it loses its vote */

@@ -1,0 +1,157 @@
+/*
+ * Frees registers (proto/registers.md 6, CASPaxos 3.1). Every voter walks over its own records in
+ * small steps. It deletes the values that the owner of this module calls obsolete, and has
+ * tombstones accepted by all voters, which may then forget them. It keeps no state that a crash
+ * could lose: whatever is left over is found by the next pass.
+ */
+#include "base/assert.h"
+#include "register_internal.h"
+
+/* The pause between two passes grows with the records, so that an idle voter stays idle. */
+#define PASS_MS            2000
+#define PASS_MS_PER_RECORD 1
+/* One step of a pass: about a millisecond of work, and few enough operations to leave room for
+ * those of clients and pods. */
+#define STEP_MS             20
+#define STEP_RECORDS_MAX    128
+#define STEP_OPERATIONS_MAX 16
+/* Including those that follow a client's deletion at once. */
+#define OPERATIONS_MAX 32
+#define TIMEOUT_MS     2000
+/* A younger tombstone is probably being collected by the node that wrote it, and a younger promise
+ * may still be followed by its value. */
+#define LEFT_OVER_MS REGISTER_TIMEOUT_MS_DEFAULT
+
+/* Freeing needs every voter, and an outdated proposer would number a new value from 1 again. */
+static bool may_collect(struct registers *registers)
+{
+    const struct register_roster *roster = &registers->roster;
+    size_t members_count = 0, live_count = 0;
+    const struct register_member *members =
+        registers->output->members(registers->output->context, &members_count);
+    for (size_t i = 0; i < members_count; i++) {
+        if (members[i].outdated)
+            return false;
+        live_count += members[i].live && register_roster_is_voter(roster, members[i].node);
+    }
+    return roster->epoch != 0 && roster->next_count == 0 && live_count == roster->voters_count;
+}
+
+/* `value`: the one that VERB_EXPIRE deletes. */
+static void begin(struct registers *registers, int verb, struct bytes key,
+                  const struct wire_register_value *value)
+{
+    if (registers->collector.operations_count >= OPERATIONS_MAX)
+        return;
+    struct operation *operation =
+        operation_new(registers, verb, key, (struct bytes){.data = NULL}, TIMEOUT_MS);
+    if (operation == NULL)
+        return;
+    if (value != NULL) {
+        operation->check_sequence = true;
+        operation->sequence = value->sequence;
+        operation->token = value->operation;
+    }
+    registers->collector.operations_count++;
+    operation_begin(registers, operation);
+}
+
+void collector_collect(struct registers *registers, struct bytes key)
+{
+    if (may_collect(registers))
+        begin(registers, VERB_COLLECT, key, NULL);
+}
+
+void collector_done(struct registers *registers, const struct operation *operation,
+                    enum register_outcome outcome)
+{
+    struct wire_register_value value;
+    struct bytes encoded = {.data = operation->value, .size_bytes = operation->value_bytes};
+    ASSERT(registers->collector.operations_count > 0);
+    registers->collector.operations_count--;
+    if (operation->verb != VERB_COLLECT || outcome != REGISTER_DONE || encoded.size_bytes == 0)
+        return;
+    ASSERT(wire_register_value_decode(encoded, &registers->arena, &value) == WIRE_OK);
+    if (!is_tombstone(&value))
+        return; /* the key is in use again */
+    struct wire_register_forget forget = {.key = operation->key,
+                                          .ballot = ballot_to_wire(&operation->ballot)};
+    struct buf payload = BUF_INIT;
+    wire_put_register_forget(&payload, &forget);
+    for (size_t i = 0; i < operation->quorum.targets_count; i++)
+        send_now(registers, operation->quorum.targets[i], &payload);
+    buf_fini(&payload);
+}
+
+/* A lease that somebody may still believe in is never offered (5.2). */
+static bool is_obsolete(struct registers *registers, struct bytes key,
+                        const struct wire_register_value *value, uint64_t age_ms)
+{
+    const struct register_output *output = registers->output;
+    bool held = value->has_lease && !value->lease.released;
+    uint64_t held_ms = held ? lease_expired_ms(value->lease.duration_ms) : 0;
+    if (age_ms < held_ms || output->is_obsolete == NULL)
+        return false;
+    const struct register_idle idle = {.key = key,
+                                       .value = value,
+                                       .age_ms = age_ms - held_ms,
+                                       .crowded = registers->pool_counts[register_pool_of(key)] >
+                                                  registers->config.registers_max / 2};
+    return output->is_obsolete(output->context, &idle);
+}
+
+/* May free the record. */
+static void visit(struct registers *registers, struct record *record)
+{
+    struct wire_register_record wire = record_to_wire(record, &registers->arena);
+    uint64_t age_ms = registers->now.boot_ms - record->since_boot_ms;
+    if (is_roster_key(record->key))
+        return;
+    if (wire.has_value && !is_tombstone(&wire.value)) {
+        if (is_obsolete(registers, record->key, &wire.value, age_ms))
+            begin(registers, VERB_EXPIRE, record->key, &wire.value);
+    } else if (age_ms >= LEFT_OVER_MS && wire.has_value) {
+        begin(registers, VERB_COLLECT, record->key, NULL);
+    } else if (age_ms >= LEFT_OVER_MS) {
+        record_forget(registers, record); /* a mere promise, which the floor can keep */
+    }
+}
+
+/* Returns false at the end of the pass. */
+static bool step(struct registers *registers)
+{
+    struct collector *collector = &registers->collector;
+    for (size_t i = 0; i < STEP_RECORDS_MAX && collector->operations_count < STEP_OPERATIONS_MAX;
+         i++) {
+        struct record *record = acceptor_after(registers, collector->cursor);
+        if (record == NULL)
+            return false;
+        bytes_disown(collector->cursor);
+        collector->cursor = bytes_own(record->key);
+        visit(registers, record);
+    }
+    return true;
+}
+
+void collector_timer(struct registers *registers)
+{
+    struct collector *collector = &registers->collector;
+    boot_ms_t now_ms = registers->now.boot_ms;
+    if (now_ms < collector->due_boot_ms)
+        return;
+    bool votes = register_roster_is_voter(&registers->roster, registers->config.node);
+    if (votes && registers->records_count > 0 && may_collect(registers) && step(registers)) {
+        collector->due_boot_ms = now_ms + STEP_MS;
+        return;
+    }
+    bytes_disown(collector->cursor);
+    collector->cursor = (struct bytes){.data = NULL};
+    collector->due_boot_ms = now_ms + PASS_MS + PASS_MS_PER_RECORD * registers->records_count;
+}
+
+/* A pass begins with whatever else wakes this node. */
+boot_ms_t collector_deadline(const struct registers *registers)
+{
+    const struct collector *collector = &registers->collector;
+    return collector->cursor.size_bytes > 0 ? collector->due_boot_ms : BOOT_MS_NEVER;
+}
