@@ -8,6 +8,11 @@
 
 #define STATES_MAX ((size_t)1 << 20)
 
+/* Or'ed to a state's sequence, which is then only a lower bound of the numbers to come: there is no
+ * value; there is one whose number nobody has seen yet. */
+#define ABSENT     (UINT64_C(1) << 63)
+#define UNNUMBERED (UINT64_C(1) << 62)
+
 struct state {
     uint64_t done;     /* bit i: operation i has happened */
     uint64_t sequence; /* of the value; its tag follows from it, see numbers_agree */
@@ -17,6 +22,7 @@ struct search {
     const struct linear_operation *operations;
     size_t count;
     uint64_t wanted; /* those with an answer: all of them must happen */
+    bool jumps;      /* see LINEAR_JUMP_MIN */
     struct state *seen;
     size_t seen_count, seen_capacity;
 };
@@ -63,18 +69,43 @@ static bool remember(struct search *search, const struct state *state)
     return true;
 }
 
-/* The register's own rules: false when the operation cannot happen in this state. */
-static bool apply(const struct linear_operation *operation, struct state *state)
+static bool is_maybe(const struct linear_operation *operation)
 {
-    switch (operation->kind) {
-    case LINEAR_READ:
-        return state->sequence == operation->sequence;
-    case LINEAR_WRITE:
-        return ++state->sequence == operation->sequence;
-    case LINEAR_MAYBE:
-        return state->sequence++ == operation->expected || !operation->checks;
+    return operation->kind == LINEAR_MAYBE || operation->kind == LINEAR_MAYBE_DELETE;
+}
+
+/* Whether the value can have that sequence (0: there is none); from then on it does. */
+static bool shows(struct state *state, uint64_t sequence)
+{
+    if ((state->sequence & ABSENT) != 0)
+        return sequence == 0;
+    if ((state->sequence & UNNUMBERED) != 0 && sequence > (state->sequence & ~UNNUMBERED))
+        state->sequence = sequence;
+    return state->sequence == sequence;
+}
+
+static void advance(struct state *state, bool jumps)
+{
+    if ((state->sequence & ABSENT) == 0)
+        state->sequence++;
+    else
+        state->sequence = jumps ? (state->sequence & ~ABSENT) | UNNUMBERED : 1;
+}
+
+/* The register's own rules: false when the operation cannot happen in this state. */
+static bool apply(const struct linear_operation *operation, struct state *state, bool jumps)
+{
+    if (operation->kind == LINEAR_READ)
+        return shows(state, operation->sequence);
+    if (operation->checks && !shows(state, operation->expected))
+        return false;
+    if (operation->kind == LINEAR_WRITE || operation->kind == LINEAR_MAYBE) {
+        advance(state, jumps);
+        return is_maybe(operation) || shows(state, operation->sequence);
     }
-    UNREACHABLE();
+    bool present = (state->sequence & ABSENT) == 0;
+    state->sequence = (state->sequence & ~UNNUMBERED) | ABSENT;
+    return present;
 }
 
 /* What may happen next must have been called before the first answer that is still to come. */
@@ -94,7 +125,7 @@ static bool has_elder(const struct search *search, uint64_t done, size_t index)
     const struct linear_operation *operation = &search->operations[index];
     for (size_t i = 0; i < search->count; i++) {
         const struct linear_operation *other = &search->operations[i];
-        if (i == index || (done >> i & 1) != 0 || other->kind != LINEAR_MAYBE ||
+        if (i == index || (done >> i & 1) != 0 || other->kind != operation->kind ||
             other->checks != operation->checks ||
             (other->checks && other->expected != operation->expected))
             continue;
@@ -118,8 +149,8 @@ static void push_next(struct search *search, struct stack *stack, const struct s
     for (size_t i = 0; i < search->count; i++) {
         const struct linear_operation *operation = &search->operations[i];
         struct state next = *state;
-        if ((state->done >> i & 1) != 0 || (operation->kind == LINEAR_MAYBE) != maybes ||
-            operation->call_us > first_us || !apply(operation, &next) ||
+        if ((state->done >> i & 1) != 0 || is_maybe(operation) != maybes ||
+            operation->call_us > first_us || !apply(operation, &next, search->jumps) ||
             (maybes && has_elder(search, state->done, i)))
             continue;
         next.done |= UINT64_C(1) << i;
@@ -135,7 +166,7 @@ static enum linear_verdict run(struct search *search)
     struct stack stack = {.items = NULL};
     enum linear_verdict verdict = LINEAR_BROKEN;
     MEM_GROW(stack.items, stack.count, stack.capacity);
-    stack.items[stack.count++] = (struct state){.done = 0};
+    stack.items[stack.count++] = (struct state){.sequence = ABSENT};
     while (stack.count > 0 && verdict == LINEAR_BROKEN) {
         struct state state = stack.items[--stack.count];
         if ((state.done & search->wanted) == search->wanted)
@@ -159,8 +190,8 @@ static bool numbers_agree(const struct linear_operation *operations, size_t coun
         for (size_t j = 0; j < i; j++) {
             const struct linear_operation *a = &operations[i];
             const struct linear_operation *b = &operations[j];
-            if (a->kind != LINEAR_MAYBE && b->kind != LINEAR_MAYBE && a->sequence != 0 &&
-                b->sequence != 0 && (a->sequence == b->sequence) != (a->tag == b->tag))
+            if (!is_maybe(a) && !is_maybe(b) && a->sequence != 0 && b->sequence != 0 &&
+                (a->sequence == b->sequence) != (a->tag == b->tag))
                 return false;
         }
     return true;
@@ -171,8 +202,11 @@ enum linear_verdict linear_check(const struct linear_operation *operations, size
     ASSERT(count <= LINEAR_OPERATIONS_MAX);
     struct search search = {.operations = operations, .count = count, .seen_capacity = 256};
     for (size_t i = 0; i < count; i++) {
-        ASSERT(operations[i].kind == LINEAR_MAYBE || operations[i].return_us != LINEAR_NO_ANSWER);
-        if (operations[i].kind != LINEAR_MAYBE)
+        const struct linear_operation *operation = &operations[i];
+        ASSERT(is_maybe(operation) || operation->return_us != LINEAR_NO_ANSWER);
+        search.jumps = search.jumps || operation->sequence >= LINEAR_JUMP_MIN ||
+                       operation->kind == LINEAR_DELETE || operation->kind == LINEAR_MAYBE_DELETE;
+        if (!is_maybe(operation))
             search.wanted |= UINT64_C(1) << i;
     }
     if (!numbers_agree(operations, count))

@@ -14,6 +14,8 @@
 #define SETTLE_US UINT64_C(15000000)
 /* For one read after that: it may meet a change of the roster. */
 #define LOOK_US UINT64_C(6000000)
+/* Many passes of the collectors: each fails when a voter is wrongly taken for dead. */
+#define FREE_US UINT64_C(600000000)
 
 void trial_break(struct trial *trial, const char *format, ...)
 {
@@ -206,6 +208,35 @@ static void disarm(struct trial *trial)
     }
 }
 
+/* Deleted registers take no room in the end: no voter has a tombstone or a mere promise on disk. */
+static bool is_left_over(struct trial *trial, const struct trial_write *write)
+{
+    struct wire_register_record record;
+    wire_arena_reset(&trial->arena);
+    return write->key.data[0] == 'k' && write->payload.size_bytes > 0 &&
+           wire_register_record_decode(write->payload, &trial->arena, &record) == WIRE_OK &&
+           memchr(record.key.data, '#', record.key.size_bytes) == NULL && !record.value.has_lease &&
+           record.value.body.size_bytes == 0;
+}
+
+static bool has_left_overs(struct trial *trial)
+{
+    for (uint32_t i = 0; i < trial->nodes_count; i++)
+        for (size_t j = 0; j < trial->nodes[i].disk_count; j++)
+            if (is_left_over(trial, &trial->nodes[i].disk[j]))
+                return true;
+    return false;
+}
+
+static void await_freeing(struct trial *trial)
+{
+    uint64_t until_us = trial->now_us + FREE_US;
+    while (!trial->result->broken && has_left_overs(trial) && trial->now_us < until_us)
+        run_until(trial, trial->now_us + LOOK_US);
+    if (has_left_overs(trial))
+        trial_break(trial, "invariant 6: a deleted register is never freed");
+}
+
 static void finish(struct trial *trial)
 {
     disarm(trial);
@@ -222,6 +253,7 @@ static void finish(struct trial *trial)
                 trial_break(trial, "%s cannot read although all is well again",
                             trial->clients[i].holder);
         }
+    await_freeing(trial);
     if (trial->result->broken)
         return;
     client_check(trial);
@@ -287,6 +319,7 @@ static void init(struct trial *trial, const struct trial_options *options,
     static const uint32_t torn[] = {0, 5000, 50000};
     static const uint64_t syncs_us[] = {1000, 6000, 60000};
     static const uint64_t thinks_us[] = {15000, 100000, 900000};
+    static const uint32_t deletes[] = {0, 100000, 300000, 450000};
     *trial = (struct trial){.options = *options, .result = result, .now_us = 1000000};
     prng_seed(&trial->prng, options->seed);
     wire_arena_init(&trial->arena, (size_t)1 << 20);
@@ -298,6 +331,7 @@ static void init(struct trial *trial, const struct trial_options *options,
     trial->sync_us_max = syncs_us[prng_below(&trial->prng, 3)];
     trial->think_us = thinks_us[prng_below(&trial->prng, 3)];
     trial->fault_rate = (uint32_t)prng_below(&trial->prng, 4);
+    trial->delete_ppm = deletes[prng_below(&trial->prng, 4)];
     trial->key_from_us[prng_below(&trial->prng, TRIAL_KEYS)] =
         prng_below(&trial->prng, 2) == 0
             ? 0

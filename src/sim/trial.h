@@ -21,7 +21,7 @@ struct trial_result {
     char invariant[256];
     uint64_t hash; /* of all that was sent and answered */
     uint64_t operations, done, conflicts, unknown, unavailable, grants, messages, faults, rosters,
-        undecided;
+        undecided, deletions;
     uint64_t virtual_us;
 };
 

@@ -44,6 +44,7 @@ static void begin_to_believe(struct trial *trial, struct trial_client *client,
     client->believes = true;
     client->believes_until_ms = result->holds_until_boot_ms;
     client->token = token;
+    client->lease_sequence = result->value.sequence;
     if (!believes_now(trial, client))
         return;
     trial->result->grants += !renewed;
@@ -71,6 +72,8 @@ static void choose_plain(struct trial *trial, struct trial_client *client,
         request->check_sequence = true;
         request->sequence = client->seen_sequence;
     }
+    if (choice >= 4 && prng_chance_ppm(&trial->prng, trial->delete_ppm))
+        request->verb = REGISTER_DELETE;
 }
 
 static void choose_lease(struct trial *trial, struct trial_client *client,
@@ -86,7 +89,12 @@ static void choose_lease(struct trial *trial, struct trial_client *client,
     request->token = client->token;
     request->duration_ms = durations_ms[prng_below(&trial->prng, 3)];
     request->holder = (struct bytes){(const uint8_t *)client->holder, strlen(client->holder)};
-    if (request->verb == REGISTER_RELEASE)
+    if (client->believes && prng_chance_ppm(&trial->prng, trial->delete_ppm)) {
+        request->verb = REGISTER_DELETE;
+        request->check_sequence = true;
+        request->sequence = client->lease_sequence;
+    }
+    if (request->verb == REGISTER_RELEASE || request->verb == REGISTER_DELETE)
         client->believes = false; /* before it asks */
     else if (request->verb != REGISTER_READ && prng_below(&trial->prng, 4) == 0)
         request->verb = REGISTER_REPLACE;
@@ -102,12 +110,12 @@ static void ask(struct trial *trial, struct trial_client *client, struct registe
     client->request = request->id;
     client->verb = request->verb;
     client->history = trial->history_count[client->key]++;
-    trial->history[client->key][client->history] =
-        (struct linear_operation){.kind = LINEAR_MAYBE,
-                                  .call_us = trial->now_us,
-                                  .return_us = LINEAR_NO_ANSWER,
-                                  .checks = request->check_sequence,
-                                  .expected = request->sequence};
+    trial->history[client->key][client->history] = (struct linear_operation){
+        .kind = request->verb == REGISTER_DELETE ? LINEAR_MAYBE_DELETE : LINEAR_MAYBE,
+        .call_us = trial->now_us,
+        .return_us = LINEAR_NO_ANSWER,
+        .checks = request->check_sequence,
+        .expected = request->sequence};
     trial->result->operations++;
     trial_trace(trial, "%s at n%u asks for %d of %s", client->holder, client->node,
                 (int)request->verb, keys[client->key]);
@@ -144,6 +152,22 @@ void client_look(struct trial *trial, struct trial_client *client, uint32_t key)
     struct register_request request = {.verb = REGISTER_READ};
     client->key = key;
     ask(trial, client, &request);
+}
+
+bool client_is_obsolete(struct trial *trial, const struct register_idle *idle)
+{
+    uint32_t key = idle->value->has_lease ? KEY_LEASE : KEY_PLAIN;
+    if (trial->quiet || !prng_chance_ppm(&trial->prng, 2 * trial->delete_ppm) ||
+        trial->history_count[key] >= LINEAR_OPERATIONS_MAX - TRIAL_CLIENTS_MAX)
+        return false;
+    trial_trace(trial, "n%u finds %s obsolete", trial->acting, keys[key]);
+    trial->history[key][trial->history_count[key]++] =
+        (struct linear_operation){.kind = LINEAR_MAYBE_DELETE,
+                                  .call_us = trial->now_us,
+                                  .return_us = LINEAR_NO_ANSWER,
+                                  .checks = true,
+                                  .expected = idle->value->sequence};
+    return true;
 }
 
 /* ---- answers */
@@ -185,6 +209,12 @@ static void note(struct trial *trial, struct trial_client *client,
         forget(trial, client);
         return;
     }
+    if (!reads && client->verb == REGISTER_DELETE) {
+        operation->kind = LINEAR_DELETE;
+        operation->return_us = trial->now_us;
+        trial->result->deletions++;
+        return;
+    }
     if (!reads && !is_own_value(client, result, client->request))
         trial_break(trial, "%s is told that it wrote what it did not write", client->holder);
     operation->kind = reads ? LINEAR_READ : LINEAR_WRITE;
@@ -192,10 +222,11 @@ static void note(struct trial *trial, struct trial_client *client,
     operation->sequence = result->has_value ? result->value.sequence : 0;
     operation->tag = result->has_value ? tag_of(&result->value) : 0;
     if (result->outcome == REGISTER_CONFLICT && operation->checks &&
-        operation->sequence == operation->expected)
+        operation->sequence == operation->expected &&
+        (client->verb != REGISTER_DELETE || result->has_value))
         trial_break(trial, "%s is refused although its condition held", client->holder);
     if (result->outcome == REGISTER_DONE && !reads && operation->checks &&
-        operation->sequence != operation->expected + 1)
+        operation->expected != 0 && operation->sequence != operation->expected + 1)
         trial_break(trial, "%s wrote although its condition did not hold", client->holder);
     if (client->key == KEY_PLAIN)
         client->seen_sequence = operation->sequence;

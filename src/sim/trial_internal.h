@@ -67,7 +67,8 @@ struct trial_client {
     bool believes; /* in its lease, until believes_until_ms on its node's clock */
     uint64_t believes_until_ms;
     uint64_t token;
-    uint64_t seen_sequence; /* of the plain register */
+    uint64_t seen_sequence;  /* of the plain register */
+    uint64_t lease_sequence; /* of its last grant or renewal */
 };
 
 struct trial {
@@ -88,6 +89,7 @@ struct trial {
     uint64_t sync_us_max; /* of a disk */
     uint64_t think_us;    /* the longest pause of a client; faults keep pace with it */
     uint32_t fault_rate;  /* 0: none, to 3 */
+    uint32_t delete_ppm;  /* of the operations; 0: nothing is deleted, by the voters neither */
     bool quiet;
     struct linear_operation history[TRIAL_KEYS][LINEAR_OPERATIONS_MAX];
     size_t history_count[TRIAL_KEYS];
@@ -131,6 +133,8 @@ void client_look(struct trial *trial, struct trial_client *client, uint32_t key)
 void client_reply(struct trial *trial, const struct register_result *result);
 /* Its node has crashed: what it asked for is in doubt. */
 void client_lost(struct trial *trial, struct trial_client *client, bool power);
+/* Decides for a voter whether it deletes an idle register, which is then part of the history. */
+bool client_is_obsolete(struct trial *trial, const struct register_idle *idle);
 void client_check(struct trial *trial);
 
 #endif

@@ -45,7 +45,8 @@ struct command {
 
 struct totals {
     uint64_t histories, broken, undecided, hash;
-    uint64_t operations, done, conflicts, unknown, unavailable, grants, messages, faults, rosters;
+    uint64_t operations, done, conflicts, unknown, unavailable, grants, deletions, messages, faults,
+        rosters;
 };
 
 static bool parse_number(const char *text, uint64_t *ret_number)
@@ -102,6 +103,7 @@ static void add(struct totals *totals, const struct trial_result *result)
     totals->conflicts += result->conflicts;
     totals->unknown += result->unknown;
     totals->unavailable += result->unavailable;
+    totals->deletions += result->deletions;
     totals->grants += result->grants;
     totals->messages += result->messages;
     totals->faults += result->faults;
@@ -154,13 +156,14 @@ int trial_main(int argc, char **argv)
     for (uint64_t i = 0; i < command.histories; i++, options.seed++)
         run_one(&command, &options, &totals);
     double seconds = seconds_now() - begin;
-    (void)printf("%" PRIu64 " runs: %" PRIu64 " operations (%" PRIu64 " done, %" PRIu64
-                 " conflicts, %" PRIu64 " unknown, %" PRIu64 " unavailable), %" PRIu64
-                 " grants, %" PRIu64 " messages, %" PRIu64 " faults, %" PRIu64
-                 " changes of roster, trace %016" PRIx64 "; %.0f runs a second\n",
-                 totals.histories, totals.operations, totals.done, totals.conflicts, totals.unknown,
-                 totals.unavailable, totals.grants, totals.messages, totals.faults, totals.rosters,
-                 totals.hash, (double)totals.histories / (seconds > 0 ? seconds : 1));
+    (void)printf(
+        "%" PRIu64 " runs: %" PRIu64 " operations (%" PRIu64 " done, %" PRIu64
+        " conflicts, %" PRIu64 " unknown, %" PRIu64 " unavailable), %" PRIu64 " grants, %" PRIu64
+        " deletions, %" PRIu64 " messages, %" PRIu64 " faults, %" PRIu64
+        " changes of roster, trace %016" PRIx64 "; %.0f runs a second\n",
+        totals.histories, totals.operations, totals.done, totals.conflicts, totals.unknown,
+        totals.unavailable, totals.grants, totals.deletions, totals.messages, totals.faults,
+        totals.rosters, totals.hash, (double)totals.histories / (seconds > 0 ? seconds : 1));
     (void)printf("%" PRIu64 " held, %" PRIu64 " broke an invariant, %" PRIu64
                  " histories too large to decide\n",
                  totals.histories - totals.broken, totals.broken, totals.undecided);

@@ -200,6 +200,11 @@ static void take_reply(void *context, const struct register_result *result)
     client_reply(context, result);
 }
 
+static bool is_obsolete(void *context, const struct register_idle *idle)
+{
+    return client_is_obsolete(context, idle);
+}
+
 void node_output_init(struct trial *trial)
 {
     trial->output = (struct register_output){.context = trial,
@@ -208,7 +213,8 @@ void node_output_init(struct trial *trial)
                                              .reply = take_reply,
                                              .roster_changed = roster_changed,
                                              .peer = pick_peer,
-                                             .members = list_members};
+                                             .members = list_members,
+                                             .is_obsolete = is_obsolete};
 }
 
 /* ---- life */

@@ -24,6 +24,11 @@
         .kind = LINEAR_MAYBE, .call_us = (call), .return_us = NEVER, .checks = true,               \
         .expected = (from)                                                                         \
     }
+#define DELETE(call, ret)                                                                          \
+    {                                                                                              \
+        .kind = LINEAR_DELETE, .call_us = (call), .return_us = (ret)                               \
+    }
+#define BIG LINEAR_JUMP_MIN
 
 static const struct {
     const char *what;
@@ -87,6 +92,19 @@ static const struct {
      LINEAR_BROKEN,
      4,
      {WRITE(0, 1, 1, 11), MAYBE(2), READ(4, 5, 2, 12), READ(6, 7, 2, 13)}},
+    {"a deletion, and a new value with a higher number",
+     LINEAR_HOLDS,
+     4,
+     {WRITE(0, 1, 1, 11), DELETE(2, 3), READ(4, 5, 0, 0), WRITE(6, 7, BIG, 12)}},
+    {"a deleted value that comes back",
+     LINEAR_BROKEN,
+     4,
+     {WRITE(0, 1, BIG, 11), MAYBE(0), DELETE(2, 3), READ(4, 5, BIG, 11)}},
+    {"a number that falls after a deletion",
+     LINEAR_BROKEN,
+     3,
+     {WRITE(0, 1, BIG, 11), DELETE(2, 3), WRITE(4, 5, 1, 12)}},
+    {"a deletion of nothing", LINEAR_BROKEN, 3, {WRITE(0, 1, 1, 11), DELETE(2, 3), DELETE(4, 5)}},
     {"or happen twice",
      LINEAR_BROKEN,
      4,
