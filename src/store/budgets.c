@@ -75,7 +75,7 @@ int budgets_check(const struct store *store, const struct store_request *request
                 config->total_bytes_max, factor))
         what = "bytes; delete or shrink some of its objects";
     else if (current == NULL &&
-             exceeds(held[SHARE_OBJECTS], objects_count, config->objects_max, factor))
+             exceeds(held[SHARE_OBJECTS], objects_count, store->cluster_objects_max, factor))
         what = "objects; delete some of its objects";
     return what == NULL ? 0
                         : error_set(error, ERROR_LIMIT,

@@ -16,7 +16,7 @@ static uint64_t largest_share(const struct store *store, enum share_kind kind)
 void store_measure_limits(const struct store *store, struct limits *limits)
 {
     const struct store_config *config = &store->config;
-    const struct limit_usage objects = {store->entries_by_uid.count, config->objects_max};
+    const struct limit_usage objects = {store->entries_by_uid.count, store->cluster_objects_max};
     const struct limit_usage bytes = {store->versions_bytes + store->records_bytes,
                                       config->total_bytes_max};
     limits->of[LIMIT_OBJECTS] = objects;

@@ -98,6 +98,25 @@ void store_each_raw_object_after(const struct store *store, const char *prefix, 
     each_object(store, prefix, after, true, visit, context);
 }
 
+const char *store_key_of_uid(const struct store *store, const char *prefix,
+                             const uint8_t uid[static 16])
+{
+    const struct store_object *object = store_object_by_uid(store, uid);
+    if (object != NULL)
+        return object->key;
+    struct entry_probe probe = {.key = prefix, .hlc = UINT64_MAX, .node = UINT64_MAX};
+    struct index_at at = index_lower(&store->entries_by_key, &probe);
+    for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
+         at = index_next(&store->entries_by_key, at)) {
+        object = &entry_at(store, id)->head->view;
+        if (strncmp(object->key, prefix, strlen(prefix)) != 0)
+            break;
+        if (memcmp(object->uid, uid, 16) == 0)
+            return object->key;
+    }
+    return NULL;
+}
+
 void store_each_version(const struct store *store, const char *key, store_object_visit visit,
                         void *context)
 {

@@ -26,6 +26,33 @@ static int check_request(const struct store *store, const struct store_request *
     return 0;
 }
 
+void store_limit_writes(struct store *store, size_t objects_max, size_t body_bytes_max)
+{
+    store->cluster_objects_max = objects_max;
+    store->cluster_body_bytes_max = body_bytes_max;
+}
+
+size_t store_objects_count(const struct store *store)
+{
+    return store->entries_by_uid.count;
+}
+
+static int check_peers(const struct store *store, const struct store_request *request,
+                       const struct version *current, struct error *error)
+{
+    if (request->body.size_bytes > store->cluster_body_bytes_max)
+        return error_set(error, ERROR_LIMIT,
+                         "%s takes %zu bytes when stored, and nodes that run an older version of "
+                         "Shoal accept at most %zu; upgrade all nodes first",
+                         request->key, request->body.size_bytes, store->cluster_body_bytes_max);
+    if (current == NULL && store_objects_count(store) >= store->cluster_objects_max)
+        return error_set(error, ERROR_LIMIT,
+                         "%s: the cluster's limit of %zu objects is reached; delete objects, or "
+                         "raise --max-objects on every node",
+                         request->key, store->cluster_objects_max);
+    return 0;
+}
+
 static int check_preconditions(const struct store_request *request, const struct version *current,
                                struct error *error)
 {
@@ -123,7 +150,8 @@ int store_write(struct store *store, struct instant now, const struct store_requ
         unchanged(store, current, ret_change);
         return 0;
     }
-    if (budgets_check(store, request, current, error) != 0)
+    if (check_peers(store, request, current, error) != 0 ||
+        budgets_check(store, request, current, error) != 0)
         return -1;
     struct wire_object object = next_version(store, now, request, before);
     uint8_t other_serials[WIRE_OBJECT_OTHER_SERIALS_BYTES_MAX];

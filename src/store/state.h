@@ -160,6 +160,7 @@ struct set_aside {
 
 struct store {
     struct store_config config;
+    size_t cluster_objects_max, cluster_body_bytes_max; /* store_limit_writes */
     struct hlc hlc;
     int64_t clock_ahead_ms;
     uint64_t seq; /* last one of this node's T2 records */

@@ -19,7 +19,7 @@ struct store *store_new(const struct store_config *config)
     ASSERT(config->node != 0 && config->generation != 0);
     struct store *store = MEM_NEW(struct store);
     store->config = *config;
-    store->config.objects_max = or_default(config->objects_max, 20000);
+    store->config.objects_max = or_default(config->objects_max, 100000);
     store->config.deletions_max = or_default(config->deletions_max, 100000);
     store->config.claims_max = or_default(config->claims_max, 200000);
     store->config.declines_max = or_default(config->declines_max, 65536);
@@ -31,6 +31,8 @@ struct store *store_new(const struct store_config *config)
     store->config.serial_ranges_max = or_default(
         config->serial_ranges_max, store->config.objects_max + store->config.deletions_max +
                                        store->config.tombstones_max + 262144);
+    store->cluster_objects_max = store->config.objects_max;
+    store->cluster_body_bytes_max = WIRE_OBJECT_BODY_BYTES_MAX;
     entries_init(store);
     serials_init(store);
     records_init(store);

@@ -51,6 +51,10 @@ struct store_request {
  */
 int store_write(struct store *store, struct instant now, const struct store_request *request,
                 struct store_change *ret_change, struct error *error);
+/* Keeps store_write within what every peer can hold. Until it is called, this peer's own limits
+ * apply; they always do for what peers send. */
+void store_limit_writes(struct store *store, size_t objects_max, size_t body_bytes_max);
+size_t store_objects_count(const struct store *store); /* as the limit counts them. O(1) */
 /* store_apply for an object that the caller holds as a struct. */
 enum store_verdict store_put_object(struct store *store, struct instant now,
                                     const struct wire_object *object, enum store_origin origin,
@@ -63,6 +67,10 @@ const struct store_object *store_object(const struct store *store, const char *k
 /* The same by UID: the object whose current version has it. O(log n). */
 const struct store_object *store_object_by_uid(const struct store *store,
                                                const uint8_t uid[static 16]);
+/* The key of the current object with that UID, else that of a tombstone or losing version whose key
+ * begins with `prefix`; NULL: there is none. O(log n) for a current object, else O(those keys). */
+const char *store_key_of_uid(const struct store *store, const char *prefix,
+                             const uint8_t uid[static 16]);
 /* In key order, those that begin with `prefix` ("" for all). The callback returns false to stop. */
 typedef bool (*store_object_visit)(void *context, const struct store_object *object);
 void store_each_object(const struct store *store, const char *prefix, store_object_visit visit,

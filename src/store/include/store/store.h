@@ -30,7 +30,7 @@ struct store_config {
     uint64_t generation; /* of this start of self */
     uint64_t seed;       /* random for each start; separates the serials of cloned nodes */
     /* Limits; 0 takes the default. */
-    size_t objects_max;     /* 20,000 */
+    size_t objects_max;     /* 100,000 */
     size_t deletions_max;   /* 100,000 young tombstones (proto/state.md 4) */
     size_t claims_max;      /* 200,000, released ones included */
     size_t declines_max;    /* 65,536 */
