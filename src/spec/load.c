@@ -171,10 +171,10 @@ static void finish(struct spec_checker *checker, const struct spec_kind_info *in
         return;
     }
     made.canonical = spec_json_dump(object, &made.size_bytes);
-    if (made.size_bytes > SPEC_OBJECT_BYTES_MAX) {
+    size_t bytes_max = info->holds_data ? SPEC_DATA_OBJECT_BYTES_MAX : SPEC_OBJECT_BYTES_MAX;
+    if (made.size_bytes > bytes_max) {
         spec_check_report(checker, SPEC_PATH_ROOT, SPEC_REASON_TOO_LONG,
-                          "%zu bytes; an object has at most %zu", made.size_bytes,
-                          SPEC_OBJECT_BYTES_MAX);
+                          "%zu bytes; an object has at most %zu", made.size_bytes, bytes_max);
         mem_free(made.canonical);
         return;
     }

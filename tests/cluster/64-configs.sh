@@ -110,3 +110,37 @@ YAML
     machine_exec m1 shoal delete pod/reader secret/db
     then_clean
 }
+
+case_a_secret_and_a_config_hold_one_mebibyte() {
+    local files=$MACHINES_DIR/shared sum
+    given_cluster
+    kubectl_start "${KUBECTL:-}"
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    head -c 1048576 /dev/urandom >"$files/full"
+    head -c 1048577 /dev/urandom >"$files/over"
+    sum=$(md5sum <"$files/full" | cut -d' ' -f1)
+    k m2 create secret generic by-kubectl --from-file=value="$files/full"
+    machine_exec m3 shoal create configmap by-create --from-file=value="$files/full"
+    printf 'apiVersion: v1\nkind: Secret\nmetadata: {name: by-apply}\ndata:\n  value: %s\n' "$(base64 -w0 "$files/full")" >"$files/full.yaml"
+    machine_exec m4 shoal apply --ack all -f "$files/full.yaml"
+    expect_match "applying it again" unchanged "$(machine_exec m5 shoal apply -f "$files/full.yaml")"
+    expect_fail 1 k m2 create secret generic over --from-file=value="$files/over"
+    expect_match "one byte more" 'data: Too long: may not be more than 1048576 bytes' "$output"
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: reader}
+spec:
+  terminationGracePeriodSeconds: 1
+  volumes: [{name: a, secret: {secretName: by-kubectl}}, {name: b, secret: {secretName: by-apply}}, {name: c, configMap: {name: by-create}}]
+  containers:
+  - name: main
+    image: shoal.example/busybox:1
+    command: [/bin/sh, -c, 'md5sum /a/value /b/value /c/value | cut -c1-32 | xargs echo; sleep 1000']
+    volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /b}, {name: c, mountPath: /c}]
+YAML
+    expect_soon 30 "the pod reads all three" logs_say "$sum $sum $sum"
+    expect_equal "read on another node" "$sum  -" "$(k m5 get secret by-kubectl -o 'jsonpath={.data.value}' | base64 -d | md5sum)"
+    machine_exec m1 shoal delete pod/reader secret/by-kubectl secret/by-apply configmap/by-create
+    then_clean
+}

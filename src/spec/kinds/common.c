@@ -200,6 +200,14 @@ void spec_check_schedule(struct spec_checker *checker, json_t *object, const str
                           error.message);
 }
 
+void spec_check_data_size(struct spec_checker *checker, size_t size_bytes,
+                          const struct spec_path *path)
+{
+    if (size_bytes > SPEC_DATA_BYTES_MAX)
+        spec_check_report(checker, SPEC_PATH_KEY(path, "data"), SPEC_REASON_TOO_LONG,
+                          "Too long: may not be more than %zu bytes", SPEC_DATA_BYTES_MAX);
+}
+
 /* ---- changes */
 
 void spec_check_immutable(struct spec_checker *checker, const json_t *before, const json_t *after,

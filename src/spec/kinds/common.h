@@ -36,6 +36,10 @@ void spec_check_selection(struct spec_checker *checker, const json_t *object,
 void spec_check_unchanged(struct spec_checker *checker, const json_t *before, const json_t *after,
                           const char *field, const char *why);
 
+/* Reports if the decoded values of a Secret or ConfigMap, `size_bytes` in all, are too large. */
+void spec_check_data_size(struct spec_checker *checker, size_t size_bytes,
+                          const struct spec_path *path);
+
 /* Reports each of `fields` that differs if `before` says that it is immutable. */
 void spec_check_immutable(struct spec_checker *checker, const json_t *before, const json_t *after,
                           const char *const *fields, size_t count, const char *kind);

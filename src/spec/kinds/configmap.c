@@ -1,4 +1,6 @@
 /* core/v1 ConfigMap: texts and bytes that pods are given as variables and files. */
+#include "base/base64.h"
+#include "base/jsontext.h"
 #include "common.h"
 
 /* Beside each other in one folder, so a key stands in one of the two maps only. */
@@ -6,12 +8,23 @@ static void check(struct spec_checker *checker, json_t *object, const struct spe
 {
     const char *key = NULL;
     json_t *value = NULL;
+    struct buf binary = BUF_INIT;
+    size_t size_bytes = 0;
+    json_object_foreach(json_object_get(object, "data"), key, value)
+    {
+        size_bytes += json_string_length(value);
+    }
     json_object_foreach(json_object_get(object, "binaryData"), key, value)
     {
+        buf_clear(&binary);
+        base64_decode(json_text(value), &binary);
+        size_bytes += binary.size_bytes;
         if (json_object_get(json_object_get(object, "data"), key) != NULL)
             spec_check_report(checker, SPEC_PATH_MAP_KEY(SPEC_PATH_KEY(path, "binaryData"), key),
                               SPEC_REASON_DUPLICATE, "stands in data already");
     }
+    buf_fini(&binary);
+    spec_check_data_size(checker, size_bytes, path);
 }
 
 static void check_update(struct spec_checker *checker, json_t *before, json_t *after)
@@ -27,14 +40,14 @@ static const struct spec_schema_field fields[] = {
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_CONFIG_KEY,
      .items_max = SPEC_DATA_KEYS_MAX,
-     .bytes_max = SPEC_OBJECT_BYTES_MAX},
+     .bytes_max = SPEC_DATA_OBJECT_BYTES_MAX},
     {.name = "binaryData",
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_CONFIG_KEY,
      .format = SPEC_FORMAT_BASE64,
      .items_max = SPEC_DATA_KEYS_MAX,
-     .bytes_max = SPEC_OBJECT_BYTES_MAX},
+     .bytes_max = SPEC_DATA_OBJECT_BYTES_MAX},
     {.name = "immutable", .type = SPEC_TYPE_BOOL},
 };
 
@@ -64,6 +77,7 @@ const struct spec_kind_info spec_kind_configmap = {
     .short_name = "cm",
     .namespaced = true,
     .writable = true,
+    .holds_data = true,
     .schema = &schema,
     .check_update = check_update,
     SPEC_LIST(columns),

@@ -6,9 +6,6 @@
 #include "common.h"
 #include "spec/bounds.h"
 
-/* Of all values, decoded, as in Kubernetes. */
-#define DATA_BYTES_MAX ((size_t)1 << 20)
-
 /* ---- types */
 
 /* What a type is for says which keys it has; Kubernetes checks the same. */
@@ -114,10 +111,7 @@ static size_t settle(json_t *object)
 
 static void check(struct spec_checker *checker, json_t *object, const struct spec_path *path)
 {
-    size_t size_bytes = settle(object);
-    if (size_bytes > DATA_BYTES_MAX)
-        spec_check_report(checker, SPEC_PATH_KEY(path, "data"), SPEC_REASON_TOO_LONG,
-                          "has %zu bytes; at most %zu", size_bytes, DATA_BYTES_MAX);
+    spec_check_data_size(checker, settle(object), path);
     check_type(checker, object, path);
 }
 
@@ -140,14 +134,14 @@ static const struct spec_schema_field fields[] = {
      .key_format = SPEC_FORMAT_CONFIG_KEY,
      .format = SPEC_FORMAT_BASE64,
      .items_max = SPEC_DATA_KEYS_MAX,
-     .bytes_max = SPEC_OBJECT_BYTES_MAX},
+     .bytes_max = SPEC_DATA_OBJECT_BYTES_MAX},
     {.name = "type", .type = SPEC_TYPE_STRING, .fallback = "Opaque"},
     {.name = "stringData",
      .type = SPEC_TYPE_STRING,
      .shape = SPEC_SHAPE_MAP,
      .key_format = SPEC_FORMAT_CONFIG_KEY,
      .items_max = SPEC_DATA_KEYS_MAX,
-     .bytes_max = SPEC_OBJECT_BYTES_MAX},
+     .bytes_max = SPEC_DATA_OBJECT_BYTES_MAX},
     {.name = "immutable", .type = SPEC_TYPE_BOOL},
 };
 
@@ -187,6 +181,7 @@ const struct spec_kind_info spec_kind_secret = {
     .namespaced = true,
     .writable = true,
     .sealed = true,
+    .holds_data = true,
     .schema = &schema,
     .check_update = check_update,
     .selectable = selectable,

@@ -6,6 +6,7 @@ if one iteration of its event loop takes more than 200 ms of CPU time. The short
 in the first kind that has it. There the full form also tries more wrong types, and waits longer for pods to start.
 """
 import argparse
+import base64
 import json
 import re
 import sys
@@ -18,6 +19,7 @@ from cluster import Cluster
 PODS = "/api/v1/namespaces/default/pods"
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 BATCH_SIZE = 12
+DATA_BYTES_MAX = 1 << 20
 NAME_BYTES_MAX = 317  # the short form stores names of the greatest length, but starts no pods with them
 # A list or map that no object could store at any size tests only validation. NEEDS in objects.py is the remedy.
 STORED_SHARE_MIN = 0.9
@@ -140,6 +142,23 @@ class Test:
         self.cluster.check()
 
 
+def visit_data(cluster):
+    """Secrets and ConfigMaps hold exactly 1 MiB of data, however much larger its encoding is."""
+    def encoded(size):
+        return base64.b64encode(bytes(size)).decode()
+
+    for plural, field, fill in [("secrets", "data", encoded), ("secrets", "stringData", lambda size: "x" * size),
+                                ("configmaps", "data", lambda size: '"' * size), ("configmaps", "binaryData", encoded)]:
+        url = f"/api/v1/namespaces/default/{plural}"
+        for size, wanted in [(DATA_BYTES_MAX + 1, 422), (DATA_BYTES_MAX, 201)]:
+            cluster.doing = f"{plural}.{field} ({size} bytes)"
+            document = {"metadata": {"name": "data"}, field: {"a": fill(size - 1), "b": fill(1)}}
+            status, text = cluster.call("POST", url, document)
+            if status != wanted:
+                cluster.fail(f"{status} instead of {wanted}: {text[:300]}")
+        cluster.call("DELETE", url + "/data")
+
+
 def path_of(site):
     return ".".join([site.kind.name] + [step[0] for step in site.route])
 
@@ -170,6 +189,8 @@ def main():
         test.settle(kind, wait_s)
         if full and not options.only:
             print(f"{kind.name}: {test.written} objects so far", flush=True)
+    if re.search(options.only, "Secret.data"):
+        visit_data(cluster)
     if re.search(options.only, "amplifiers"):
         amplifiers.run(cluster, pause_s=3 if full else 0.2, crowd_size=80 if full else 3)
     cluster.doing = "at the end"

@@ -116,6 +116,7 @@ struct spec_kind_info {
     const struct spec_kind_info *revisions;
     bool places_pods;     /* where pods may run depends on its objects */
     bool sealed;          /* its values are sealed before they are stored (api/vault.h) */
+    bool holds_data;      /* up to SPEC_DATA_BYTES_MAX, so it may be larger than other objects */
     bool name_is_label;   /* its names are RFC 1123 labels: no dots, at most 63 characters */
     bool name_is_segment; /* its names may be all that fits into a URL: "system:auth-delegator" */
     /* The keys that lead to the object with a pod's metadata and spec, ended by NULL; at most

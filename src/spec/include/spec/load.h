@@ -17,9 +17,13 @@
 #include "spec/kind.h"
 
 #define SPEC_ISSUES_PER_DOCUMENT_MAX 20 /* errors, and as many warnings */
-/* A canonical object; what one object's message on the wire carries (proto/gossip.toml,
- * object.body). */
+/* A canonical object, unless it is a Secret or a ConfigMap. */
 #define SPEC_OBJECT_BYTES_MAX ((size_t)1 << 20)
+/* The data of a Secret or ConfigMap, decoded, as in Kubernetes. */
+#define SPEC_DATA_BYTES_MAX ((size_t)1 << 20)
+/* Such an object, canonical: base64 adds a third to the data, and escaping in JSON can double it.
+ * This is what one object's message on the wire carries (proto/gossip.toml, object.body). */
+#define SPEC_DATA_OBJECT_BYTES_MAX ((size_t)2304 << 10)
 
 /* Named as the causes of a Kubernetes Status are (spec_reason_name). */
 enum spec_reason {
