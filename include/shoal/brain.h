@@ -63,7 +63,7 @@ struct brain_config {
     /* Of the machines, for HTTP and HTTPS to Ingresses, while there are some; 0: none. */
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;
-    size_t objects_max;    /* 0: 20,000 */
+    size_t objects_max;    /* 0: 100,000 */
     size_t claims_max;     /* 0: 200,000 */
     size_t tombstones_max; /* of the young ones, and of the old ones; 0: 100,000 and 65,536 */
     /* Where the immutable records are kept that other brains of this process hold, too; outlives
@@ -176,7 +176,8 @@ enum brain_register_verb {
     BRAIN_LEASE_RELEASE,  /* token */
     BRAIN_LEASE_REPLACE, /* holder, duration_ms: renew if it holds it, otherwise acquire; no holder:
                             release; ERROR_CONFLICT if there is no lease */
-    BRAIN_ROSTER_RESET,  /* an operator: the other voters are lost for good */
+    BRAIN_REGISTER_DELETE, /* ERROR_CONFLICT if there is no value */
+    BRAIN_ROSTER_RESET,    /* an operator: the other voters are lost for good */
 };
 
 struct brain_register_request {

@@ -18,7 +18,7 @@ static struct store *new_store(const struct brain_config *config)
     const struct store_config store = {
         .node = config->self.node,
         .generation = config->self.generation,
-        .objects_max = config->objects_max,
+        .objects_max = capacity_own_objects_max(config),
         .claims_max = config->claims_max,
         .deletions_max = config->tombstones_max,
         .tombstones_max = config->tombstones_max,
@@ -94,6 +94,7 @@ void brain_free(struct brain *brain)
     mem_free(brain->problems.items);
     control_free(brain->control);
     registers_free(brain->registers);
+    bindings_fini(&brain->bindings);
     services_free(brain->services);
     mem_free(brain->voters_to_be);
     store_free(brain->store);
@@ -398,6 +399,7 @@ static void settle(struct brain *brain)
     store_tick(brain->store, brain->now);
     archive_settle(brain);
     strong_timer(brain);
+    capacity_tend(brain);
     if (brain->claims_complete_boot_ms <= brain->now.boot_ms)
         records_say_complete(brain);
     rounds_assume_synced(brain);

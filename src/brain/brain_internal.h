@@ -3,6 +3,8 @@
 #define SHOAL_BRAIN_INTERNAL_H
 
 #include "base/prng.h"
+#include "bindings.h"
+#include "capacity.h"
 #include "control/control.h"
 #include "gossip/gossip.h"
 #include "gossip/heard.h"
@@ -171,6 +173,8 @@ struct brain {
     bool services_told;                   /* that they have changed; nobody has read them since */
     struct register_member *voters_to_be; /* scratch of registers.c */
     size_t voters_to_be_capacity;
+    struct bindings bindings;
+    struct capacity capacity;
     struct prng prng;
     struct wire_arena arena;
     struct member_output member_output;

@@ -226,6 +226,7 @@ static bool take(struct brain *brain, uint64_t node, const struct address *addre
     case WIRE_MESSAGE_REGISTER_REFUSE:
     case WIRE_MESSAGE_REGISTER_LIST:
     case WIRE_MESSAGE_REGISTER_PAGE:
+    case WIRE_MESSAGE_REGISTER_FORGET:
     case WIRE_MESSAGE_ROSTER:
     case WIRE_MESSAGE_ROSTER_QUERY:
         brain->stats.messages_refused += !strong_receive(brain, node, message);

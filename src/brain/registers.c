@@ -1,4 +1,5 @@
 /* Strong registers: what module `register` asks for, and what it is asked. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -85,6 +86,7 @@ static const struct register_member *list_members(void *context, size_t *ret_cou
         brain->voters_to_be[i] = (struct register_member){
             .node = view.node,
             .zone_hash = zone.size_bytes == 0 ? 0 : hash64(zone.data, zone.size_bytes, 0),
+            .outdated = capacity_is_outdated(brain, &view),
             .live = live,
             .stable = view.status == MEMBER_ALIVE && for_ms >= VOTER_STABLE_MS,
             .gone = view.status == MEMBER_LEFT || (live && leaving_is_announced(view.record)) ||
@@ -196,6 +198,8 @@ static void reply(void *context, const struct register_result *result)
         leaving_roster_confirmed(brain, result->outcome == REGISTER_DONE);
         return;
     }
+    if (bindings_take_answer(brain, result))
+        return;
     if ((result->id & OWN_QUESTION) != 0) {
         answer_own(brain, result);
         return;
@@ -211,6 +215,36 @@ static void reply(void *context, const struct register_result *result)
     buf_fini(&payload);
 }
 
+/* proto/registers.md 6.5. A workload's lease holds nothing that outlasts it but its token, which
+ * the ballot floor preserves. A Lease stays visible to its clients for much longer. */
+#define IDLE_MS       60000
+#define LEASE_IDLE_MS (UINT64_C(24) * 3600 * 1000)
+
+/* Whether the namespace in "leases/NAMESPACE/NAME" was deleted after the Lease was last renewed. */
+static bool outlived_namespace(const struct brain *brain, const struct register_idle *idle)
+{
+    char key[REGISTER_KEY_BYTES_MAX + 16];
+    const char *name = (const char *)idle->key.data + strlen("leases/");
+    const char *end = memchr(name, '/', idle->key.size_bytes - strlen("leases/"));
+    (void)snprintf(key, sizeof(key), "namespaces//%.*s", end != NULL ? (int)(end - name) : 0, name);
+    uint64_t deleted_hlc = store_last_deletion(brain->store, key);
+    return deleted_hlc != 0 && (store_raw_object(brain->store, key) == NULL ||
+                                hlc_wall_ms(deleted_hlc) >= idle->value->lease.renewed_wall_ms);
+}
+
+static bool is_obsolete(void *context, const struct register_idle *idle)
+{
+    const struct brain *brain = context;
+    if (brain->config.safe_mode)
+        return false;
+    if (!idle->value->has_lease)
+        return bindings_is_obsolete(brain, idle->key, idle->value->body);
+    if (register_pool_of(idle->key) != REGISTER_POOL_LEASES)
+        return idle->age_ms >= IDLE_MS;
+    return idle->age_ms >= (idle->crowded ? IDLE_MS : LEASE_IDLE_MS) ||
+           outlived_namespace(brain, idle);
+}
+
 static struct register_output output_of(struct brain *brain)
 {
     return (struct register_output){.context = brain,
@@ -219,23 +253,29 @@ static struct register_output output_of(struct brain *brain)
                                     .reply = reply,
                                     .roster_changed = roster_changed,
                                     .peer = pick_peer,
-                                    .members = list_members};
+                                    .members = list_members,
+                                    .is_obsolete = is_obsolete};
 }
 
 /* ---- what it is asked */
 
+static void submit(struct brain *brain, const struct register_request *request)
+{
+    struct register_output output = output_of(brain);
+    if (!bindings_submit(brain, request, &output))
+        registers_submit(brain->registers, brain->now, request, &output);
+}
+
 void strong_write(void *context, uint64_t number, const char *name, struct bytes value,
                   uint64_t sequence)
 {
-    struct brain *brain = context;
-    struct register_output output = output_of(brain);
     const struct register_request asked = {.id = number | OWN_QUESTION,
                                            .verb = REGISTER_WRITE,
                                            .key = {(const uint8_t *)name, strlen(name)},
                                            .body = value,
                                            .check_sequence = true,
                                            .sequence = sequence};
-    registers_submit(brain->registers, brain->now, &asked, &output);
+    submit(context, &asked);
 }
 
 bool strong_restore(struct brain *brain, struct bytes key, struct bytes payload)
@@ -305,6 +345,7 @@ void strong_timer(struct brain *brain)
     if (brain->majority_look_boot_ms <= brain->now.boot_ms)
         report_blocked_cronjobs(brain);
     registers_timer(brain->registers, brain->now, &output);
+    bindings_continue(brain, &output);
 }
 
 /* Shorter than a client's: what is asked again must not wait for what is lost. */
@@ -354,11 +395,11 @@ void strong_request(struct brain *brain, const struct brain_request *request)
         [BRAIN_REGISTER_READ] = REGISTER_READ,    [BRAIN_REGISTER_LIST] = REGISTER_LIST,
         [BRAIN_REGISTER_WRITE] = REGISTER_WRITE,  [BRAIN_LEASE_ACQUIRE] = REGISTER_ACQUIRE,
         [BRAIN_LEASE_RENEW] = REGISTER_RENEW,     [BRAIN_LEASE_RELEASE] = REGISTER_RELEASE,
-        [BRAIN_LEASE_REPLACE] = REGISTER_REPLACE,
+        [BRAIN_LEASE_REPLACE] = REGISTER_REPLACE, [BRAIN_REGISTER_DELETE] = REGISTER_DELETE,
     };
     const struct brain_register_request *strong = request->strong;
     struct register_output output = output_of(brain);
-    ASSERT(strong != NULL && request->id < OWN_LEASE);
+    ASSERT(strong != NULL && request->id < BINDINGS_LOOKUP);
     if (strong->verb == BRAIN_ROSTER_RESET) {
         registers_reset(brain->registers, brain->now, &output);
         reply(brain,
@@ -376,5 +417,5 @@ void strong_request(struct brain *brain, const struct brain_request *request)
         .check_sequence = strong->check_sequence,
         .sequence = strong->sequence,
     };
-    registers_submit(brain->registers, brain->now, &asked, &output);
+    submit(brain, &asked);
 }

@@ -16,6 +16,7 @@ struct member_table *swim_new_table(const struct brain_config *config, struct in
     struct member_config *member = MEM_NEW(struct member_config);
     member->self = config->self;
     member->self.schema = BRAIN_SCHEMA;
+    member->self.objects_max = (uint32_t)capacity_own_objects_max(config);
     member->signer = config->signer;
     member->shared = config->shared;
     member->seed = hash64_pair(config->seed, 1);

@@ -4,19 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/hash.h"
 #include "json.h"
 #include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/stored.h"
-
-const char *spec_binding_register(const char *key, char text[static SPEC_BINDING_REGISTER_BYTES])
-{
-    size_t size_bytes = strlen(key);
-    (void)snprintf(text, SPEC_BINDING_REGISTER_BYTES, "volume/%016" PRIx64 "%016" PRIx64,
-                   hash64(key, size_bytes, 1), hash64(key, size_bytes, 2));
-    return text;
-}
 
 bool spec_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],
                       char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])

@@ -35,6 +35,7 @@ struct peer {
     int64_t wall_ahead_ms;
     bool disk_stuck;
     struct trail_subject culprit; /* of its crashes, for its next start; no key: none */
+    size_t objects_max;           /* from its next start; 0: the default */
     bool cordoned;                /* from its next start */
     bool has_object;              /* its next start finds one on the disk */
     bool unsynchronized;          /* its disk says so; nothing else survives a restart */

@@ -51,8 +51,9 @@ bool spec_binding_is_current(const struct spec_binding *stored, const struct spe
 bool spec_binding_confirms_move(const struct spec_binding *binding, uint64_t node,
                                 uint32_t revision, uint64_t digest);
 
-/* The register for the key of a claim, or of a volume. Returns `text`. */
-#define SPEC_BINDING_REGISTER_BYTES 48
+/* The name under which the core is asked for the register of a claim or volume: "volume/", then
+ * the namespace and name from its key (spec/binding_register.h). Returns `text`. */
+#define SPEC_BINDING_REGISTER_BYTES SPEC_KEY_TEXT_BYTES_MAX
 const char *spec_binding_register(const char *key, char text[static SPEC_BINDING_REGISTER_BYTES]);
 /* The key of the binding of a claim, from its key and uid. False: its name is too long. */
 bool spec_binding_key(const char *claim_key, const uint8_t claim_uid[static 16],

@@ -1,0 +1,164 @@
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "brain_internal.h"
+#include "spec/binding_register.h"
+
+/* After the last outdated node is gone, other nodes may still create legacy keys until they hear
+ * of it. No current key is created for so long, so that one claim cannot get both. */
+#define SWITCH_MS 5000
+
+struct lookup {
+    uint64_t id; /* of the read */
+    struct register_request request;
+    uint8_t body[REGISTER_BODY_BYTES_MAX]; /* of the request */
+    struct spec_binding_keys keys;
+    bool mixed; /* it reads the current key and would create the legacy one; else the reverse */
+
+    bool answered;
+    struct register_result result; /* points into the two below */
+    uint8_t found[REGISTER_BODY_BYTES_MAX];
+    char text[400];
+};
+
+static struct bytes bytes_of(const char *text)
+{
+    return (struct bytes){(const uint8_t *)text, strlen(text)};
+}
+
+void bindings_fini(struct bindings *bindings)
+{
+    for (size_t i = 0; i < bindings->lookups_count; i++)
+        mem_free(bindings->lookups[i]);
+    mem_free(bindings->lookups);
+}
+
+bool bindings_submit(struct brain *brain, const struct register_request *request,
+                     struct register_output *output)
+{
+    struct bindings *bindings = &brain->bindings;
+    struct spec_binding_keys keys;
+    if (request->verb == REGISTER_LIST || request->body.size_bytes > REGISTER_BODY_BYTES_MAX ||
+        !spec_binding_keys(request->key, &keys))
+        return false;
+    struct lookup *lookup = MEM_NEW(struct lookup);
+    lookup->id = BINDINGS_LOOKUP | ++bindings->numbers_count;
+    lookup->keys = keys;
+    lookup->mixed = brain->capacity.mixed;
+    lookup->request = (struct register_request){.id = request->id,
+                                                .verb = request->verb,
+                                                .body = {lookup->body, request->body.size_bytes},
+                                                .check_sequence = request->check_sequence,
+                                                .sequence = request->sequence};
+    if (request->body.size_bytes > 0)
+        memcpy(lookup->body, request->body.data, request->body.size_bytes);
+    MEM_GROW(bindings->lookups, bindings->lookups_count, bindings->lookups_capacity);
+    bindings->lookups[bindings->lookups_count++] = lookup;
+    const struct register_request read = {.id = lookup->id,
+                                          .verb = REGISTER_READ,
+                                          .key =
+                                              bytes_of(lookup->mixed ? keys.current : keys.legacy)};
+    registers_submit(brain->registers, brain->now, &read, output);
+    bindings_continue(brain, output);
+    return true;
+}
+
+bool bindings_take_answer(struct brain *brain, const struct register_result *result)
+{
+    for (size_t i = 0; i < brain->bindings.lookups_count; i++) {
+        struct lookup *lookup = brain->bindings.lookups[i];
+        struct bytes body = result->value.body;
+        if (lookup->id != result->id)
+            continue;
+        lookup->answered = true;
+        lookup->result =
+            (struct register_result){.id = lookup->request.id,
+                                     .outcome = result->outcome,
+                                     .has_value = result->has_value,
+                                     .value = {.sequence = result->value.sequence,
+                                               .writer = result->value.writer,
+                                               .operation = result->value.operation,
+                                               .body = {lookup->found, body.size_bytes}},
+                                     .age_ms = result->age_ms,
+                                     .text = lookup->text};
+        if (body.size_bytes > 0)
+            memcpy(lookup->found, body.data, body.size_bytes);
+        (void)snprintf(lookup->text, sizeof(lookup->text), "%s", result->text);
+        return true;
+    }
+    return false;
+}
+
+/* Whether the legacy register belongs to another claim or volume, whose key has the same hash. */
+static bool is_foreign(const struct brain *brain, const struct lookup *lookup)
+{
+    struct spec_binding_holder holder;
+    if (lookup->mixed ||
+        !spec_binding_holder(bytes_of(lookup->keys.legacy), lookup->result.value.body, &holder))
+        return false;
+    if (holder.in_claim_register != lookup->keys.is_claim)
+        return true;
+    const char *key = store_key_of_uid(brain->store, holder.key_prefix, holder.uid);
+    return lookup->keys.is_claim && key != NULL && strcmp(key, lookup->keys.subject) != 0;
+}
+
+static bool is_switching(const struct brain *brain, const struct lookup *lookup)
+{
+    boot_ms_t upgraded_boot_ms = brain->capacity.upgraded_boot_ms;
+    return lookup->mixed != brain->capacity.mixed ||
+           (!lookup->mixed && upgraded_boot_ms != 0 &&
+            brain->now.boot_ms < upgraded_boot_ms + SWITCH_MS);
+}
+
+static void carry_out(struct brain *brain, struct lookup *lookup, struct register_output *output)
+{
+    struct register_request *request = &lookup->request;
+    struct register_result *result = &lookup->result;
+    bool found = result->has_value && !is_foreign(brain, lookup);
+    bool reads = request->verb == REGISTER_READ;
+    if (result->outcome != REGISTER_DONE || (found && reads)) {
+        output->reply(output->context, result);
+    } else if (found && request->check_sequence && request->sequence != result->value.sequence) {
+        /* Not sent: if the value were freed meanwhile, it could create the wrong key. */
+        result->outcome = REGISTER_CONFLICT;
+        result->text = "it has changed";
+        output->reply(output->context, result);
+    } else if (!found && !reads && is_switching(brain, lookup)) {
+        output->reply(output->context,
+                      &(struct register_result){
+                          .id = request->id,
+                          .outcome = REGISTER_UNAVAILABLE,
+                          .text = "the cluster is completing an upgrade; try again in a moment"});
+    } else {
+        request->key =
+            bytes_of(found == lookup->mixed ? lookup->keys.current : lookup->keys.legacy);
+        registers_submit(brain->registers, brain->now, request, output);
+    }
+}
+
+void bindings_continue(struct brain *brain, struct register_output *output)
+{
+    struct bindings *bindings = &brain->bindings;
+    for (size_t i = 0; i < bindings->lookups_count;) {
+        struct lookup *lookup = bindings->lookups[i];
+        if (!lookup->answered) {
+            i++;
+            continue;
+        }
+        bindings->lookups[i] = bindings->lookups[--bindings->lookups_count];
+        carry_out(brain, lookup, output);
+        mem_free(lookup);
+    }
+}
+
+/* A claim that has taken the deleted one's name may be about to inherit its binding. */
+bool bindings_is_obsolete(const struct brain *brain, struct bytes key, struct bytes value)
+{
+    struct spec_binding_holder holder;
+    if (!spec_binding_holder(key, value, &holder))
+        return false;
+    const char *claim = store_key_of_uid(brain->store, holder.key_prefix, holder.uid);
+    return claim != NULL && store_is_deleted(brain->store, claim, holder.uid) &&
+           store_raw_object(brain->store, claim) == NULL;
+}
