@@ -106,8 +106,9 @@ static void add_subresources(json_t *list, const struct spec_kind_info *info)
 
 static json_t *lease_resource(void)
 {
-    return json_pack("{s:s, s:s, s:b, s:s, s:[s,s,s,s]}", "name", "leases", "singularName", "lease",
-                     "namespaced", 1, "kind", "Lease", "verbs", "create", "get", "list", "update");
+    return json_pack("{s:s, s:s, s:b, s:s, s:[s,s,s,s,s]}", "name", "leases", "singularName",
+                     "lease", "namespaced", 1, "kind", "Lease", "verbs", "create", "delete", "get",
+                     "list", "update");
 }
 
 /* What nodes meter (usage.c). */

@@ -14,6 +14,7 @@
 #include "api_internal.h"
 #include "base/jsontext.h"
 #include "base/memory.h"
+#include "delete.h"
 #include "kinds.h"
 
 #define API_VERSION   "coordination.k8s.io/v1"
@@ -22,7 +23,7 @@
 /* Lists are at most this large: 16,384 registers of at most a KiB and their keys. */
 #define ARENA_BYTES_MAX ((size_t)64 << 20)
 
-enum step { STEP_LIST, STEP_GET, STEP_CREATE, STEP_REPLACE };
+enum step { STEP_LIST, STEP_GET, STEP_CREATE, STEP_REPLACE, STEP_DELETE, STEP_DELETE_DRY };
 
 struct asked {
     struct api_connection *connection; /* NULL: the client is gone */
@@ -159,6 +160,14 @@ static void respond_lease(struct asked *asked, const struct wire_register_answer
                  present_lease(asked->key, &answer->records[0].value, answer->records[0].age_ms));
 }
 
+static void respond_deleted(struct asked *asked)
+{
+    respond_json(asked->connection, 200,
+                 json_pack("{s:s, s:s, s:{}, s:s, s:{s:s, s:s, s:s}}", "kind", "Status",
+                           "apiVersion", "v1", "metadata", "status", "Success", "details", "name",
+                           asked->name, "group", "coordination.k8s.io", "kind", "leases"));
+}
+
 static void respond_answer(struct asked *asked, enum error_code code, const char *message,
                            const struct wire_register_answer *answer)
 {
@@ -170,6 +179,12 @@ static void respond_answer(struct asked *asked, enum error_code code, const char
         respond_error(asked->connection, code, message);
     else if (asked->step == STEP_LIST)
         respond_list(asked, answer);
+    else if (asked->step == STEP_DELETE_DRY && !missing && asked->has_version &&
+             asked->version != answer->records[0].value.sequence)
+        respond_error(asked->connection, ERROR_CONFLICT, "the Lease has another resourceVersion");
+    else if ((asked->step == STEP_DELETE && code == ERROR_NONE) ||
+             (asked->step == STEP_DELETE_DRY && !missing))
+        respond_deleted(asked);
     else
         respond_lease(asked, answer);
 }
@@ -275,11 +290,38 @@ static void read_leases(struct asked *asked, const char *namespace_name)
     submit(asked, one ? &read : &list);
 }
 
+/* Like a release, it frees the Lease at once. A Lease has no UID that a precondition could name. */
+static void delete_lease(struct asked *asked, const char *namespace_name)
+{
+    struct api_connection *connection = asked->connection;
+    struct delete_options options;
+    /* A ConfigMap stands in for any kind that owns nothing. */
+    if (!delete_options_take(connection, spec_kind_info(SPEC_KIND_CONFIGMAP), &options)) {
+        mem_free(asked);
+        return;
+    }
+    if (options.preconditions.has_uid) {
+        respond_error(connection, ERROR_CONFLICT, "preconditions.uid: a Lease has no UID");
+        mem_free(asked);
+        return;
+    }
+    bool dry_run = options.dry_run || request_query(&connection->request, "dryRun") != NULL;
+    asked->step = dry_run ? STEP_DELETE_DRY : STEP_DELETE;
+    asked->version = options.preconditions.hlc;
+    asked->has_version = asked->version != 0;
+    (void)snprintf(asked->key, sizeof(asked->key), "leases/%s/%s", namespace_name, asked->name);
+    submit(asked, &(struct brain_register_request){.verb = dry_run ? BRAIN_REGISTER_READ
+                                                                   : BRAIN_REGISTER_DELETE,
+                                                   .check_sequence = asked->has_version,
+                                                   .sequence = asked->version});
+}
+
 void leases_handle(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
     const char *namespace_name = request->url.namespace_name, *name = request->url.name;
     bool reads = request->method == HTTP_GET || request->method == HTTP_HEAD;
+    bool deletes = request->method == HTTP_DELETE;
     if (strcmp(request->url.resource, "leases") != 0 || request->url.subresource[0] != '\0' ||
         (name[0] != '\0' && namespace_name[0] == '\0')) {
         respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
@@ -290,18 +332,16 @@ void leases_handle(struct api_connection *connection)
                strlen(name) >= sizeof(((struct asked *)0)->name)) {
         respond_failure(connection, 422, "Invalid", NULL, "the name is too long");
     } else if (reads || (request->method == HTTP_POST && name[0] == '\0') ||
-               (request->method == HTTP_PUT && name[0] != '\0')) {
+               ((request->method == HTTP_PUT || deletes) && name[0] != '\0')) {
         struct asked *asked = MEM_NEW(struct asked);
         asked->connection = connection;
         memcpy(asked->name, name, strlen(name) + 1);
         if (reads)
             read_leases(asked, namespace_name);
+        else if (deletes)
+            delete_lease(asked, namespace_name);
         else
             write_lease(asked, namespace_name, request->method == HTTP_POST);
-    } else if (request->method == HTTP_DELETE) {
-        respond_failure(connection, 405, "MethodNotAllowed", NULL,
-                        "a lease is not deleted, so that its tokens go on rising; release it: "
-                        "empty holderIdentity");
     } else {
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
                         http_method_str(request->method));

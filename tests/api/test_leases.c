@@ -97,6 +97,25 @@ START_TEST(nobody_takes_what_is_held)
 }
 END_TEST
 
+START_TEST(a_deleted_lease_is_gone_and_its_name_gets_higher_tokens)
+{
+    again("POST", LEASES, LEASE("a", "me", 15, ""), 201);
+    uint64_t first = strtoull(token(), NULL, 10);
+    again("DELETE", LEASES "/a", "{\"preconditions\":{\"resourceVersion\":\"7\"}}", 409);
+    again("DELETE", LEASES "/a?dryRun=All", NULL, 200);
+    again("DELETE", LEASES "/a", "{\"dryRun\":[\"All\"]}", 200);
+    again("DELETE", LEASES "/a", "{\"preconditions\":{\"resourceVersion\":\"1\"}}", 200);
+    ck_assert_str_eq(at(&answer, "status"), "Success");
+    again("GET", LEASES "/a", NULL, 404);
+    again("PUT", LEASES "/a", LEASE("a", "me", 15, "1"), 404);
+    again("GET", LEASES, NULL, 200);
+    ck_assert_uint_eq(json_array_size(json_object_get(answer.json, "items")), 0);
+    again("POST", LEASES, LEASE("a", "you", 15, ""), 201);
+    ck_assert_uint_gt(strtoull(token(), NULL, 10), first);
+    again("PUT", LEASES "/a", LEASE("a", "", 15, "1"), 409); /* a version of the deleted one */
+}
+END_TEST
+
 START_TEST(lists_say_who_votes)
 {
     again("POST", LEASES, LEASE("a", "me", 15, ""), 201);
@@ -127,7 +146,8 @@ static const struct {
     {"PUT", LEASES "/a", LEASE("a", "me", 15, "x"), 422},
     {"PUT", LEASES "/a", LEASE("a", "", 15, ""), 422}, /* letting go of what one has not seen */
     {"PUT", LEASES "/a", LEASE("a", "me", 15, ""), 404},
-    {"DELETE", LEASES "/a", NULL, 405},
+    {"DELETE", LEASES "/a", NULL, 404},
+    {"DELETE", LEASES, NULL, 405},
     {"GET", LEASES "?watch=true", NULL, 405},
     {"GET", "/apis/coordination.k8s.io/v1/leases/a", NULL, 404},
     {"GET", LEASES "/%ec", NULL, 400}, /* found by fuzzing: it ended the agent */
@@ -177,6 +197,7 @@ int main(void)
     tcase_add_test(tcase, a_lease_is_made_read_renewed_and_released);
     tcase_add_test(tcase, a_lease_can_be_created_in_protobuf);
     tcase_add_test(tcase, nobody_takes_what_is_held);
+    tcase_add_test(tcase, a_deleted_lease_is_gone_and_its_name_gets_higher_tokens);
     tcase_add_test(tcase, lists_say_who_votes);
     tcase_add_loop_test(tcase, what_makes_no_sense_is_refused, 0,
                         (int)(sizeof(refused) / sizeof(refused[0])));
