@@ -56,6 +56,9 @@ const struct cli_option agent_command_options[] = {
     {.name = "capacity",
      .value = "LIST",
      .help = "what pods may use: cpu=4,memory=8Gi,pods=110 [what the machine has]"},
+    {.name = "max-objects",
+     .value = "COUNT",
+     .help = "objects that this node can hold; the smallest value of all nodes applies [100000]"},
     {.name = "forbid",
      .value = "LIST",
      .help = "what no pod gets here: privileged,hostPath,hostNetwork,... or all [nothing]"},
@@ -158,6 +161,23 @@ static int parse_port(const struct cli_arguments *arguments, const char *option,
     return 0;
 }
 
+/* The range of --max-objects. At the upper end the limit of 512 MiB is usually reached first. */
+#define OBJECTS_MIN 100
+#define OBJECTS_MAX 1000000
+
+static int parse_objects_max(const char *text, size_t *ret_count, struct error *error)
+{
+    char *end = NULL;
+    if (text == NULL)
+        return 0;
+    long count = strtol(text, &end, 10);
+    if (*end != '\0' || count < OBJECTS_MIN || count > OBJECTS_MAX)
+        return error_set(error, ERROR_INVALID, "--max-objects is %d to %d, not '%.40s'",
+                         OBJECTS_MIN, OBJECTS_MAX, text);
+    *ret_count = (size_t)count;
+    return 0;
+}
+
 static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -185,6 +205,7 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         parse_port(arguments, "http-port", AGENT_HTTP_PORT_DEFAULT, &agent.http_port, &error) < 0 ||
         parse_port(arguments, "https-port", AGENT_HTTPS_PORT_DEFAULT, &agent.https_port, &error) <
             0 ||
+        parse_objects_max(cli_value(arguments, "max-objects"), &agent.objects_max, &error) < 0 ||
         add_each(arguments, "join", AGENT_JOIN_MAX, add_join, &agent, &pieces, &error) < 0 ||
         add_each(arguments, "trusted-proxies", AGENT_TRUSTED_PROXIES_MAX, add_trusted_proxies,
                  &agent, &pieces, &error) < 0 ||

@@ -50,7 +50,8 @@ struct agent_options {
     struct agent_label labels[AGENT_LABELS_MAX];
     size_t labels_count;
     enum brain_profile profile;
-    bool safe_mode; /* only gossip and the API run; pods are left as they are */
+    size_t objects_max; /* 0: the default */
+    bool safe_mode;     /* only gossip and the API run; pods are left as they are */
     bool verbose;
 };
 
