@@ -38,11 +38,11 @@ static const struct answer *await(uint64_t request)
     return cluster_answer(&c, request);
 }
 
-/* Succeeds only if the register has had exactly `sequence` writes. */
-static enum error_code write_after(size_t peer, uint64_t sequence)
+/* Creates a register. ERROR_CONFLICT shows that a majority answers and still has it. */
+static enum error_code create_register(size_t peer)
 {
-    const struct brain_register_request write = {
-        .verb = BRAIN_REGISTER_WRITE, .check_sequence = true, .sequence = sequence};
+    const struct brain_register_request write = {.verb = BRAIN_REGISTER_WRITE,
+                                                 .check_sequence = true};
     return await(submit(peer, (struct brain_request){.verb = BRAIN_REGISTER,
                                                      .key = "counter",
                                                      .body = {(const uint8_t *)"x", 1},
@@ -69,10 +69,10 @@ START_TEST(a_cluster_shrinks_to_one_node)
     size_t first = (size_t)_i / 2, second = (first + 1 + (size_t)_i % 2) % 3;
     size_t last = 3 - first - second;
     start(3);
-    ck_assert_int_eq(write_after(first, 0), ERROR_NONE);
+    ck_assert_int_eq(create_register(first), ERROR_NONE);
     expect_gone(first, begin_leaving(first, false));
     expect_gone(second, begin_leaving(second, false));
-    ck_assert_int_eq(write_after(last, 1), ERROR_NONE);
+    ck_assert_int_eq(create_register(last), ERROR_CONFLICT);
     expect_gone(last, begin_leaving(last, false));
 }
 END_TEST
@@ -81,11 +81,11 @@ START_TEST(a_majority_leaves_at_once)
 {
     size_t last = (size_t)_i, a = (last + 1) % 3, b = (last + 2) % 3;
     start(3);
-    ck_assert_int_eq(write_after(a, 0), ERROR_NONE);
+    ck_assert_int_eq(create_register(a), ERROR_NONE);
     uint64_t request = begin_leaving(a, false);
     expect_gone(b, begin_leaving(b, false));
     expect_gone(a, request);
-    ck_assert_int_eq(write_after(last, 1), ERROR_NONE);
+    ck_assert_int_eq(create_register(last), ERROR_CONFLICT);
 }
 END_TEST
 
@@ -106,7 +106,7 @@ START_TEST(a_voter_stays_until_its_successor_knows)
     ck_assert_int_eq(self.status, BRAIN_MEMBER_ALIVE);
     cluster_cut(&c, 0, 1, false);
     expect_gone(voter, request);
-    ck_assert_int_eq(write_after(1 - voter, 0), ERROR_NONE);
+    ck_assert_int_eq(create_register(1 - voter), ERROR_NONE);
 }
 END_TEST
 
@@ -137,7 +137,7 @@ START_TEST(no_departure_takes_the_registers_along)
     prng_seed(&prng, (uint64_t)_i);
     start(prng_between(&prng, 2, 7));
     size_t last = prng_between(&prng, 0, c.peers_count - 1);
-    ck_assert_int_eq(write_after(last, 0), ERROR_NONE);
+    ck_assert_int_eq(create_register(last), ERROR_NONE);
     for (int round = 0; round < 60; round++) {
         size_t peer = prng_between(&prng, 0, c.peers_count - 1);
         if (round < 12 && peer != last && c.peers[peer].brain != NULL && requests[peer] == 0)
@@ -145,7 +145,7 @@ START_TEST(no_departure_takes_the_registers_along)
         run_with_a_cut(&prng, requests);
     }
     cluster_run(&c, 70000);
-    ck_assert_int_eq(write_after(last, 1), ERROR_NONE);
+    ck_assert_int_eq(create_register(last), ERROR_CONFLICT);
 }
 END_TEST
 
@@ -168,7 +168,7 @@ START_TEST(the_only_voter_stays_if_nobody_can_take_over)
     ck_assert_ptr_nonnull(strstr(answer->text, "cannot hand over its vote"));
     ck_assert_uint_eq(taints_of(voter), 0);
     cluster_run(&c, 70000);
-    ck_assert_int_eq(write_after(voter, 0), ERROR_NONE);
+    ck_assert_int_eq(create_register(voter), ERROR_NONE);
     expect_gone(voter, begin_leaving(voter, true));
 }
 END_TEST
