@@ -264,8 +264,7 @@ static void take_keys(struct registers *registers, const struct operation *opera
         driver->keys[driver->keys_count++] = bytes_own(records[i].key);
     }
     mem_free(records);
-    /* 4.2: the new voters must answer at least once, or the vote could go to nodes that are down.
-     */
+    /* 4.2: the new voters must answer once, or the vote could go to nodes that are down. */
     if (count == 0) {
         MEM_GROW(driver->keys, driver->keys_count, driver->keys_capacity);
         driver->keys[driver->keys_count++] = bytes_own(
@@ -366,12 +365,23 @@ static bool drives(const struct registers *registers, const struct register_memb
     return false;
 }
 
-static void drive_joint(struct registers *registers)
+static bool has_live_majority(const uint64_t *voters, size_t voters_count,
+                              const struct register_member *members, size_t members_count)
+{
+    size_t live_count = 0;
+    for (size_t i = 0; i < voters_count; i++)
+        for (size_t j = 0; j < members_count; j++)
+            live_count += members[j].node == voters[i] && members[j].live;
+    return live_count > voters_count / 2;
+}
+
+/* Nothing can be decided while most of the new voters are down, so the change is abandoned then. */
+static void drive_joint(struct registers *registers, bool next_is_up)
 {
     struct driver *driver = &registers->driver;
     if (driver->joint_since_boot_ms == 0)
         driver->joint_since_boot_ms = registers->now.boot_ms;
-    if (registers->now.boot_ms - driver->joint_since_boot_ms > JOINT_MS_MAX)
+    if (!next_is_up || registers->now.boot_ms - driver->joint_since_boot_ms > JOINT_MS_MAX)
         propose_voters(registers, false);
     else
         list_keys(registers);
@@ -404,7 +414,8 @@ static bool drive(struct registers *registers, const struct register_member *mem
     if (!drives(registers, members, members_count))
         return false;
     if (roster->next_count > 0) {
-        drive_joint(registers);
+        drive_joint(registers,
+                    has_live_majority(roster->next, roster->next_count, members, members_count));
         return true;
     }
     size_t count = plan_voters(registers, members, members_count, plan);
@@ -414,7 +425,7 @@ static bool drive(struct registers *registers, const struct register_member *mem
         count != roster->voters_count || memcmp(plan, roster->voters, count * sizeof(plan[0])) != 0;
     driver->planned_count = count;
     memcpy(driver->planned, plan, count * sizeof(plan[0]));
-    if (same && changes)
+    if (same && changes && has_live_majority(plan, count, members, members_count))
         propose_joint(registers, plan, count);
     return changes;
 }

@@ -167,7 +167,7 @@ START_TEST(the_only_voter_stays_if_nobody_can_take_over)
     ck_assert_int_eq(answer->code, ERROR_UNAVAILABLE);
     ck_assert_ptr_nonnull(strstr(answer->text, "cannot hand over its vote"));
     ck_assert_uint_eq(taints_of(voter), 0);
-    cluster_run(&c, 70000);
+    cluster_run(&c, 1000); /* the leases of its pods must not expire */
     ck_assert_int_eq(create_register(voter), ERROR_NONE);
     expect_gone(voter, begin_leaving(voter, true));
 }
@@ -193,13 +193,13 @@ int main(void)
     tcase_add_loop_test(tcase, the_only_voter_stays_if_nobody_can_take_over, 0, 2);
     tcase_add_test(tcase, a_node_without_a_vote_needs_no_majority);
     tcase_add_test(tcase, a_voter_stays_until_its_successor_knows);
-    tcase_add_loop_test(tcase, no_departure_takes_the_registers_along, 0, 5);
+    tcase_add_loop_test(tcase, no_departure_takes_the_registers_along, 0, 3);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");
     tcase_set_timeout(large, 60);
     tcase_add_checked_fixture(large, NULL, end);
-    tcase_add_loop_test(large, no_departure_takes_the_registers_along, 5, 200);
+    tcase_add_loop_test(large, no_departure_takes_the_registers_along, 3, 200);
     suite_add_tcase(suite, large);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -21,8 +21,9 @@ struct group_record {
 struct group_node {
     uint64_t id;
     struct registers *registers;
-    bool cut;       /* hears and says nothing */
-    bool slow_disk; /* syncs only in group_sync */
+    bool cut;        /* hears and says nothing */
+    bool seems_live; /* to the others, although it is cut off */
+    bool slow_disk;  /* syncs only in group_sync */
     bool gone;
     bool outdated; /* as the others see it */
     uint64_t persist_sequence;

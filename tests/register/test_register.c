@@ -477,6 +477,7 @@ START_TEST(a_joint_roster_that_gets_nowhere_is_given_up)
     while (registers_roster(group->nodes[0].registers)->next_count == 0)
         group_run(group, 1);
     group->nodes[1].cut = group->nodes[2].cut = true;
+    group->nodes[1].seems_live = group->nodes[2].seems_live = true;
     ck_outcome(group_write(group, 0, "r/a", "two", -1), REGISTER_UNAVAILABLE);
     group_run(group, 70000);
     ck_assert_uint_eq(registers_roster(group->nodes[0].registers)->next_count, 0);
