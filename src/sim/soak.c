@@ -15,8 +15,8 @@
 #define HEAP_SLACK_BYTES (UINT64_C(128) << 10)
 /* One run more or less: its objects with their versions, and its claim. */
 #define RECORDS_SLACK 16
-/* Half of this is longer than tombstones are kept. */
-#define TOMBSTONES_FLAT_RUNS (120 * 1440)
+/* Each run leaves two tombstones. After half of this, a node has as many as it keeps. */
+#define TOMBSTONES_FLAT_RUNS 80000
 
 /* Sums over all machines. */
 struct usage {
@@ -31,6 +31,11 @@ static struct usage measure(struct sim *sim)
         struct brain_stats stats;
         check_starts_free(machine); /* the simulator's own record of every slot */
         brain_stats(machine->brain, &stats);
+        struct brain_member self;
+        if (brain_member(machine->brain, machine->node, &self) && self.problems_count > 0)
+            sim_break(sim, "invariant 48: m%u reports a problem: %.*s", i,
+                      (int)self.problems[0].message.size_bytes,
+                      (const char *)self.problems[0].message.data);
         usage.objects += stats.objects;
         usage.claims += stats.claims;
         usage.tombstones += stats.tombstones;
