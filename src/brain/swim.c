@@ -8,8 +8,6 @@
 
 /* A digest without buckets: a message of two fields. */
 #define DIGEST_BYTES_MAX 32
-/* Since this schema version, a run-once Pod starts only with a permit (docs/adr/0067). */
-#define SCHEMA_PERMITS 10
 
 struct member_table *swim_new_table(const struct brain_config *config, struct instant now)
 {
@@ -103,7 +101,7 @@ void swim_refresh_candidates(struct brain *brain)
     brain->unknown_count = 0;
     brain->repelled = false;
     brain->expected_count = 0;
-    brain->has_old_members = !swim_all_support(brain, SCHEMA_PERMITS);
+    brain->has_old_members = !swim_all_support(brain, CONTROL_SCHEMA_PERMITS);
     for (size_t i = 0; i < member_count(brain->members); i++) {
         struct member_view view;
         struct wire_node_status space;

@@ -80,7 +80,7 @@ void absences_describe(const struct control_view *view, const struct control_wor
     else
         buf_printf(text, "; the pod %s if the node does not return within %" PRIu32 " s",
                    workload->once.applies ? "fails" : "is replaced", workload->patience_s);
-    buf_append_text(text, "; delete the pod or the node to stop waiting");
+    buf_append_text(text, "; to stop waiting, delete the pod or use shoal node ban");
 }
 
 /* ---- pods that were deleted while their node was unreachable */

@@ -126,6 +126,11 @@ static bool note_claimant(void *context, const struct store_claim_brief *claim)
     return true;
 }
 
+static bool takes_permits(const struct control_member *member)
+{
+    return member != NULL && member->record->schema >= CONTROL_SCHEMA_PERMITS;
+}
+
 /* Returns the node that should get the unused permit from us; 0: we keep it. */
 static uint64_t choose_next(const struct scene *scene, const struct claimants *claimants)
 {
@@ -133,10 +138,10 @@ static uint64_t choose_next(const struct scene *scene, const struct claimants *c
     const struct control_member *self = member_of(view, claimants->self);
     uint64_t node = claimants->waiting.node;
     if (claimants->waiting.present)
-        return node != claimants->self && member_of(view, node) != NULL ? node : 0;
+        return node != claimants->self && takes_permits(member_of(view, node)) ? node : 0;
     bool is_drained = self != NULL && place_repels(self->record);
     for (size_t i = 0; i < view->members_count && is_drained; i++)
-        if (!place_repels(view->members[i].record))
+        if (!place_repels(view->members[i].record) && takes_permits(&view->members[i]))
             return view->members[i].node;
     return 0;
 }
@@ -225,11 +230,29 @@ static void adopt(const struct scene *scene, struct control_workload *workload,
 
 /* ---- the other nodes */
 
+/* The pod may have finished on a node that could not record that any more. */
+static json_t *status_of_lost(const struct control_view *view, const struct held *started,
+                              uint64_t holder, bool is_removed)
+{
+    const struct wire_claim *claim = started->present && held_finished(started)
+                                         ? store_claim(view->store, started->node, started->pod_uid)
+                                         : NULL;
+    if (claim != NULL)
+        return once_status_of_claim(view, claim);
+    return once_status_failed(view, holder, STORE_REASON_NODE_LOST,
+                              is_removed ? "its node was removed from the cluster"
+                                         : "its node did not return in time");
+}
+
 /* One node writes the verdict, and none that is cut off itself. */
 static void watch_holder(const struct scene *scene, struct control_workload *workload,
-                         uint64_t holder)
+                         const struct held *started, const struct permit *permit)
 {
     const struct control_view *view = scene->view;
+    /* An older agent starts a pod without the permit. */
+    uint64_t holder = started->present && !permit->is_used ? started->node : permit->holder;
+    if (!permit->is_recorded && view->has_old_members)
+        return;
     const struct control_node node = absences_find_node(view, holder);
     const struct store_object *object = store_object_by_uid(view->store, workload->uid);
     bool is_removed = node.presence == CONTROL_NODE_REMOVED;
@@ -247,19 +270,18 @@ static void watch_holder(const struct scene *scene, struct control_workload *wor
     if (!view->may_heal || view->is_minority ||
         task_first_node(view, object) != scene->control->config.node)
         return;
-    json_t *status = once_status_failed(view, holder, STORE_REASON_NODE_LOST,
-                                        is_removed ? "its node was removed from the cluster"
-                                                   : "its node did not return in time");
-    verdict_write(scene, workload, 0,
-                  json_pack("{s:s, s:o}", "result", "Failed", "status", status));
+    json_t *status = status_of_lost(view, started, holder, is_removed);
+    verdict_write(
+        scene, workload, 0,
+        json_pack("{s:O, s:o}", "result", json_object_get(status, "phase"), "status", status));
 }
 
 bool once_awaits(const struct control_view *view, const struct control_workload *workload,
                  uint64_t node)
 {
     struct permit permit = permit_read(view->store, workload);
-    bool awaits = (permit.holder == node || !permit.is_recorded) && permit.status == NULL &&
-                  !has_verdict(view->store, workload);
+    bool awaits = (permit.holder == node || (!permit.is_recorded && !view->has_old_members)) &&
+                  permit.status == NULL && !has_verdict(view->store, workload);
     permit_fini(&permit);
     return awaits;
 }
@@ -304,17 +326,18 @@ bool once_tend(const struct scene *scene, struct control_workload *workload)
     else if (!is_given_up && is_ours)
         hold(scene, workload, &claimants, &permit);
     else if (!is_given_up && permit.status == NULL)
-        watch_holder(scene, workload, permit.holder);
+        watch_holder(scene, workload, started, &permit);
     permit_fini(&permit);
 
     permit = permit_read(store, workload); /* a write may have been rejected */
     workload->once.has_ended = is_given_up || permit.status != NULL;
     workload->once.holds_unused =
         !is_given_up && !permit.is_used && permit.holder == claimants.self;
-    if (is_given_up || permit.is_used)
+    bool is_closed = is_given_up || permit.is_used ||
+                     (!started->present && once_is_abandoned(scene->view, &permit));
+    if (is_closed)
         stop_others(scene, workload,
                     !is_given_up && is_live(scene, &permit) ? permit.pod_uid : NULL);
-    bool is_closed = is_given_up || permit.is_used;
     permit_fini(&permit);
     return is_closed;
 }

@@ -17,6 +17,7 @@
 struct scene;
 struct control_workload;
 struct control_pod;
+struct permit;
 
 struct once_state {
     bool applies;
@@ -54,6 +55,8 @@ size_t once_permits_held(const struct control *control);
 
 /* Turns the claim of a pod that did not survive a restart of this node into a failed one. */
 void once_fail_lost(struct wire_claim *claim);
+/* Returns true if the holder of the permit has been forgotten. The Pod then counts as failed. */
+bool once_is_abandoned(const struct control_view *view, const struct permit *permit);
 /* Both return a new final Pod status, with the additional member "nodeName". */
 json_t *once_status_of_claim(const struct control_view *view, const struct wire_claim *claim);
 json_t *once_status_failed(const struct control_view *view, uint64_t node, const char *reason,

@@ -83,14 +83,19 @@ void once_fail_lost(struct wire_claim *claim)
     claim->containers_count = 0;
 }
 
+bool once_is_abandoned(const struct control_view *view, const struct permit *permit)
+{
+    return view->may_heal && (permit->is_recorded || !view->has_old_members) &&
+           absences_find_node(view, permit->holder).presence == CONTROL_NODE_FORGOTTEN;
+}
+
 /* Returns the status of a Pod whose holder is not there, and of which nothing else is known. */
 static json_t *status_of_absent(const struct control_view *view,
                                 const struct control_workload *workload,
                                 const struct permit *permit)
 {
     enum control_presence presence = absences_find_node(view, permit->holder).presence;
-    if (presence == CONTROL_NODE_FORGOTTEN && view->may_heal &&
-        (permit->is_recorded || !view->has_old_members))
+    if (once_is_abandoned(view, permit))
         return once_status_failed(view, permit->holder, STORE_REASON_NODE_LOST,
                                   "its node is no longer a member of the cluster");
     if (presence == CONTROL_NODE_PRESENT || !permit->is_used)

@@ -160,7 +160,7 @@ START_TEST(only_a_matching_toleration_delays_the_replacement)
 }
 END_TEST
 
-START_TEST(deleting_the_node_ends_the_wait)
+START_TEST(banning_the_node_ends_the_wait)
 {
     start(3, false);
     apply_deployment("{operator: Exists}");
@@ -185,7 +185,7 @@ START_TEST(a_pod_fails_when_its_node_leaves)
 }
 END_TEST
 
-START_TEST(a_pod_fails_when_its_node_is_deleted)
+START_TEST(a_pod_fails_when_its_node_is_banned)
 {
     start(3, false);
     apply_pod(0, "i");
@@ -296,9 +296,9 @@ int main(void)
     tcase_add_checked_fixture(tcase, NULL, end);
     tcase_add_loop_test(tcase, only_a_matching_toleration_delays_the_replacement, 0,
                         sizeof(matches) / sizeof(matches[0]));
-    tcase_add_test(tcase, deleting_the_node_ends_the_wait);
+    tcase_add_test(tcase, banning_the_node_ends_the_wait);
     tcase_add_test(tcase, a_pod_fails_when_its_node_leaves);
-    tcase_add_test(tcase, a_pod_fails_when_its_node_is_deleted);
+    tcase_add_test(tcase, a_pod_fails_when_its_node_is_banned);
     tcase_add_test(tcase, a_pending_pod_outlives_the_node_that_accepted_it);
     tcase_add_test(tcase, a_pod_needs_no_majority);
     tcase_add_loop_test(tcase, an_edit_replaces_only_a_pod_that_never_ran, 0, 2);

@@ -37,6 +37,9 @@ struct control_member {
     struct wire_resources allocated; /* zero while not known; devices are left out */
 };
 
+/* Since this schema version, a run-once Pod starts only with a permit (docs/adr/0067). */
+#define CONTROL_SCHEMA_PERMITS 10
+
 /* What membership knows of a node that may not be a candidate. */
 enum control_presence {
     CONTROL_NODE_FORGOTTEN, /* or never known */
