@@ -137,7 +137,8 @@ void machine_step(struct sim *sim, struct sim_machine *machine, const struct eve
     plan_wake(sim, machine);
     /* Everything is checked often enough to catch a break near its cause, and seldom enough to
      * finish. */
-    if (sim->result->steps % (sim->options.nodes <= SIM_SMALL_NODES ? 997 : 99991) == 0)
+    if (sim->options.cron_runs == 0 && /* soak.c does it at each sample */
+        sim->result->steps % (sim->options.nodes <= SIM_SMALL_NODES ? 997 : 99991) == 0)
         brain_validate(machine->brain);
 }
 
@@ -152,6 +153,7 @@ void machine_boot(struct sim *sim, struct sim_machine *machine)
     machine->wake_at_ms = BOOT_MS_NEVER;
     machine_configure(sim, machine, name, config);
     absences_configure(sim, machine, config);
+    soak_configure(sim, config);
     machine->brain = brain_new(config, machine_now(sim, machine));
     mem_free(config);
     sim_trace(sim, "m%u the agent starts, generation %u", machine->index,

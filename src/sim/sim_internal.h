@@ -365,6 +365,7 @@ void once_create_cronjob(struct sim *sim, struct sim_machine *machine, const cha
 void check_waits(struct sim *sim);
 
 /* ---- soak.c: with options.cron_runs */
+void soak_configure(const struct sim *sim, struct brain_config *config);
 void soak_run(struct sim *sim);
 
 /* ---- daemons.c */

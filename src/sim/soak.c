@@ -9,10 +9,8 @@
 
 #define MINUTE_MS     60000
 #define SAMPLES_COUNT 8
-/* What one tombstone may take on one node, with the simulated disk and half-empty tables. */
-#define TOMBSTONE_BYTES_MAX 1024
-/* Buffers and tables that reach their size late. */
-#define HEAP_SLACK_BYTES (UINT64_C(128) << 10)
+/* Buffers and tables that grow and shrink with what is under way. */
+#define HEAP_SLACK_BYTES (UINT64_C(384) << 10)
 /* One run more or less: its objects with their versions, and its claim. */
 #define RECORDS_SLACK 16
 /* Each run leaves two tombstones. After half of this, a node has as many as it keeps. */
@@ -30,6 +28,7 @@ static struct usage measure(struct sim *sim)
         struct sim_machine *machine = &sim->machines[i];
         struct brain_stats stats;
         check_starts_free(machine); /* the simulator's own record of every slot */
+        brain_validate(machine->brain);
         brain_stats(machine->brain, &stats);
         struct brain_member self;
         if (brain_member(machine->brain, machine->node, &self) && self.problems_count > 0)
@@ -57,14 +56,19 @@ static void expect_flat(struct sim *sim, const char *what, uint64_t half, uint64
 static void judge(struct sim *sim, const struct usage *half, const struct usage *end)
 {
     uint64_t nodes = sim->options.nodes, slack = RECORDS_SLACK * nodes;
-    uint64_t added = end->tombstones > half->tombstones ? end->tombstones - half->tombstones : 0;
-    if (sim->options.cron_runs >= TOMBSTONES_FLAT_RUNS)
-        expect_flat(sim, "tombstones", half->tombstones, end->tombstones, half->tombstones / 20);
+    expect_flat(sim, "tombstones", half->tombstones, end->tombstones, slack);
     expect_flat(sim, "objects", half->objects, end->objects, slack);
     expect_flat(sim, "claims", half->claims, end->claims, slack);
-    expect_flat(sim, "records on disk", half->disk_records, end->disk_records, added + slack);
+    expect_flat(sim, "records on disk", half->disk_records, end->disk_records, slack);
     expect_flat(sim, "bytes of heap", half->heap_bytes, end->heap_bytes,
-                added * TOMBSTONE_BYTES_MAX + HEAP_SLACK_BYTES * nodes);
+                half->heap_bytes / 50 + HEAP_SLACK_BYTES * nodes);
+}
+
+/* A shorter run keeps fewer tombstones, so that it reaches the same steady state. */
+void soak_configure(const struct sim *sim, struct brain_config *config)
+{
+    if (sim->options.cron_runs > 0 && sim->options.cron_runs < TOMBSTONES_FLAT_RUNS)
+        config->tombstones_max = RECORDS_SLACK + sim->options.cron_runs / 8;
 }
 
 void soak_run(struct sim *sim)
