@@ -21,7 +21,9 @@
 #include "keeper_start.h"
 
 #define ANSWER_MS_MAX 5000
-#define CONNECT_TRIES 2
+/* A keeper of another build is told to quit, may still accept a connection and hang up, and only
+ * then is replaced. One more try covers a keeper that was about to exit by itself. */
+#define CONNECT_TRIES 4
 #define SOCKET_NAME   "socket"
 
 /* What a keeper says of itself. */
