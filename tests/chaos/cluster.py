@@ -131,12 +131,15 @@ class Cluster:
         """Does what Shoal recommends in that output of a command or in its status. There must be no fault."""
         for node in self.running()[:1]:
             advice = output + status.problems(node.shoal('status', timeout_s=10, quiet=True).output)
-            # The manual allows a reset only if voters are lost for good.
-            if self.votes_lost and 'shoal lease reset' in advice:
+            if 'shoal lease reset' in advice and self._majority_is_lost(node):
                 journal.detail(f'Shoal advises:\n{advice}')
                 self.votes_lost = not node.shoal(*RESET).ok
             elif 'shoal volume adopt' in advice:
                 self._handle_orphans(node, advice, obstructive='unbound volume' in output)
+
+    def _majority_is_lost(self, node):
+        """The manual allows a reset only if voters are lost for good, and not merely slow to return."""
+        return self.votes_lost and not self._wrong_members(node) and not node.shoal('lease', 'list', timeout_s=15).ok
 
     def _handle_orphans(self, node, advice, obstructive):
         """Adopts the orphaned volume on the node that last ran the database, or deletes copies that are in the way."""
@@ -172,14 +175,17 @@ class Cluster:
         for node in self.members():
             node.synchronized = True
 
-    def _defect(self, node):
-        self.supervise()
+    def _wrong_members(self, node):
         result = node.shoal('gossip', 'status', '-o', 'json', timeout_s=10, quiet=True)
         if not result.ok:
             return f'does not respond: {result.output}'
         alive = sorted(member['name'] for member in json.loads(result.output)['members'] if member['state'] == 'alive')
-        if alive != [member.name for member in self.members()]:
-            return f'sees these members alive: {alive}'
+        return None if alive == [member.name for member in self.members()] else f'sees these members alive: {alive}'
+
+    def _defect(self, node):
+        self.supervise()
+        if wrong := self._wrong_members(node):
+            return wrong
         if not node.run('bash', '-c', PROBE, timeout_s=2).ok:
             self.follow_advice()
             return 'does not reach the database through its Service'
