@@ -68,6 +68,32 @@ static uint64_t pick_peer(void *context)
     return member_pick(brain->members, 1, 0, NULL, NULL, views) == 1 ? views[0].node : 0;
 }
 
+static bool is_stable(const struct brain *brain, const struct member_view *view)
+{
+    return view->status == MEMBER_ALIVE &&
+           brain->now.boot_ms - view->since_boot_ms >= VOTER_STABLE_MS;
+}
+
+/* Returns true if a stable member has the name and the address of this voter, which is down. The
+ * node then has a new identity, and the old one will not come back. */
+static bool was_replaced(const struct brain *brain, const struct member_view *voter)
+{
+    const struct wire_member *old = voter->record;
+    if (old == NULL || !register_roster_is_voter(registers_roster(brain->registers), voter->node))
+        return false;
+    for (size_t i = 0; i < member_count(brain->members); i++) {
+        struct member_view view;
+        member_at(brain->members, i, &view);
+        const struct wire_member *other = view.record;
+        if (other != NULL && is_stable(brain, &view) && other->address.port == old->address.port &&
+            memcmp(other->address.ip, old->address.ip, sizeof(old->address.ip)) == 0 &&
+            other->name.size_bytes == old->name.size_bytes && old->name.size_bytes > 0 &&
+            memcmp(other->name.data, old->name.data, old->name.size_bytes) == 0)
+            return true;
+    }
+    return false;
+}
+
 static const struct register_member *list_members(void *context, size_t *ret_count)
 {
     struct brain *brain = context;
@@ -88,9 +114,10 @@ static const struct register_member *list_members(void *context, size_t *ret_cou
             .zone_hash = zone.size_bytes == 0 ? 0 : hash64(zone.data, zone.size_bytes, 0),
             .outdated = capacity_is_outdated(brain, &view),
             .live = live,
-            .stable = view.status == MEMBER_ALIVE && for_ms >= VOTER_STABLE_MS,
+            .stable = is_stable(brain, &view),
             .gone = view.status == MEMBER_LEFT || (live && leaving_is_announced(view.record)) ||
-                    (view.status == MEMBER_DEAD && for_ms >= VOTER_GONE_MS),
+                    (view.status == MEMBER_DEAD && for_ms >= VOTER_GONE_MS) ||
+                    (!live && was_replaced(brain, &view)),
         };
     }
     /* Newcomers that have met only each other must not found a second roster. */
@@ -322,7 +349,7 @@ bool strong_has_majority(const struct brain *brain)
     return has_majority(brain, VOTER_STABLE_MS);
 }
 
-static void report_blocked_cronjobs(struct brain *brain)
+static void report_lost_majority(struct brain *brain)
 {
     bool is_lost =
         !brain->config.safe_mode && swim_start_hold_over(brain) && !has_majority(brain, 0);
@@ -334,6 +361,12 @@ static void report_blocked_cronjobs(struct brain *brain)
             "no majority of the voters is reachable, so no run starts of CronJobs with "
             "concurrencyPolicy Forbid, such as %.60s; bring the voters back (shoal lease list)",
             strchr(key, '/') + 1);
+    problems_set(brain, "NoMajority", PROBLEM_ERROR,
+                 is_lost && registers_roster(brain->registers)->epoch != 0
+                     ? "most voters are down, so no lease is granted and no volume is bound or "
+                       "moved. Bring them back. If they are lost for good, for example because "
+                       "they were reinstalled, run `shoal lease reset --voters-are-lost`"
+                     : NULL);
     problems_set(brain, "CronJobsBlocked", PROBLEM_ERROR, buf_text(&message));
     buf_fini(&message);
     brain->majority_look_boot_ms = brain->now.boot_ms + MAJORITY_LOOK_MS;
@@ -343,7 +376,7 @@ void strong_timer(struct brain *brain)
 {
     struct register_output output = output_of(brain);
     if (brain->majority_look_boot_ms <= brain->now.boot_ms)
-        report_blocked_cronjobs(brain);
+        report_lost_majority(brain);
     registers_timer(brain->registers, brain->now, &output);
     bindings_continue(brain, &output);
 }

@@ -182,6 +182,42 @@ START_TEST(a_node_without_a_vote_needs_no_majority)
 }
 END_TEST
 
+/* Each node returns with a new identity, long before its old one has been dead for 5 minutes. */
+START_TEST(reinstalling_one_node_after_another_keeps_the_majority)
+{
+    start(3);
+    ck_assert_int_eq(create_register(0), ERROR_NONE);
+    for (size_t i = 0; i < 3; i++) {
+        cluster_kill(&c, i);
+        c.peers[i].node += 1000;
+        cluster_start(&c, i);
+        cluster_run(&c, 20000);
+    }
+    ck_assert_int_eq(create_register(1), ERROR_CONFLICT);
+}
+END_TEST
+
+static bool reports_no_majority(size_t peer)
+{
+    struct brain_member self;
+    ck_assert(brain_member(c.peers[peer].brain, c.peers[peer].node, &self));
+    return self.problems_count == 1 && self.problems[0].reason.size_bytes == 10 &&
+           memcmp(self.problems[0].reason.data, "NoMajority", 10) == 0;
+}
+
+START_TEST(a_lost_majority_is_a_problem_until_it_returns)
+{
+    start(3);
+    cluster_cut(&c, 0, 1, true);
+    cluster_cut(&c, 0, 2, true);
+    cluster_run(&c, 30000);
+    ck_assert(reports_no_majority(0) && !reports_no_majority(1));
+    cluster_cut(&c, 0, 1, false);
+    cluster_run(&c, 60000);
+    ck_assert(!reports_no_majority(0));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("brain leaving");
@@ -191,6 +227,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_cluster_shrinks_to_one_node, 0, 6);
     tcase_add_loop_test(tcase, a_majority_leaves_at_once, 0, 3);
     tcase_add_loop_test(tcase, the_only_voter_stays_if_nobody_can_take_over, 0, 2);
+    tcase_add_test(tcase, reinstalling_one_node_after_another_keeps_the_majority);
+    tcase_add_test(tcase, a_lost_majority_is_a_problem_until_it_returns);
     tcase_add_test(tcase, a_node_without_a_vote_needs_no_majority);
     tcase_add_test(tcase, a_voter_stays_until_its_successor_knows);
     tcase_add_loop_test(tcase, no_departure_takes_the_registers_along, 0, 3);

@@ -270,7 +270,7 @@ START_TEST(a_cronjob_that_forbids_needs_a_majority)
     cluster_cut(&c, 2, 0, true);
     cluster_cut(&c, 2, 1, true);
     cluster_run(&c, 20000);
-    ck_assert_uint_eq(problems_count(2), 0);
+    ck_assert_uint_eq(problems_count(2), 1); /* NoMajority */
     apply(
         2, "cronjobs.batch/default/c",
         "{apiVersion: batch/v1, kind: CronJob, metadata: {name: c}, spec: {schedule: '* * * * *', "
@@ -279,7 +279,7 @@ START_TEST(a_cronjob_that_forbids_needs_a_majority)
         "Forbid");
     cluster_run(&c, 130000);
     ck_assert_uint_eq(starts(), 0);
-    ck_assert_uint_eq(problems_count(2), 1);
+    ck_assert_uint_eq(problems_count(2), 2); /* and CronJobsBlocked */
     cluster_cut(&c, 2, 0, false);
     cluster_cut(&c, 2, 1, false);
     cluster_run(&c, 130000);
