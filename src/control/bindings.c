@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "control_internal.h"
 #include "disks.h"
+#include "duplicates.h"
 #include "objects.h"
 #include "spec/canonical.h"
 #include "spec/field.h"
@@ -23,8 +24,9 @@
 /* After an answer that was none, and for pods that wait for another one's question. */
 #define ASK_AGAIN_MS 1000
 #define LOOK_MS      50
-/* A new claim is known everywhere by then, where a majority of the voters answers. */
-#define CLAIM_HEARD_MS 60000
+/* How often peers are asked for a claim that only its register knows, once a second and each time
+ * with a majority of the voters in reach, before it counts as deleted and forgotten. */
+#define FETCHES_MAX 10
 
 /* ---- questions to registers */
 
@@ -42,6 +44,8 @@ struct control_question {
     uint64_t sequence; /* of the value */
     boot_ms_t answered_boot_ms;
     boot_ms_t kept_boot_ms; /* when the value was last written down for all; 0: it was not */
+    bool fetched;           /* peers were asked for the claim that the value names */
+    uint32_t fetches_count; /* for the answers before this one */
 };
 
 static struct control_question *question_of(const struct control *control,
@@ -187,8 +191,10 @@ static void ask_later(struct binder *binder, const struct store_object *subject)
     binder->again_boot_ms = binder->scene->view->now.boot_ms + ASK_AGAIN_MS;
 }
 
-/* The claim that a register names has no use for the volume: it is deleted, or has another one. */
-static bool has_let_go(const struct control_view *view, const json_t *holder, const char *volume)
+/* Whether the claim that a volume's register names has no use for the volume: it is deleted, it has
+ * another volume, or it is a duplicate of `taker`, whose own register decides between the two. */
+static bool has_let_go(const struct control_view *view, const json_t *holder, const char *volume,
+                       const struct store_object *taker)
 {
     struct spec_key key;
     char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -196,12 +202,15 @@ static bool has_let_go(const struct control_view *view, const json_t *holder, co
     struct spec_binding binding;
     if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, field_text(holder, "namespace"),
                       field_text(holder, "name")) ||
-        !spec_uid_parse(field_text(holder, "uid"), uid))
+        !spec_uid_parse(field_text(holder, "uid"), uid) ||
+        strcmp(spec_key_format(&key, text), taker->key) == 0)
         return true;
-    (void)spec_key_format(&key, text);
     const struct store_object *claim = store_object(view->store, text);
-    if (claim == NULL || memcmp(claim->uid, uid, sizeof(uid)) != 0)
-        return store_is_deleted(view->store, text, uid);
+    enum claim_fate fate =
+        duplicates_fate(view->store, text, uid, (wall_ms_t)field_number(holder, "created", 0));
+    bool is_current = claim != NULL && memcmp(claim->uid, uid, sizeof(uid)) == 0;
+    if (claim == NULL || (!is_current && fate != CLAIM_LIVE))
+        return fate == CLAIM_DELETED;
     return volumes_binding(view, claim, &binding) && strcmp(binding.volume, volume) != 0;
 }
 
@@ -213,11 +222,12 @@ static bool hold_disk(struct binder *binder, const struct store_object *disk,
     char uid[SPEC_UID_TEXT_BYTES];
     (void)spec_key_parse(claim->key, &key);
     (void)spec_key_parse(disk->key, &volume);
-    json_t *wanted = json_pack("{s:s, s:s, s:s}", "namespace", key.namespace_name, "name", key.name,
-                               "uid", spec_uid_format(claim->uid, uid));
+    json_t *wanted =
+        json_pack("{s:s, s:s, s:s, s:I}", "namespace", key.namespace_name, "name", key.name, "uid",
+                  spec_uid_format(claim->uid, uid), "created", (json_int_t)claim->created_wall_ms);
     json_t *holder = consult(binder, disk, json_incref(wanted));
     bool holds = holder != NULL && json_equal(holder, wanted);
-    if (holder != NULL && !holds && has_let_go(binder->scene->view, holder, volume.name))
+    if (holder != NULL && !holds && has_let_go(binder->scene->view, holder, volume.name, claim))
         take_over(binder, disk, json_incref(wanted));
     else if (holder != NULL && !holds)
         ask_later(binder, disk); /* soon its claim's binding is known here, too */
@@ -279,6 +289,42 @@ static bool keep_answer(struct binder *binder, const struct store_object *claim,
     return true;
 }
 
+/* The register names a duplicate of the claim, which may have data: that one becomes current. */
+static void reinstate(struct binder *binder, const struct store_object *claim,
+                      const struct spec_binding *binding)
+{
+    const struct scene *scene = binder->scene;
+    struct control_write write;
+    ask_later(binder, claim);
+    if (duplicates_reinstate(scene->view->store, claim, binding, &write) &&
+        scene->output->write_object(scene->output->context, &write))
+        binder->again_boot_ms = scene->view->now.boot_ms + LOOK_MS;
+}
+
+/* The register names a claim that this node has never seen. Either that claim or its deletion is on
+ * its way, or both are forgotten. Returns false once no peer has known either for long enough. */
+static bool seek_holder(struct binder *binder, const struct store_object *claim,
+                        const struct spec_binding *binding, const struct store_object *disk)
+{
+    const struct scene *scene = binder->scene;
+    struct control_question *question = question_of(scene->control, claim->uid);
+    uint32_t fetches_count = question->fetches_count + 1;
+    if (fetches_count > FETCHES_MAX && scene->view->may_heal)
+        return false;
+    if (!question->fetched)
+        scene->output->fetch_object(scene->output->context, claim->key, binding->claim_uid,
+                                    binding->node);
+    question->fetched = true;
+    if (scene->view->now.boot_ms < question->answered_boot_ms + ASK_AGAIN_MS)
+        return true;
+    drop(scene->control, question);
+    ask(scene, binder->workload, claim, wanted_binding(scene, claim, disk), 0);
+    question = question_of(scene->control, claim->uid);
+    if (question != NULL)
+        question->fetches_count = fetches_count;
+    return true;
+}
+
 /* True: the claim is bound, perhaps to another node. */
 static bool bind_claim(struct binder *binder, const struct store_object *claim)
 {
@@ -287,6 +333,10 @@ static bool bind_claim(struct binder *binder, const struct store_object *claim)
     struct disk_choice choice;
     if (volumes_binding(scene->view, claim, &binding))
         return true;
+    if (duplicates_find_bound(scene->view->store, claim, &binding)) {
+        reinstate(binder, claim, &binding);
+        return false;
+    }
     disk_choose(scene->view, claim, &choice);
     if (choice.kind == DISK_FOUND && !hold_disk(binder, choice.object, claim))
         return false;
@@ -302,14 +352,13 @@ static bool bind_claim(struct binder *binder, const struct store_object *claim)
             drop(scene->control, question_of(scene->control, choice.object->uid));
         return true;
     }
-    /* An earlier claim of the name had the register. If a later one has it, this node has yet to
-     * hear that this claim is gone; or two were made at once, and the later one has lost. */
-    wall_ms_t heard_wall_ms = binding.claim_created_wall_ms + CLAIM_HEARD_MS;
-    bool has_lost = scene->view->may_heal && scene->view->now.wall_ms > heard_wall_ms;
-    if (!valid || binding.claim_created_wall_ms <= claim->created_wall_ms || has_lost)
+    enum claim_fate fate = valid ? duplicates_fate(scene->view->store, claim->key,
+                                                   binding.claim_uid, binding.claim_created_wall_ms)
+                                 : CLAIM_DELETED;
+    if (fate == CLAIM_LIVE)
+        reinstate(binder, claim, &binding);
+    else if (fate == CLAIM_DELETED || !seek_holder(binder, claim, &binding, choice.object))
         take_over(binder, claim, wanted_binding(scene, claim, choice.object));
-    else
-        ask_later(binder, claim);
     return false;
 }
 

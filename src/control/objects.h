@@ -48,6 +48,8 @@ void object_report(const struct object_writer *writer, const char *message);
 void object_own(const struct object_writer *writer, const char *key, bool owns);
 /* The run that the controller looks at is sent to its MLflow server, by this node. */
 void object_track(const struct object_writer *writer);
+/* Submits a write as it is. The controller runs again if it fails. */
+void object_submit(const struct object_writer *writer, const struct control_write *write);
 void object_delete(const struct object_writer *writer, const char *key);
 /* Writes another version of an object that is there, whoever made it. `document`: all of it, made
  * of what was canonical; taken. */
@@ -85,7 +87,8 @@ void endings_write(const struct store *store, const struct spec_key *job,
 extern const struct object_controller object_controller_garbage, object_controller_revisions,
     object_controller_autoscaler, object_controller_job, object_controller_cronjob,
     object_controller_pipeline, object_controller_pipelinerun, object_controller_volumes,
-    object_controller_claim_templates, object_controller_rollout, object_controller_canary;
+    object_controller_claim_templates, object_controller_rollout, object_controller_canary,
+    object_controller_duplicates;
 
 /* Keys of the StatefulSets that may have made the claim for a member: "a-b-c-0" is "a" of "b-c", or
  * "a-b" of "c". They need not exist. */

@@ -32,7 +32,7 @@ static const struct object_controller *const controllers[] = {
     &object_controller_cronjob,         &object_controller_pipeline,
     &object_controller_pipelinerun,     &object_controller_volumes,
     &object_controller_claim_templates, &object_controller_rollout,
-    &object_controller_canary};
+    &object_controller_canary,          &object_controller_duplicates};
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
 /* An object that a controller shall look at. */
@@ -419,6 +419,11 @@ void object_track(const struct object_writer *writer)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
     effects_track(writer->scene->output->effects, spec_key_format(&writer->key, text));
+}
+
+void object_submit(const struct object_writer *writer, const struct control_write *write)
+{
+    submit(writer, write);
 }
 
 void object_delete(const struct object_writer *writer, const char *key)

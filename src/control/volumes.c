@@ -7,6 +7,7 @@
 
 #include "control_internal.h"
 #include "disks.h"
+#include "duplicates.h"
 #include "spec/quantity.h"
 #include "spec/volume.h"
 #include "where.h"
@@ -138,7 +139,8 @@ void volumes_place(const struct control_view *view, const struct spec_workload *
         ret_place->read_bytes += claim != NULL ? BINDING_BYTES : 0;
         if (claim == NULL)
             forbid(ret_place, "persistentvolumeclaim \"%.100s\" not found", key.name);
-        else if (!volumes_binding(view, claim, &binding))
+        else if (!volumes_binding(view, claim, &binding) &&
+                 !duplicates_find_bound(view->store, claim, &binding))
             note_free(view, claim, key.name, ret_place);
         else if (binding.anywhere)
             note_remote(view, &binding, ret_place);

@@ -158,6 +158,17 @@ static bool decode_answer(struct bytes encoded, struct spec_binding *ret_binding
     return valid;
 }
 
+/* Whether `other` is of a duplicate of the claim that has a volume, and so becomes current again.
+ */
+static bool is_bound_duplicate(const struct clone *clone, const struct spec_binding *other)
+{
+    char key[SPEC_KEY_TEXT_BYTES_MAX];
+    struct brain_object object;
+    return !brain_is_deleted(clone->agent->brain, clone->claim, other->claim_uid) &&
+           spec_binding_key(clone->claim, other->claim_uid, key) &&
+           brain_object(clone->agent->brain, key, &object);
+}
+
 static void on_read(void *user, enum error_code code, const char *message, struct bytes answer)
 {
     struct clone *clone = user;
@@ -174,6 +185,10 @@ static void on_read(void *user, enum error_code code, const char *message, struc
     } else if (same ||
                (valid && now.claim_created_wall_ms > clone->binding.claim_created_wall_ms)) {
         end(clone); /* another node was faster, or the claim was made anew */
+    } else if (valid && is_bound_duplicate(clone, &now)) {
+        (void)error_set(&clone->error, ERROR_CONFLICT,
+                        "an earlier claim of this name has a volume");
+        end(clone);
     } else {
         write_register(clone, sequence);
     }

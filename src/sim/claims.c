@@ -65,19 +65,17 @@ static void request(struct sim *sim, struct sim_machine *machine, enum brain_ver
     spec_issues_fini(&issues);
 }
 
-void claims_write(struct sim *sim, struct sim_machine *machine)
+static void apply_claim(struct sim *sim, struct sim_machine *machine)
 {
-    uint64_t choice = prng_below(&sim->claim_prng, 12);
+    request(sim, machine, BRAIN_APPLY, CLAIM_KEY,
+            "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{\"name\":"
+            "\"v\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{"
+            "\"storage\":\"1Gi\"}}}}");
+}
+
+static void apply_deployment(struct sim *sim, struct sim_machine *machine, uint32_t image)
+{
     char text[512];
-    if (choice == 0) /* one with another uid follows */
-        request(sim, machine, BRAIN_DELETE, CLAIM_KEY, NULL);
-    if (choice < 4)
-        request(sim, machine, BRAIN_APPLY, CLAIM_KEY,
-                "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{\"name\":"
-                "\"v\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{"
-                "\"storage\":\"1Gi\"}}}}");
-    if (choice >= 8)
-        return;
     (void)snprintf(
         text, sizeof(text),
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"v\"},"
@@ -85,21 +83,14 @@ void claims_write(struct sim *sim, struct sim_machine *machine)
         "\"metadata\":{\"labels\":{\"app\":\"v\"}},\"spec\":{\"volumes\":[{\"name\":\"v\","
         "\"persistentVolumeClaim\":{\"claimName\":\"v\"}}],\"containers\":[{\"name\":\"c\","
         "\"image\":\"i:%u\"}]}}}}",
-        (unsigned)PODS_COUNT, ++sim->claim_users_count);
+        (unsigned)PODS_COUNT, image);
     request(sim, machine, BRAIN_APPLY, KEY, text);
 }
 
-/* Each member has a claim, whether users delete claims, or the set and make it anew. */
-void claims_write_set(struct sim *sim, struct sim_machine *machine)
+static void apply_set(struct sim *sim, struct sim_machine *machine, uint32_t replicas,
+                      uint32_t image)
 {
-    uint64_t choice = prng_below(&sim->claim_prng, 12);
     char text[1024];
-    if (choice == 0)
-        request(sim, machine, BRAIN_DELETE, SET_CLAIM "0", NULL);
-    if (choice == 1)
-        request(sim, machine, BRAIN_DELETE, SET_KEY, NULL);
-    if (choice >= 6)
-        return;
     (void)snprintf(
         text, sizeof(text),
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"StatefulSet\",\"metadata\":{\"name\":\"w\"},"
@@ -108,8 +99,53 @@ void claims_write_set(struct sim *sim, struct sim_machine *machine)
         "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:%u\"}]}},"
         "\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"v\"},\"spec\":{\"accessModes\":["
         "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}]}}",
-        (uint32_t)prng_between(&sim->claim_prng, 1, SET_MAX), ++sim->claim_users_count);
+        replicas, image);
     request(sim, machine, BRAIN_APPLY, SET_KEY, text);
+}
+
+void claims_write(struct sim *sim, struct sim_machine *machine)
+{
+    uint64_t choice = prng_below(&sim->claim_prng, 12);
+    if (choice == 0) /* one with another uid follows */
+        request(sim, machine, BRAIN_DELETE, CLAIM_KEY, NULL);
+    if (choice < 4)
+        apply_claim(sim, machine);
+    if (choice < 8)
+        apply_deployment(sim, machine, ++sim->claim_users_count);
+}
+
+/* Each member has a claim, whether users delete claims, or the set and make it anew. */
+void claims_write_set(struct sim *sim, struct sim_machine *machine)
+{
+    uint64_t choice = prng_below(&sim->claim_prng, 12);
+    if (choice == 0)
+        request(sim, machine, BRAIN_DELETE, SET_CLAIM "0", NULL);
+    if (choice == 1)
+        request(sim, machine, BRAIN_DELETE, SET_KEY, NULL);
+    if (choice < 6)
+        apply_set(sim, machine, (uint32_t)prng_between(&sim->claim_prng, 1, SET_MAX),
+                  ++sim->claim_users_count);
+}
+
+void claims_apply_all(struct sim *sim, struct sim_machine *machine)
+{
+    apply_claim(sim, machine);
+    apply_deployment(sim, machine, 0);
+    apply_set(sim, machine, SET_MAX, 0);
+}
+
+void claims_delete_all(struct sim *sim, struct sim_machine *machine)
+{
+    char key[64];
+    request(sim, machine, BRAIN_DELETE, KEY, NULL);
+    request(sim, machine, BRAIN_DELETE, SET_KEY, NULL);
+    if (!sim_await_quiet(sim, "after the users of claims were deleted"))
+        return;
+    request(sim, machine, BRAIN_DELETE, CLAIM_KEY, NULL);
+    for (uint32_t i = 0; i < SET_MAX; i++) {
+        (void)snprintf(key, sizeof(key), SET_CLAIM "%u", i);
+        request(sim, machine, BRAIN_DELETE, key, NULL);
+    }
 }
 
 void claims_pod_started(struct sim *sim, const struct sim_machine *machine,

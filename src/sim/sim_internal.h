@@ -400,6 +400,10 @@ bool members_settled(struct sim *sim, char *reason);
 void claims_write(struct sim *sim, struct sim_machine *machine);
 /* The same with the StatefulSet, each member of which has a claim. */
 void claims_write_set(struct sim *sim, struct sim_machine *machine);
+/* The same manifests each time: the claim, its Deployment, and the StatefulSet. */
+void claims_apply_all(struct sim *sim, struct sim_machine *machine);
+/* Those, and the claims of the set's members. */
+void claims_delete_all(struct sim *sim, struct sim_machine *machine);
 bool claims_has(const struct wire_claim *claim); /* its pod uses the claim */
 void claims_pod_started(struct sim *sim, const struct sim_machine *machine,
                         const struct wire_claim *claim);
@@ -520,6 +524,9 @@ void check_drained(struct sim *sim, const struct sim_machine *machine,
 
 /* ---- check_undo.c */
 void check_undo(struct sim *sim);
+
+/* ---- check_duplicates.c */
+void check_duplicates(struct sim *sim);
 
 /* ---- check_alone.c */
 void check_alone(struct sim *sim);

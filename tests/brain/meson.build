@@ -7,7 +7,7 @@ test('brain/imports-finds', check_imports, suite: 'unit',
          '--expect', 'impure_started', static_library('impure', 'impure.c'), core_libs])
 
 brain_test_lib = static_library('brain_test', files('cluster.c'), dependencies: [brain_dep, check_dep])
-foreach name : ['acks', 'autoscaler', 'bootstrap', 'bindings', 'bulk', 'capacity', 'claimtemplates', 'clocks', 'edge', 'garbage', 'leaving', 'life', 'once', 'problems', 'quarantine', 'remote', 'rollout']
+foreach name : ['acks', 'autoscaler', 'bootstrap', 'bindings', 'bulk', 'capacity', 'claimtemplates', 'clocks', 'duplicates', 'edge', 'garbage', 'leaving', 'life', 'once', 'problems', 'quarantine', 'remote', 'rollout']
   test('brain/' + name, executable('test_brain_' + name, 'test_' + name + '.c', link_with: brain_test_lib,
       dependencies: [brain_dep, check_dep]), suite: 'unit', timeout: 180)
 endforeach

@@ -26,6 +26,8 @@
 /* A longer wait means that the set was written at a node whose clock was wrong: nobody waits until
  * that time comes. */
 #define USERS_FIRST_MS_MAX 1000
+/* Between looks at a set whose namespace is deleted: a new one may be on its way. */
+#define NAMESPACE_WAIT_MS 2000
 
 struct members {
     const struct object_view *view;
@@ -177,6 +179,17 @@ static bool concerns(const struct object_view *view)
     return spec_key_kind(view->object->key) == &spec_kind_statefulset;
 }
 
+/* A claim that is made after its namespace was deleted would stay (garbage.c). */
+static bool is_namespace_deleted(const struct members *members)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    const struct store *store = members->view->store;
+    return spec_key_set(&key, SPEC_KIND_NAMESPACE, "", members->spec.namespace_name) &&
+           store_last_deletion(store, spec_key_format(&key, text)) != 0 &&
+           store_object(store, text) == NULL;
+}
+
 static void tend(struct members *members)
 {
     const struct spec_workload *spec = &members->spec;
@@ -209,6 +222,8 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
                  begin_wall_ms - view->now.wall_ms <= USERS_FIRST_MS_MAX;
     if (has_templates(&members.spec) && waits) {
         look_in(&members, begin_wall_ms - view->now.wall_ms);
+    } else if (has_templates(&members.spec) && is_namespace_deleted(&members)) {
+        look_in(&members, NAMESPACE_WAIT_MS);
     } else if (has_templates(&members.spec)) {
         workload_join_decision(view->store, view->object->key, &members.spec);
         memcpy(members.uid, view->object->uid, sizeof(members.uid));

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "../control_internal.h"
+#include "../duplicates.h"
 #include "../objects.h"
 #include "base/memory.h"
 #include "spec/deletion.h"
@@ -16,7 +17,16 @@
 #define UNKNOWN_OWNER_MS 60000
 #define REPORT_AGAIN_MS  3600000
 
-/* Clocks of members differ; an object made in the same millisecond belongs to the new namespace. */
+/* Deleting one of these can delete volume data. */
+static bool may_hold_data(enum spec_kind kind)
+{
+    return kind == SPEC_KIND_PERSISTENTVOLUMECLAIM || kind == SPEC_KIND_VOLUMEBINDING ||
+           kind == SPEC_KIND_STATEFULSET;
+}
+
+/* Clocks of members differ; an object made in the same millisecond belongs to the new namespace.
+ * One that was made after the deletion may have arrived before its new namespace, so that it is
+ * deleted only if no data depends on it. */
 static bool has_lost_namespace(const struct object_view *view)
 {
     struct spec_key key, namespace;
@@ -26,8 +36,33 @@ static bool has_lost_namespace(const struct object_view *view)
         return false;
     (void)spec_key_format(&namespace, text);
     uint64_t deleted_hlc = store_last_deletion(view->store, text);
-    return deleted_hlc != 0 && (store_object(view->store, text) == NULL ||
-                                view->object->created_wall_ms < hlc_wall_ms(deleted_hlc));
+    if (deleted_hlc == 0)
+        return false;
+    if (store_object(view->store, text) != NULL)
+        return view->object->created_wall_ms < hlc_wall_ms(deleted_hlc);
+    return !may_hold_data(key.kind) || view->object->created_wall_ms <= hlc_wall_ms(deleted_hlc);
+}
+
+/* An owner that was created twice is named twice: the one that won adds itself after the one that
+ * lost, which never gets a tombstone. */
+static bool is_owner_deleted(const struct store *store, const struct spec_owner *owners,
+                             size_t count, size_t index)
+{
+    for (size_t i = index; i < count; i++)
+        if (strcmp(owners[i].key, owners[index].key) == 0 &&
+            store_is_deleted(store, owners[i].key, owners[i].uid))
+            return true;
+    return false;
+}
+
+/* The binding of a duplicate claim goes when the claim's name is deleted. Its volume stays. */
+static bool binds_deleted_claim(const struct object_view *view, const struct spec_owner *claim)
+{
+    struct spec_binding binding;
+    return spec_key_kind(view->object->key) == &spec_kind_volumebinding &&
+           spec_binding_read(view->object->body, &binding) &&
+           duplicates_fate(view->store, claim->key, claim->uid, binding.claim_created_wall_ms) ==
+               CLAIM_DELETED;
 }
 
 enum owners { OWNERS_NONE, OWNERS_LIVE, OWNERS_UNKNOWN, OWNERS_DELETED };
@@ -40,7 +75,8 @@ static enum owners owners_of(const struct object_view *view)
         const struct store_object *owner = store_object(view->store, owners[i].key);
         if (owner != NULL && memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) == 0)
             return OWNERS_LIVE;
-        deleted_count += store_is_deleted(view->store, owners[i].key, owners[i].uid);
+        deleted_count += is_owner_deleted(view->store, owners, count, i) ||
+                         binds_deleted_claim(view, &owners[i]);
     }
     if (count == 0)
         return OWNERS_NONE;

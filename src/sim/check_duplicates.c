@@ -1,0 +1,78 @@
+/*
+ * 40: a PersistentVolumeClaim that is created more than once, and never deleted, has one volume.
+ * The same manifests are applied on all nodes at once, or on both sides of a partition in either
+ * order. Only one claim of each name ever gets data, and it is the current one afterwards. The
+ * claims of those names that were deleted before do not come back.
+ */
+#include <string.h>
+
+#include "base/hash.h"
+#include "sim_internal.h"
+
+/* One seed in so many is judged: it takes half a minute of virtual time. */
+#define SEEDS_JUDGED 2
+/* Long enough to bind a claim and start its pods. */
+#define BIND_MS 6000
+
+static void apply_on_side(struct sim *sim, uint32_t side, bool everywhere)
+{
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        if (sim->side[i] != side || sim->machines[i].brain == NULL)
+            continue;
+        claims_apply_all(sim, &sim->machines[i]);
+        if (!everywhere)
+            return;
+    }
+}
+
+/* Each of the few is alone, so that each of them creates a claim of its own. */
+static void apply_in_partition(struct sim *sim, struct prng *prng)
+{
+    uint32_t first = (uint32_t)prng_below(prng, sim->options.nodes);
+    uint32_t few_count = sim->options.nodes < 5 ? 1 : 2;
+    bool few_first = prng_below(prng, 3) == 0;
+    for (uint32_t i = 0; i < few_count; i++)
+        sim->side[(first + i) % sim->options.nodes] = 1 + i;
+    for (uint32_t i = 0; i <= few_count; i++) {
+        apply_on_side(sim, few_first ? few_count - i : i, false);
+        (void)sim_run_until(sim, sim->now_ms + BIND_MS);
+    }
+    fault_heal(sim);
+}
+
+static void judge(struct sim *sim, size_t first)
+{
+    const struct sim_machine *machine = users_pick(sim);
+    for (size_t i = 0; i < sim->volumes_count && machine != NULL && !sim->result->broken; i++) {
+        const struct sim_volume *volume = &sim->volumes[i];
+        struct brain_object claim;
+        bool current = brain_object(machine->brain, volume->claim_key, &claim) &&
+                       memcmp(claim.uid, volume->claim_uid, sizeof(claim.uid)) == 0;
+        if (current != (i >= first))
+            sim_break(sim, "invariant 40: %s %s the volume of claim %02x%02x", volume->claim_key,
+                      current ? "was deleted, and has again" : "was never deleted, and has lost",
+                      volume->claim_uid[0], volume->claim_uid[1]);
+    }
+}
+
+void check_duplicates(struct sim *sim)
+{
+    struct prng prng;
+    prng_seed(&prng, hash64_pair(sim->options.seed, 40));
+    struct sim_machine *machine = users_pick(sim);
+    /* With lost disks a majority of the voters may be lost for good. */
+    if (prng_below(&prng, SEEDS_JUDGED) != 0 || sim->options.nodes < 2 || machine == NULL ||
+        promises_broke_disks(sim) || !sim_await_quiet(sim, "before claims are deleted"))
+        return;
+    claims_delete_all(sim, machine);
+    if (!sim_run_until(sim, sim->now_ms + BIND_MS) ||
+        !sim_await_quiet(sim, "before duplicate creation"))
+        return;
+    size_t first = sim->volumes_count;
+    if (prng_below(&prng, 3) == 0)
+        apply_on_side(sim, 0, true);
+    else
+        apply_in_partition(sim, &prng);
+    if (sim_await_quiet(sim, "after duplicate creation"))
+        judge(sim, first);
+}
