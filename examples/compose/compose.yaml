@@ -21,7 +21,7 @@ services:
     command: sh -c "while :; do nc -l -p 9000 -e /counter.sh; done"
     volumes:
     - numbers:/numbers
-    - ./counter.sh:/counter.sh
+    - ./counter.sh:/counter.sh:ro
 
 volumes:
   numbers:

@@ -113,12 +113,14 @@ int composefile_convert(const void *text, size_t size_bytes,
                                     .document = &documents.items[0],
                                     .project = options->project,
                                     .data = json_array(),
-                                    .workloads = json_array()};
+                                    .workloads = json_array(),
+                                    .claims = json_object()};
     convert_all(&conversion);
     (void)json_array_extend(conversion.data, conversion.workloads);
     *ret_objects = conversion.errors_count == 0 ? json_incref(conversion.data) : NULL;
     json_decref(conversion.data);
     json_decref(conversion.workloads);
+    json_decref(conversion.claims);
     json_decref(conversion.file);
     spec_documents_fini(&documents);
     return conversion.errors_count == 0 ? 0 : -1;

@@ -18,6 +18,7 @@ struct conversion {
     const char *project;
     json_t *data;      /* ConfigMaps, Secrets and claims, which pods wait for */
     json_t *workloads; /* and their Services */
+    json_t *claims;    /* the volume that each claim stands for, by the name of the claim */
     size_t errors_count;
 };
 
@@ -29,8 +30,9 @@ struct service {
     const char *name; /* in the file */
     char object_name[NAME_BYTES_MAX];
     enum service_kind kind;
-    bool is_built; /* the project has its Dockerfile */
-    bool undoes;   /* an update that fails */
+    bool is_built;    /* the project has its Dockerfile */
+    bool writes_data; /* to something that outlives its pod */
+    bool undoes;      /* an update that fails */
     int64_t replicas;
     json_t *workload;     /* the spec of the Deployment, DaemonSet or Job */
     json_t *annotations;  /* of the pods */
@@ -106,7 +108,7 @@ json_t *convert_section(const struct conversion *conversion, const char *section
 void service_convert(struct conversion *conversion, const char *name, json_t *source,
                      const struct spec_path *path);
 
-/* --- container.c, deploy.c, mounts.c, ports.c: the readers of fields --- */
+/* --- container.c, deploy.c, mounts.c, ports.c, volumes.c: the readers of fields --- */
 
 typedef void service_reader(struct service *service, json_t *value, const struct spec_path *path);
 
@@ -120,8 +122,20 @@ service_reader deploy_read, deploy_replicas, deploy_processors, deploy_memory,
 /* What deploy.mode makes of the service. */
 enum service_kind deploy_kind(struct conversion *conversion, json_t *mode,
                               const struct spec_path *path, enum service_kind otherwise);
-service_reader mounts_volumes, mounts_tmpfs, mounts_configs, mounts_secrets, mounts_shared_memory;
+service_reader volumes_read, volumes_inherit, volumes_check_extends;
+service_reader mounts_tmpfs, mounts_configs, mounts_secrets, mounts_shared_memory;
 service_reader ports_published, ports_exposed, ports_links, ports_networks;
+
+/* Mounts a volume, and adds it to the pod unless it is there. Takes `source`, which is the value of
+ * the volume's `field`. The volume is named after `volume`. */
+void mounts_add(struct service *service, const char *volume, const char *field, json_t *source,
+                const char *target, const char *subpath, bool read_only);
+/* Takes `size`, which may be NULL. */
+void mounts_memory(struct service *service, const char *target, json_t *size);
+/* Mounts files of the project, such as ./nginx.conf, from a ConfigMap. */
+void mounts_files(struct service *service, const char *target, bool folder, json_t *files);
+/* Whether somebody else creates it. Older files say {external: {name: ...}}. */
+bool convert_is_external(json_t *declared);
 
 /* Adds the Services of the service to the workloads. */
 void ports_finish(struct service *service);

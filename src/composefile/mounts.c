@@ -1,4 +1,5 @@
-/* Volumes, files of the project, configs and secrets. */
+/* Mounts that hold no data: files of the project, memory, configs and secrets. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,12 +9,9 @@
 #include "convert.h"
 #include "spec/field.h"
 
-#define CLAIM_SIZE     "1Gi" /* a claim needs one, and nothing is limited by it */
-#define EXECUTABLE     0755
-#define MACHINE_FOLDER "/var/lib/compose"
+#define EXECUTABLE 0755
 
-/* Somebody else makes it. Older files say {external: {name: ...}}. */
-static bool is_external(json_t *declared)
+bool convert_is_external(json_t *declared)
 {
     const json_t *external = json_object_get(declared, "external");
     return json_is_true(external) || json_is_object(external);
@@ -21,19 +19,32 @@ static bool is_external(json_t *declared)
 
 /* ---- a pod's volumes */
 
-/* Takes `source`: what the volume is, under its field's name. One of this name is there: it is the
- * same. */
-static void add_volume(struct service *service, const char *name, const char *field, json_t *source)
+/* Two different volumes may want one name, such as a volume "data" and a tmpfs at /data. */
+static void add_volume(struct service *service, const char *wanted, const char *field,
+                       json_t *source, char ret_name[static NAME_BYTES_MAX])
 {
-    if (field_find(json_object_get(service->pod, "volumes"), "name", name) == NULL)
-        convert_push(service->pod, "volumes", json_pack("{s:s, s:O}", "name", name, field, source));
-    json_decref(source);
+    char base[NAME_BYTES_MAX];
+    convert_name(wanted, base);
+    (void)snprintf(ret_name, NAME_BYTES_MAX, "%s", base[0] != '\0' ? base : "root");
+    for (unsigned number = 2;; number++) {
+        json_t *other = field_find(json_object_get(service->pod, "volumes"), "name", ret_name);
+        if (other == NULL)
+            break;
+        if (strcmp(field, "emptyDir") != 0 && json_equal(json_object_get(other, field), source))
+            return;
+        (void)snprintf(ret_name, NAME_BYTES_MAX, "%.50s-%u", base[0] != '\0' ? base : "root",
+                       number);
+    }
+    convert_push(service->pod, "volumes", json_pack("{s:s, s:O}", "name", ret_name, field, source));
 }
 
-static void add_mount(struct service *service, const char *volume, const char *target,
-                      const char *subpath, bool read_only)
+void mounts_add(struct service *service, const char *volume, const char *field, json_t *source,
+                const char *target, const char *subpath, bool read_only)
 {
-    json_t *mount = json_pack("{s:s, s:s}", "name", volume, "mountPath", target);
+    char name[NAME_BYTES_MAX];
+    add_volume(service, volume, field, source, name);
+    json_decref(source);
+    json_t *mount = json_pack("{s:s, s:s}", "name", name, "mountPath", target);
     if (subpath != NULL && subpath[0] != '\0')
         (void)json_object_set_new(mount, "subPath", json_string(subpath));
     if (read_only)
@@ -41,15 +52,12 @@ static void add_mount(struct service *service, const char *volume, const char *t
     convert_push(service->container, "volumeMounts", mount);
 }
 
-static void mount_memory(struct service *service, const char *target, json_t *size)
+void mounts_memory(struct service *service, const char *target, json_t *size)
 {
-    char name[NAME_BYTES_MAX];
     json_t *source = json_pack("{s:s}", "medium", "Memory");
     if (size != NULL)
         (void)json_object_set_new(source, "sizeLimit", size);
-    convert_name(target, name);
-    add_volume(service, name, "emptyDir", source);
-    add_mount(service, name, target, NULL, false);
+    mounts_add(service, target, "emptyDir", source, target, NULL, false);
 }
 
 /* ---- files that travel as ConfigMaps and Secrets */
@@ -99,8 +107,7 @@ static void add_config_map(struct service *service, const char *name, json_t *fi
         convert_object(service->conversion, "v1", "ConfigMap", name, service->object_name, body));
 }
 
-/* Files that the project brings along, such as ./nginx.conf. */
-static void mount_files(struct service *service, const char *target, bool folder, json_t *files)
+void mounts_files(struct service *service, const char *target, bool folder, json_t *files)
 {
     char name[NAME_BYTES_MAX], volume[NAME_BYTES_MAX];
     struct buf full = BUF_INIT;
@@ -112,215 +119,11 @@ static void mount_files(struct service *service, const char *target, bool folder
     json_t *source = json_pack("{s:s}", "name", name);
     if (has_script(files))
         (void)json_object_set_new(source, "defaultMode", json_integer(EXECUTABLE));
-    add_volume(service, volume, "configMap", source);
-    add_mount(service, volume, target,
-              folder ? NULL : json_object_iter_key(json_object_iter(files)), true);
+    mounts_add(service, volume, "configMap", source, target,
+               folder ? NULL : json_object_iter_key(json_object_iter(files)), true);
 }
 
-/* ---- files and folders of the machine */
-
-static void mount_host(struct service *service, const char *source, const char *target,
-                       bool read_only)
-{
-    char name[NAME_BYTES_MAX];
-    struct buf path = BUF_INIT;
-    service->conversion->world->resolve(service->conversion->world->context, source, &path);
-    convert_name(target, name);
-    add_volume(service, name, "hostPath", json_pack("{s:s}", "path", buf_text(&path)));
-    add_mount(service, name, target, NULL, read_only);
-    buf_fini(&path);
-}
-
-/* What each Linux has, and what is the machine's own. */
-static bool is_everywhere(const char *path)
-{
-    static const char *const folders[] = {"/dev", "/proc",    "/sys",
-                                          "/run", "/var/run", "/etc/localtime"};
-    for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++) {
-        size_t length = strlen(folders[i]);
-        if (strncmp(path, folders[i], length) == 0 && (path[length] == '/' || path[length] == '\0'))
-            return true;
-    }
-    return strcmp(path, "/") == 0;
-}
-
-/* What is too much to travel along, or the machine's own. */
-static void mount_place(struct service *service, const char *source, const char *target,
-                        bool read_only, const struct spec_path *path)
-{
-    struct conversion *conversion = service->conversion;
-    if (strstr(source, "docker.sock") != NULL) {
-        convert_note(conversion, path, "left out: there is no Docker on the machines");
-    } else if (service->is_built && source[0] == '.') {
-        convert_note(conversion, path, "left out: the image has these files");
-    } else {
-        mount_host(service, source, target, read_only);
-        if (!is_everywhere(source))
-            convert_note(
-                conversion, path,
-                "%s must be on each machine that runs the service. A named volume suits data, "
-                "and :ro a folder of few small files, which then travel along",
-                source);
-    }
-}
-
-/* Small files travel along. A folder does only if it is mounted read-only: else it may be for data.
- */
-static void mount_bind(struct service *service, const char *source, const char *target,
-                       bool read_only, const struct spec_path *path)
-{
-    const struct composefile_world *world = service->conversion->world;
-    struct error error = ERROR_INIT; /* too large, or not there */
-    json_t *files = NULL;
-    bool folder = false;
-    if (!is_everywhere(source) &&
-        world->read(world->context, source, &folder, &files, &error) == 0 && (!folder || read_only))
-        mount_files(service, target, folder, files);
-    else
-        mount_place(service, source, target, read_only, path);
-    json_decref(files);
-}
-
-/* ---- named volumes */
-
-static void add_claim(struct service *service, const char *name)
-{
-    json_t *data = service->conversion->data;
-    for (size_t i = 0; i < json_array_size(data); i++) {
-        json_t *object = json_array_get(data, i);
-        if (strcmp(field_text(object, "kind"), "PersistentVolumeClaim") == 0 &&
-            strcmp(field_text(object, "metadata.name"), name) == 0)
-            return;
-    }
-    (void)json_array_append_new(
-        data,
-        convert_object(service->conversion, "v1", "PersistentVolumeClaim", name, NULL,
-                       json_pack("{s:{s:[s], s:{s:{s:s}}}}", "spec", "accessModes", "ReadWriteOnce",
-                                 "resources", "requests", "storage", CLAIM_SIZE)));
-}
-
-/* driver_opts: {type: nfs, o: "addr=10.0.0.1,rw", device: ":/exported"}; false: it is none. */
-static bool add_nfs(struct service *service, const char *name, json_t *options)
-{
-    const char *device = field_text(options, "device");
-    const char *address = strstr(field_text(options, "o"), "addr=");
-    if (strncmp(field_text(options, "type"), "nfs", 3) != 0 || address == NULL)
-        return false;
-    address += strlen("addr=");
-    add_volume(service, name, "nfs",
-               json_pack("{s:s#, s:s}", "server", address, (int)strcspn(address, ","), "path",
-                         device + (device[0] == ':')));
-    return true;
-}
-
-static void mount_volume(struct service *service, const char *source, const char *target,
-                         const char *subpath, bool read_only, const struct spec_path *path)
-{
-    json_t *section = json_object_get(service->conversion->file, "volumes");
-    json_t *declared = json_object_get(section, source);
-    const char *given = field_text(declared, "name");
-    char name[NAME_BYTES_MAX];
-    convert_name(given[0] != '\0' ? given : source, name);
-    if (declared == NULL) {
-        convert_refuse(service->conversion, path, "'%.80s' must stand under `volumes:` of the file",
-                       source);
-        return;
-    }
-    if (add_nfs(service, name, json_object_get(declared, "driver_opts"))) {
-    } else if (service->kind == SERVICE_DAEMON_SET) {
-        add_volume(
-            service, name, "hostPath",
-            json_pack("{s:o, s:s}", "path",
-                      json_sprintf(MACHINE_FOLDER "/%s/%s", service->conversion->project, name),
-                      "type", "DirectoryOrCreate"));
-    } else {
-        if (!is_external(declared))
-            add_claim(service, name);
-        add_volume(service, name, "persistentVolumeClaim", json_pack("{s:s}", "claimName", name));
-    }
-    add_mount(service, name, target, subpath, read_only);
-}
-
-/* ---- the section `volumes` of a service */
-
-static bool is_path(const char *source)
-{
-    return source[0] == '.' || source[0] == '/' || source[0] == '~';
-}
-
-/* Of "z,ro". */
-static bool has_option(const char *options, const char *wanted)
-{
-    size_t length = strlen(wanted);
-    for (; *options != '\0'; options += strcspn(options, ","), options += *options == ',')
-        if (strncmp(options, wanted, length) == 0 && strchr(",", options[length]) != NULL)
-            return true;
-    return false;
-}
-
-/* "SOURCE:TARGET:ro,z", "SOURCE:TARGET", "TARGET" */
-static void read_short(struct service *service, const char *text, const struct spec_path *path)
-{
-    const char *rest = NULL, *options = NULL;
-    char *source = convert_cut(text, ':', &rest);
-    if (source == NULL) {
-        char name[NAME_BYTES_MAX];
-        convert_name(text, name);
-        add_volume(service, name, "emptyDir", json_object());
-        add_mount(service, name, text, NULL, false);
-        return;
-    }
-    char *target = convert_cut(rest, ':', &options);
-    const char *at = target != NULL ? target : rest;
-    bool read_only = target != NULL && has_option(options, "ro");
-    if (is_path(source))
-        mount_bind(service, source, at, read_only, path);
-    else
-        mount_volume(service, source, at, NULL, read_only, path);
-    mem_free(source);
-    mem_free(target);
-}
-
-static void read_long(struct service *service, json_t *mount, const struct spec_path *path)
-{
-    const char *type = field_text(mount, "type");
-    const char *source = field_text(mount, "source");
-    const char *target = field_text(mount, "target");
-    json_t *size = field_at(mount, "tmpfs.size");
-    bool read_only = convert_truth(service->conversion, json_object_get(mount, "read_only"),
-                                   SPEC_PATH_KEY(path, "read_only"));
-    if (target[0] == '\0')
-        convert_refuse(service->conversion, path, "needs a `target`");
-    else if (strcmp(type, "tmpfs") == 0)
-        mount_memory(service, target,
-                     size != NULL
-                         ? convert_size(service->conversion, size,
-                                        SPEC_PATH_KEY(SPEC_PATH_KEY(path, "tmpfs"), "size"))
-                         : NULL);
-    else if (strcmp(type, "bind") == 0)
-        mount_bind(service, source, target, read_only, path);
-    else if (strcmp(type, "volume") != 0)
-        convert_refuse(service->conversion, SPEC_PATH_KEY(path, "type"),
-                       "'%.40s': there are volume, bind and tmpfs", type);
-    else if (source[0] == '\0')
-        read_short(service, target, path);
-    else
-        mount_volume(service, source, target, field_text(mount, "volume.subpath"), read_only, path);
-}
-
-void mounts_volumes(struct service *service, json_t *value, const struct spec_path *path)
-{
-    for (size_t i = 0; i < json_array_size(value); i++) {
-        json_t *item = json_array_get(value, i);
-        const struct spec_path *at = SPEC_PATH_INDEX(path, i);
-        const char *text =
-            json_is_object(item) ? NULL : convert_text(service->conversion, item, at);
-        if (json_is_object(item))
-            read_long(service, item, at);
-        else if (text != NULL)
-            read_short(service, text, at);
-    }
-}
+/* ---- memory */
 
 /* "/run" or "/run:size=64m,mode=1777" */
 void mounts_tmpfs(struct service *service, json_t *value, const struct spec_path *path)
@@ -332,10 +135,10 @@ void mounts_tmpfs(struct service *service, json_t *value, const struct spec_path
         char *target = convert_cut(text, ':', &options);
         const char *size = strstr(options, "size=");
         json_t *limit = size != NULL ? json_stringn(size + 5, strcspn(size + 5, ",")) : NULL;
-        mount_memory(service, target != NULL ? target : text,
-                     limit != NULL
-                         ? convert_size(service->conversion, limit, SPEC_PATH_INDEX(path, i))
-                         : NULL);
+        mounts_memory(service, target != NULL ? target : text,
+                      limit != NULL
+                          ? convert_size(service->conversion, limit, SPEC_PATH_INDEX(path, i))
+                          : NULL);
         json_decref(limit);
         mem_free(target);
     }
@@ -344,7 +147,7 @@ void mounts_tmpfs(struct service *service, json_t *value, const struct spec_path
 
 void mounts_shared_memory(struct service *service, json_t *value, const struct spec_path *path)
 {
-    mount_memory(service, "/dev/shm", convert_size(service->conversion, value, path));
+    mounts_memory(service, "/dev/shm", convert_size(service->conversion, value, path));
 }
 
 /* ---- configs and secrets */
@@ -427,7 +230,7 @@ static void mount_shared(struct service *service, const struct shared_kind *kind
     }
     const char *given = field_text(declared, "name");
     convert_name(given[0] != '\0' ? given : source, name);
-    if (!is_external(declared))
+    if (!convert_is_external(declared))
         add_shared(service, kind, source, name, declared);
     buf_printf(&target, "%s%s", wanted[0] == '/' ? "" : kind->folder,
                wanted[0] != '\0' ? wanted : source);
@@ -436,8 +239,7 @@ static void mount_shared(struct service *service, const struct shared_kind *kind
         mode != NULL ? convert_text(service->conversion, mode, SPEC_PATH_KEY(path, "mode")) : NULL;
     if (octal != NULL)
         (void)json_object_set_new(volume, "defaultMode", json_integer(strtol(octal, NULL, 8)));
-    add_volume(service, name, kind->volume, volume);
-    add_mount(service, name, buf_text(&target), source, true);
+    mounts_add(service, name, kind->volume, volume, buf_text(&target), source, true);
     buf_fini(&target);
 }
 

@@ -259,7 +259,7 @@ static const struct convert_field fields[] = {
     {.name = "links", .read = ports_links},
     {.name = "networks", .read = ports_networks},
     {.name = "network_mode", .read = read_network_mode},
-    {.name = "volumes", .read = mounts_volumes, .is_list = true},
+    {.name = "volumes", .read = volumes_read, .is_list = true},
     {.name = "tmpfs", .read = mounts_tmpfs},
     {.name = "configs", .read = mounts_configs, .is_list = true},
     {.name = "secrets", .read = mounts_secrets, .is_list = true},
@@ -331,11 +331,9 @@ static const struct convert_field fields[] = {
     {.name = "cgroup_parent", .note = "pods have cgroups of their own"},
     {.name = "userns_mode", .note = "hostUsers: false gives the pod users of its own"},
     {.name = "credential_spec", .note = "it is for Windows"},
-    {.name = "volumes_from", .note = "name the volumes in both services"},
+    {.name = "volumes_from", .is_list = true}, /* after its own: see service_convert */
     {.name = "external_links", .note = "the names of other Services are known everywhere"},
-    {.name = "extends",
-     .note = "`docker compose config` writes the file with all that is inherited, and can be "
-             "converted"},
+    {.name = "extends", .read = volumes_check_extends},
     {.name = "label_file", .note = "write the labels under `labels`"},
     {.name = "post_start", .note = "write it as lifecycle.postStart of the container"},
     {.name = "pre_stop", .note = "write it as lifecycle.preStop of the container"},
@@ -380,6 +378,21 @@ static void add_workload(struct service *service)
         (void)json_object_set_new(json_object_get(object, "metadata"), "annotations",
                                   json_pack("{s:s}", SPEC_ANNOTATION_UNDO, "true"));
     (void)json_array_append_new(service->conversion->workloads, object);
+}
+
+/* Compose stops a container before it starts the next one. Two database servers on one directory
+ * destroy it. */
+static void keep_one_writer(struct service *service, json_t *source, const struct spec_path *path)
+{
+    if (!service->writes_data || service->kind != SERVICE_DEPLOYMENT)
+        return;
+    if (field_at(source, "deploy.update_config") != NULL)
+        convert_note(service->conversion,
+                     SPEC_PATH_KEY(SPEC_PATH_KEY(path, "deploy"), "update_config"),
+                     "order and parallelism are not used: the service writes to a volume, so all "
+                     "old pods stop before new ones start");
+    (void)json_object_set_new(service->workload, "strategy",
+                              json_pack("{s:s}", "type", "Recreate"));
 }
 
 static void name_service(struct service *service, const struct spec_path *path)
@@ -433,6 +446,9 @@ void service_convert(struct conversion *conversion, const char *name, json_t *so
     convert_fields(&service, source, path, fields);
     if (json_object_get(source, "image") == NULL && json_object_get(source, "build") == NULL)
         convert_refuse(conversion, path, "needs an `image` or a `build`");
+    volumes_inherit(&service, json_object_get(source, "volumes_from"),
+                    SPEC_PATH_KEY(path, "volumes_from"));
+    keep_one_writer(&service, source, path);
     add_workload(&service);
     ports_finish(&service);
     json_decref(service.workload);

@@ -26,7 +26,7 @@ services:
     env_file: ./variables
     environment: [DEBUG=yes, PORT=9000]
     expose: [9000]
-    volumes: ["./src:/app", /tmp/scratch, ./start.sh:/start.sh]
+    volumes: ["./src:/app:ro", /tmp/scratch, ./start.sh:/start.sh]
     depends_on: {migrate: {condition: service_completed_successfully}}
     extra_hosts: ["old:10.1.2.3"]
     sysctls: {net.ipv4.tcp_keepalive_time: 60}

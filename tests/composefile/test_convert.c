@@ -39,7 +39,9 @@ static int read_files(void *context, const char *path, bool *ret_folder, json_t 
         {"./start.sh", "start.sh", "#!/bin/sh\n"},
         {"./conf.d", "a.conf", "server {}\n"},
         {"./variables", "variables", "# of the shop\nPORT=8000\nexport NAME='two words'\n"},
-        {"./password", "password", "secret"}};
+        {"./password", "password", "secret"},
+        {"./acme.json", "acme.json", ""},
+        {"./app.db", "app.db", "rows"}};
     (void)context;
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         struct buf encoded = BUF_INIT;
@@ -160,7 +162,19 @@ static const struct {
     {SERVICE("    volumes: ['data:/data']\n"), "'data' must stand under `volumes:`", true},
     {SERVICE("    volumes: [/var/run/docker.sock:/s]\n"), "no Docker on the machines", false},
     {SERVICE("    volumes: ['./large:/large']\n"), "./large must be on each machine", false},
-    {SERVICE("    volumes: ['./password:/etc/password']\n"), "", false},
+    {SERVICE("    volumes: ['./password:/etc/password']\n"), "is read-only. Add :ro", false},
+    {SERVICE("    volumes: ['./password:/etc/password:ro']\n"), "", false},
+    {SERVICE("    volumes: [a_b:/a, a-b:/b]\nvolumes: {a_b: , a-b: }\n"),
+     "would both be the claim a-b", true},
+    {SERVICE("    volumes: [d:/d]\nvolumes: {d: {driver_opts: {type: cifs, device: //s/d}}}\n"),
+     "are not supported", true},
+    {SERVICE("    volumes: [/cache]\n    scale: 2\n"), "each replica has its own /cache", false},
+    {SERVICE("    volumes_from: ['container:old']\n"), "name them in both services", true},
+    {SERVICE("    extends: {file: base.yaml, service: db}\n"), "inherited volumes would be lost",
+     true},
+    {SERVICE("    extends: db\n  db: {image: i, volumes: [/data]}\n"),
+     "inherited volumes would be lost", true},
+    {SERVICE("    extends: db\n  db: {image: i}\n"), "left out: `docker compose config`", false},
     {SERVICE("    mem_limit: many\n"), "no size such as 512m", true},
     {SERVICE("    stop_grace_period: 1x\n"), "no duration such as 1m30s", true},
     {SERVICE("    user: postgres\n"), "a pod takes numbers", false},
@@ -217,6 +231,68 @@ START_TEST(a_port_bound_to_one_address_is_not_published)
 }
 END_TEST
 
+/* ---- every way to mount data at /data keeps it, and has one writer at a time */
+
+static const struct {
+    const char *text;
+    const char *field, *value; /* of the volume that the service "web" mounts there */
+    bool recreates;
+} data_mounts[] = {
+#define CLAIM "persistentVolumeClaim.claimName"
+    {SERVICE("    volumes: [d:/data]\nvolumes: {d: }\n"), CLAIM, "d", true},
+    {SERVICE("    volumes: ['d:/data:ro']\nvolumes: {d: }\n"), CLAIM, "d", false},
+    {SERVICE("    volumes: [d:/data]\nvolumes: {d: {external: {name: old}}}\n"), CLAIM, "old",
+     true},
+    {SERVICE("    volumes: [d:/data]\n    deploy: {update_config: {order: start-first}}\nvolumes: "
+             "{d: }\n"),
+     CLAIM, "d", true},
+    {SERVICE("    tmpfs: /d\n    volumes: [d:/data]\nvolumes: {d: }\n"), CLAIM, "d", true},
+    {SERVICE("    volumes: [/data]\n"), CLAIM, "web-data", true},
+    {SERVICE("    volumes: [{type: volume, target: /data}]\n"), CLAIM, "web-data", true},
+    {SERVICE("    volumes_from: [db]\n  db: {image: i, volumes: [/data]}\n"), CLAIM, "db-data",
+     true},
+    {SERVICE("    volumes_from: ['db:ro']\n  db: {image: i, volumes: [/data]}\n"), CLAIM, "db-data",
+     false},
+    {SERVICE("    volumes: [data:/other, ./d:/data]\nvolumes: {data: }\n"), "hostPath.path",
+     "/project/./d", true},
+    {SERVICE("    build: .\n    volumes: [./d:/data]\n"), "hostPath.path", "/project/./d", true},
+    {SERVICE("    build: .\n    volumes: ['./d:/data:ro']\n"), "hostPath.path", "/project/./d",
+     false},
+    {SERVICE("    volumes: [{type: bind, source: ./conf.d, target: /data}]\n"), "hostPath.path",
+     "/project/./conf.d", true},
+    {SERVICE("    volumes: ['./conf.d:/data:ro']\n  db: {image: i, volumes: [./conf.d:/out]}\n"),
+     "hostPath.path", "/project/./conf.d", false},
+    {SERVICE("    volumes: [./acme.json:/data]\n"), "hostPath.path", "/project/./acme.json", true},
+    {SERVICE("    volumes: [./app.db:/data]\n"), "hostPath.path", "/project/./app.db", true},
+    {SERVICE("    volumes: [d:/data]\nvolumes: {d: {driver_opts: {type: none, o: bind, device: "
+             "srv}}}\n"),
+     "hostPath.path", "/project/srv", true},
+    {SERVICE("    volumes: [d:/data]\nvolumes: {d: {driver_opts: {type: nfs, o: addr=s, device: "
+             "':/e'}}}\n"),
+     "nfs.path", "/e", true},
+};
+
+START_TEST(data_is_kept_and_has_one_writer)
+{
+    json_t *objects = convert(data_mounts[_i].text), *web = NULL;
+    ck_assert_msg(objects != NULL, "%s", buf_text(&said));
+    assert_applies(objects);
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        json_t *object = json_array_get(objects, i);
+        if (strcmp(field_text(object, "spec.selector.matchLabels.app"), "web") == 0)
+            web = object;
+    }
+    json_t *pod = field_at(web, "spec.template.spec");
+    json_t *container = json_array_get(json_object_get(pod, "containers"), 0);
+    json_t *mount = field_find(json_object_get(container, "volumeMounts"), "mountPath", "/data");
+    json_t *volume = field_find(json_object_get(pod, "volumes"), "name", field_text(mount, "name"));
+    ck_assert_str_eq(field_text(volume, data_mounts[_i].field), data_mounts[_i].value);
+    ck_assert_str_eq(field_text(web, "spec.strategy.type"),
+                     data_mounts[_i].recreates ? "Recreate" : "");
+    json_decref(objects);
+}
+END_TEST
+
 /* Kubernetes would put a value for $(NAME); Compose passes it on as it is. */
 START_TEST(references_stay)
 {
@@ -238,6 +314,8 @@ int main(void)
     tcase_add_loop_test(tcase, fields, 0, sizeof(cases) / sizeof(cases[0]));
     tcase_add_loop_test(tcase, a_port_bound_to_one_address_is_not_published, 0,
                         sizeof(bound_ports) / sizeof(bound_ports[0]));
+    tcase_add_loop_test(tcase, data_is_kept_and_has_one_writer, 0,
+                        sizeof(data_mounts) / sizeof(data_mounts[0]));
     tcase_add_test(tcase, references_stay);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
