@@ -126,17 +126,16 @@ void control_register_answered(struct control *control, const struct control_ans
 /* ---- binding */
 
 /* Says in the pod's claim why it does not start; once. */
-static void tell_waiting(const struct scene *scene, const struct control_pod *pod)
+static void tell_waiting(const struct scene *scene, const struct control_pod *pod,
+                         const char *reason, const char *message)
 {
-    static const char message[] = "its volume is bound when a majority of the members that vote "
-                                  "can be reached";
     const struct wire_claim *now =
         store_claim(scene->view->store, scene->control->config.node, pod->uid);
-    if (now == NULL || (now->message.size_bytes == sizeof(message) - 1 &&
-                        memcmp(now->message.data, message, sizeof(message) - 1) == 0))
+    if (now == NULL || (now->message.size_bytes == strlen(message) &&
+                        memcmp(now->message.data, message, strlen(message)) == 0))
         return;
     struct wire_claim claim = *now;
-    claim.reason = text_bytes("VolumeBinding");
+    claim.reason = text_bytes(reason);
     claim.message = text_bytes(message);
     pod_publish(scene, &claim, NULL, 0);
 }
@@ -162,7 +161,8 @@ static json_t *consult(struct binder *binder, const struct store_object *subject
         return spec_stored_parse(question->value, question->value_bytes);
     }
     if (question != NULL && question->answered) {
-        tell_waiting(binder->scene, binder->pod);
+        tell_waiting(binder->scene, binder->pod, "VolumeBinding",
+                     "its volume is bound when a majority of the members that vote can be reached");
         binder->again_boot_ms = question->answered_boot_ms + ASK_AGAIN_MS;
         if (now_boot_ms >= binder->again_boot_ms) {
             drop(control, question);
@@ -362,11 +362,44 @@ static bool bind_claim(struct binder *binder, const struct store_object *claim)
     return false;
 }
 
+struct predecessor {
+    uint64_t self;
+    bool found;
+};
+
+static bool note_terminating(void *context, const struct store_claim_brief *claim)
+{
+    struct predecessor *predecessor = context;
+    predecessor->found =
+        claim->node != predecessor->self && claim->state == WIRE_CLAIM_STATE_STOPPING;
+    return !predecessor->found;
+}
+
+/* Recreate: the data may be on a server, where the slot's terminating pod on another node still
+ * writes. The agent sees to pods of the same node (src/loop/writers.h). */
+static bool waits_for_predecessor(const struct scene *scene,
+                                  const struct control_workload *workload,
+                                  const struct control_pod *pod, const struct spec_workload *spec)
+{
+    struct predecessor predecessor = {.self = scene->control->config.node};
+    struct wire_slot slot = {.ordinal = pod->ordinal};
+    memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
+    if (spec->strategy.recreate)
+        store_each_claim_brief_of_slot(scene->view->store, &slot, note_terminating, &predecessor);
+    return predecessor.found;
+}
+
 bool volumes_ready(const struct scene *scene, struct control_workload *workload,
                    struct control_pod *pod, const struct spec_workload *spec)
 {
     struct binder binder = {.scene = scene, .workload = workload, .pod = pod};
     const struct control_member *self = member_of(scene->view, scene->control->config.node);
+    if (waits_for_predecessor(scene, workload, pod, spec)) {
+        tell_waiting(scene, pod, "VolumeInUse",
+                     "the pod that it replaces is terminating on another node");
+        workload_due(scene->control, workload, scene->view->now.boot_ms + ASK_AGAIN_MS);
+        return false;
+    }
     /* In the order of their names, so that two pods with the same claims do not get one each. */
     for (size_t i = 0; i <= spec->claims_count && spec->claims_count > 0; i++) {
         struct volumes_place place;

@@ -22,6 +22,7 @@
 #include "stepfiles.h"
 #include "volumeclone.h"
 #include "volumereview.h"
+#include "writers.h"
 
 static int compare_pods(const struct agent_pod *a, const struct agent_pod *b)
 {
@@ -188,7 +189,9 @@ static void build_and_start(struct agent *agent, struct agent_pod *pod)
         return;
     }
     pulls_leave(pod);
-    if (runtime_start_pod(agent->runtime, &podspec->pod, &error) < 0) {
+    if (writers_admit(agent, podspec, &error) < 0) {
+        tell_waiting(agent, pod, WRITERS_REASON, error.message);
+    } else if (runtime_start_pod(agent->runtime, &podspec->pod, &error) < 0) {
         tell_waiting(agent, pod, "CreateContainerError", error.message);
         try_later(pod);
     } else {
@@ -336,6 +339,17 @@ static void on_gone(struct agent *agent, struct agent_pod *pod, struct event *ev
         drop(agent, pod);
 }
 
+/* A pod has ended, and may have released a volume. */
+static void retry_writers(struct agent *agent)
+{
+    struct agent_pod *pod = NULL;
+    RB_FOREACH (pod, agent_pods, &agent->pods)
+        if (!pod->in_runtime && strcmp(pod->reason, WRITERS_REASON) == 0)
+            enqueue(agent, pod);
+    start_queued(agent);
+    flush(agent);
+}
+
 static void on_status(void *user, const struct runtime_status *status)
 {
     struct agent *agent = user;
@@ -346,8 +360,10 @@ static void on_status(void *user, const struct runtime_status *status)
     podnews_of(agent, status, &told, &event.pod);
     struct agent_pod *pod = agent_pod_find(agent, event.pod.pod_uid);
     if (pod != NULL && pod->remains) {
-        if (status->gone)
+        if (status->gone) {
             on_remains_gone(agent, pod);
+            retry_writers(agent);
+        }
         return;
     }
     bool is_healthy = quarantine_enter_pod(agent, event.pod.pod_uid);
@@ -356,7 +372,11 @@ static void on_status(void *user, const struct runtime_status *status)
     else if (pod != NULL && is_healthy)
         stepfiles_tell(agent, pod, &told, &event.pod);
     brain_leave(agent->brain);
+    bool ended = status->gone || status->phase == RUNTIME_PHASE_SUCCEEDED ||
+                 status->phase == RUNTIME_PHASE_FAILED;
     agent_step(agent, &event);
+    if (ended)
+        retry_writers(agent);
 }
 
 void pods_tell_again(struct agent *agent, const uint8_t uid[static 16])

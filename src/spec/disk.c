@@ -28,6 +28,14 @@ static spec_access_modes_t decode_modes(const json_t *spec)
     return modes;
 }
 
+spec_access_modes_t spec_claim_modes(struct bytes canonical)
+{
+    json_t *json = spec_stored_parse(canonical.data, canonical.size_bytes);
+    spec_access_modes_t modes = decode_modes(json_object_get(json, "spec"));
+    json_decref(json);
+    return modes;
+}
+
 bool spec_claim_decode(struct bytes canonical, struct spec_claim *ret_claim)
 {
     struct spec_decoder decoder;

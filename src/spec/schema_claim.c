@@ -9,6 +9,16 @@
 /* Before StorageClasses had a field of their own (Kubernetes 1.6), charts named them so. */
 #define ANNOTATION_CLASS "volume.beta.kubernetes.io/storage-class"
 
+static bool has_other_mode(const json_t *modes, const char *mode)
+{
+    for (size_t i = 0; i < json_array_size(modes); i++) {
+        const char *name = json_string_value(json_array_get(modes, i));
+        if (name != NULL && strcmp(name, mode) != 0)
+            return true;
+    }
+    return false;
+}
+
 /* accessModes and volumeMode of a claim or a volume. */
 void spec_check_volume_modes(struct spec_checker *checker, const json_t *object,
                              const struct spec_path *path)
@@ -20,10 +30,16 @@ void spec_check_volume_modes(struct spec_checker *checker, const json_t *object,
                           "is required, for example [ReadWriteOnce]");
     for (size_t i = 0; i < json_array_size(modes); i++) {
         const char *name = json_string_value(json_array_get(modes, i));
-        if (name != NULL && strcmp(name, "ReadWriteOncePod") == 0)
-            spec_check_report(checker, SPEC_PATH_INDEX(list, i), SPEC_REASON_NOT_SUPPORTED,
-                              "a volume is not kept for one pod alone; use ReadWriteOnce, which "
-                              "keeps it for one machine, and in a Deployment strategy Recreate");
+        if (name == NULL || strcmp(name, "ReadWriteOncePod") != 0)
+            continue;
+        if (has_other_mode(modes, name))
+            spec_check_report(checker, list, SPEC_REASON_FORBIDDEN,
+                              "may not use ReadWriteOncePod with other access modes");
+        else if (json_object_get(object, "nfs") != NULL)
+            spec_check_report(
+                checker, SPEC_PATH_INDEX(list, i), SPEC_REASON_NOT_SUPPORTED,
+                "ReadWriteOncePod cannot be enforced for nfs, which every node can mount");
+        break;
     }
     const char *mode = spec_json_text(object, "volumeMode");
     if (mode != NULL && strcmp(mode, "Block") == 0)

@@ -138,9 +138,11 @@ bool spec_binding_confirms_move(const struct spec_binding *binding, uint64_t nod
 
 void spec_cell_access_modes(const json_t *modes, struct spec_cell *cell)
 {
-    static const char *const names[][2] = {
-        {"ReadWriteOnce", "RWO"}, {"ReadOnlyMany", "ROX"}, {"ReadWriteMany", "RWX"}};
-    for (size_t name = 0; name < 3; name++)
+    static const char *const names[][2] = {{"ReadWriteOnce", "RWO"},
+                                           {"ReadOnlyMany", "ROX"},
+                                           {"ReadWriteMany", "RWX"},
+                                           {"ReadWriteOncePod", "RWOP"}};
+    for (size_t name = 0; name < sizeof(names) / sizeof(names[0]); name++)
         for (size_t i = 0; i < json_array_size(modes); i++) {
             const char *mode = json_string_value(json_array_get(modes, i));
             if (mode != NULL && strcmp(mode, names[name][0]) == 0)

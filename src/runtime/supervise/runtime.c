@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "link.h"
+#include "runtime/active_pods.h"
 #include "runtime/mount_users.h"
 #include "runtime_internal.h"
 
@@ -525,6 +526,16 @@ void runtime_each_user(struct runtime *runtime, const char *host_path,
     RB_FOREACH (pod, pod_lives, &runtime->pods)
         if (!pod->gone && !pod->record.stopping && pod->stage != POD_REST && mounts(pod, host_path))
             visit(context, pod->spec.id, pod->spec.grace_ms);
+}
+
+void runtime_each_active_pod(struct runtime *runtime,
+                             bool (*visit)(void *context, const struct runtime_pod *pod),
+                             void *context)
+{
+    struct pod_life *pod;
+    RB_FOREACH (pod, pod_lives, &runtime->pods)
+        if (!pod->gone && pod->stage != POD_REST && !visit(context, &pod->spec))
+            return;
 }
 
 size_t runtime_pods_count(const struct runtime *runtime)

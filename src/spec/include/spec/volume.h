@@ -75,6 +75,10 @@ bool spec_binding_read(struct bytes canonical, struct spec_binding *ret_binding)
 
 /* Access modes, one bit each, in the order of spec/schema. */
 typedef uint32_t spec_access_modes_t;
+#define SPEC_ACCESS_MANY     (UINT32_C(1) << 2) /* ReadWriteMany */
+#define SPEC_ACCESS_ONCE_POD (UINT32_C(1) << 3) /* ReadWriteOncePod */
+/* Returns the access modes of a canonical claim. */
+spec_access_modes_t spec_claim_modes(struct bytes canonical);
 
 /* What a PersistentVolumeClaim asks for. */
 struct spec_claim {

@@ -42,7 +42,7 @@ spec:
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: modes}
-spec: {accessModes: [ReadWriteOncePod], volumeMode: Block, resources: {requests: {storage: 1Gi}}}
+spec: {accessModes: [ReadWriteOncePod, ReadWriteOnce], volumeMode: Block, resources: {requests: {storage: 1Gi}}}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress

@@ -1,0 +1,89 @@
+# shellcheck shell=bash
+# One writer for each volume, and one volume for each claim.
+
+# _writer_pod: a pod spec. Its processes hold a lock on the volume and take two seconds to terminate; each start is noted
+# in the volume, as "alone" or as "second".
+_writer_pod() {
+    echo "{volumes: [{name: data, persistentVolumeClaim: {claimName: ledger}}], containers: [{name: main,
+        image: 'shoal.example/busybox:1', volumeMounts: [{name: data, mountPath: /data}], command: [/bin/sh, -c,
+        'trap \"sleep 2; exit\" TERM; exec 9>/data/lock; if flock -n 9; then echo alone; else echo second; fi >>/data/starts;
+        echo \$(cat /data/starts); while :; do sleep 0.1; done']}]}"
+}
+_writer_claim() { # MODE
+    echo "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: ledger}, spec: {accessModes: [$1], resources: {requests: {storage: 1Mi}}}}"
+}
+_writer() { # KIND [FIELDS]
+    echo "{apiVersion: apps/v1, kind: $1, metadata: {name: writer}, spec: {${2:-} selector: {matchLabels: {app: writer}},
+        template: {metadata: {labels: {app: writer}}, spec: $(_writer_pod)}}}"
+}
+_writer_name() { pods m1 '[.items[] | select(ready) | .metadata.name] | join(" ")'; }
+_writer_starts() { machine_exec m1 shoal logs "$(_writer_name)" | head -n 1; }
+_writer_has_started() { [[ $(_writer_starts | wc -w) == "$1" ]]; }
+_expect_start() { # NUMBER WHAT
+    expect_soon 30 "$2: the next pod" _writer_has_started "$1"
+    expect_no_match "$2: the starts" second "$(_writer_starts)"
+}
+
+case_a_pod_waits_for_the_one_that_it_replaces() {
+    local node
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    _writer_claim ReadWriteOnce | machine_exec m1 shoal apply -f -
+    expect_match "a rolling update" "Warning: a rolling update of writer" "$(_writer Deployment | machine_exec m1 shoal apply -f - 2>&1)"
+    _expect_start 1 "the first"
+    machine_exec m2 shoal delete pod --all --wait=false
+    _expect_start 2 "delete pod"
+    machine_exec m2 shoal delete deployment writer --wait=false
+    _writer Deployment 'strategy: {type: Recreate},' | machine_exec m2 shoal apply -f -
+    _expect_start 3 "delete, then apply"
+    machine_exec m3 shoal rollout restart deployment/writer
+    _expect_start 4 "Recreate"
+    node=$(pods m1 '.items[] | select(ready) | .spec.nodeName')
+    machine_exec m1 shoal drain "$node"
+    machine_exec m1 shoal uncordon "$node"
+    _expect_start 5 "drain"
+    machine_exec m2 shoal delete deployment writer --wait=false
+    _writer ReplicaSet | machine_exec m2 shoal apply -f -
+    _expect_start 6 "another workload"
+    machine_exec m2 shoal delete pod --all --wait=false
+    _expect_start 7 "a ReplicaSet"
+    machine_exec m1 shoal delete replicaset/writer pvc/ledger
+    then_clean
+}
+
+_waits_for_volume() { pods m1 '.items[].status' | grep -q 'is in use by pod first, and its claim is ReadWriteOncePod'; }
+_bare_writer() { echo "{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: $(_writer_pod)}" | machine_exec m1 shoal apply -f -; }
+
+case_read_write_once_pod_admits_one_pod() {
+    local node
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    _writer_claim ReadWriteOncePod | machine_exec m1 shoal apply -f -
+    _bare_writer first
+    _expect_start 1 "the first"
+    node=$(pods m1 '.items[0].spec.nodeName')
+    machine_signal "$node" agent KILL
+    cluster_agent_start "$node"
+    _bare_writer next
+    expect_soon 20 "the next pod says why it waits" _waits_for_volume
+    machine_exec m1 shoal delete pod first --wait=false
+    _expect_start 2 "after the first"
+    machine_exec m1 shoal delete pod/next pvc/ledger
+    then_clean
+}
+
+case_a_claim_applied_on_both_sides_of_a_partition_keeps_its_data() {
+    local manifest
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar"
+    manifest=$(printf '%s\n---\n%s\n' "$(_writer_claim ReadWriteOnce)" "$(_writer Deployment 'strategy: {type: Recreate},')")
+    machines_part m5
+    machine_exec m1 shoal apply -f - <<<"$manifest"
+    _expect_start 1 "the first"
+    machine_exec m5 shoal apply -f - <<<"$manifest"
+    machines_join m5
+    _expect_start 2 "the later Deployment, on the same volume"
+    expect_equal "volumes" 1 "$(machine_exec m1 shoal get pv -o name | wc -l)"
+    machine_exec m1 shoal delete deployment/writer pvc/ledger
+    then_clean
+}
