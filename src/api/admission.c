@@ -10,6 +10,7 @@
 #include "spec/slice.h"
 #include "spec/stored.h"
 #include "spec/workload.h"
+#include "writers.h"
 
 /* How many workloads of a namespace are looked at when its level rises, and how many are named. */
 #define EXISTING_CHECKED_MAX 500
@@ -228,6 +229,7 @@ bool admission_allows(struct api_connection *connection, const char *key,
         (void)spec_pod_security_check(after, &warned, true, &issues);
         respond_warnings(connection, &issues);
         warn_of_priority(connection, info, after);
+        writers_warn(connection, after);
     } else {
         respond_issues(connection, 403, "Forbidden", &issues);
     }

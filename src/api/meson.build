@@ -104,6 +104,7 @@ api_lib = static_library('api',
     'why.c',
     'work.c',
     'write.c',
+    'writers.c',
   ),
   include_directories: api_inc, dependencies: [base_dep, effect_dep, wire_dep, spec_dep, seal_dep, websocket_dep, spdy_dep, brain_dep, proxy_dep, jansson_dep],
   c_args: gnu_source)

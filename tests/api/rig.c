@@ -497,7 +497,7 @@ static struct usage usage_machine(void *context)
 
 /* ---- life */
 
-static struct brain *new_brain(const struct rig *rig, bool safe_mode)
+static struct brain *new_brain(const struct rig *rig, bool safe_mode, bool joining)
 {
     const struct brain_config config = {
         .self = {.node = RIG_NODE,
@@ -510,6 +510,7 @@ static struct brain *new_brain(const struct rig *rig, bool safe_mode)
                               .pods = 100}},
         .seed = 7,
         .safe_mode = safe_mode,
+        .joining = joining,
     };
     return brain_new(&config, rig->now);
 }
@@ -530,13 +531,13 @@ void rig_store(struct rig *rig, const char *key, const char *body)
     rig_turn(rig, 10);
 }
 
-static void init(struct rig *rig, bool safe_mode)
+static void init(struct rig *rig, bool safe_mode, bool joining)
 {
     *rig = (struct rig){.now = {.boot_ms = RIG_BOOT_0, .wall_ms = RIG_WALL_0},
                         .log_stop_at = RIG_LINES,
                         .data_key = 1};
     effects_init(&rig->effects);
-    rig->brain = new_brain(rig, safe_mode);
+    rig->brain = new_brain(rig, safe_mode, joining);
     give_key(rig);
     step(rig, &(struct event){.kind = EVENT_START});
     step(rig, &(struct event){.kind = EVENT_ADOPTION_DONE});
@@ -591,12 +592,17 @@ static void init(struct rig *rig, bool safe_mode)
 
 void rig_init(struct rig *rig)
 {
-    init(rig, false);
+    init(rig, false, false);
 }
 
 void rig_init_in_safe_mode(struct rig *rig)
 {
-    init(rig, true);
+    init(rig, true, false);
+}
+
+void rig_init_joining(struct rig *rig)
+{
+    init(rig, false, true);
 }
 
 static void tell_load(struct rig *rig)

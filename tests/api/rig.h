@@ -76,6 +76,8 @@ struct rig_connection {
 
 void rig_init(struct rig *rig);
 void rig_init_in_safe_mode(struct rig *rig);
+/* A node that has joined, and never hears from a peer. */
+void rig_init_joining(struct rig *rig);
 void rig_fini(struct rig *rig);
 /* Lets `ms` pass and does what is due. */
 void rig_turn(struct rig *rig, uint64_t ms);
