@@ -40,19 +40,35 @@ static void apply_in_partition(struct sim *sim, struct prng *prng)
     fault_heal(sim);
 }
 
+static bool is_current(const struct sim_machine *machine, const struct sim_volume *volume)
+{
+    struct brain_object claim;
+    return brain_object(machine->brain, volume->claim_key, &claim) &&
+           memcmp(claim.uid, volume->claim_uid, sizeof(claim.uid)) == 0;
+}
+
+/* Volumes from `first` on belong to claims that were never deleted. */
 static void judge(struct sim *sim, size_t first)
 {
     const struct sim_machine *machine = users_pick(sim);
     for (size_t i = 0; i < sim->volumes_count && machine != NULL && !sim->result->broken; i++) {
         const struct sim_volume *volume = &sim->volumes[i];
-        struct brain_object claim;
-        bool current = brain_object(machine->brain, volume->claim_key, &claim) &&
-                       memcmp(claim.uid, volume->claim_uid, sizeof(claim.uid)) == 0;
+        bool current = is_current(machine, volume);
         if (current != (i >= first))
             sim_break(sim, "invariant 40: %s %s the volume of claim %02x%02x", volume->claim_key,
                       current ? "was deleted, and has again" : "was never deleted, and has lost",
                       volume->claim_uid[0], volume->claim_uid[1]);
     }
+}
+
+/* Returns false if a deletion was rejected, because the node's clock ran ahead meanwhile. */
+static bool delete_claims(struct sim *sim, struct sim_machine *machine)
+{
+    claims_delete_all(sim, machine);
+    for (size_t i = 0; i < sim->volumes_count; i++)
+        if (machine->brain == NULL || is_current(machine, &sim->volumes[i]))
+            return false;
+    return true;
 }
 
 void check_duplicates(struct sim *sim)
@@ -64,8 +80,7 @@ void check_duplicates(struct sim *sim)
     if (prng_below(&prng, SEEDS_JUDGED) != 0 || sim->options.nodes < 2 || machine == NULL ||
         promises_broke_disks(sim) || !sim_await_quiet(sim, "before claims are deleted"))
         return;
-    claims_delete_all(sim, machine);
-    if (!sim_run_until(sim, sim->now_ms + BIND_MS) ||
+    if (!delete_claims(sim, machine) || !sim_run_until(sim, sim->now_ms + BIND_MS) ||
         !sim_await_quiet(sim, "before duplicate creation"))
         return;
     size_t first = sim->volumes_count;

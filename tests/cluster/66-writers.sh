@@ -6,7 +6,7 @@
 _writer_pod() {
     echo "{volumes: [{name: data, persistentVolumeClaim: {claimName: ledger}}], containers: [{name: main,
         image: 'shoal.example/busybox:1', volumeMounts: [{name: data, mountPath: /data}], command: [/bin/sh, -c,
-        'trap \"sleep 2; exit\" TERM; exec 9>/data/lock; if flock -n 9; then echo alone; else echo second; fi >>/data/starts;
+        'trap \"sleep 2; rmdir /data/lock; exit\" TERM; if mkdir /data/lock; then echo alone; else echo second; fi >>/data/starts;
         echo \$(cat /data/starts); while :; do sleep 0.1; done']}]}"
 }
 _writer_claim() { # MODE
