@@ -13,27 +13,24 @@
 #include "base/memory.h"
 #include "volume_internal.h"
 
-/* In an entry of the trash: "AGE_SECONDS EVIDENCE". */
+/* In an entry of the trash: a symbolic link to "AGE_SECONDS-KIND". A short link needs no free
+ * block, so the trash also works on a full disk. */
 #define PROOF           "proof"
-#define PROOF_BYTES_MAX (VOLUME_CLAIM_BYTES_MAX + 128)
+#define PROOF_BYTES_MAX 48
 #define ENTRY_BYTES_MAX (VOLUME_NAME_BYTES_MAX + 32)
 
 struct volume_proof {
     char name[VOLUME_NAME_BYTES_MAX];
-    char text[PROOF_BYTES_MAX];
     bool claim_is_gone;
 };
 
-static struct volume_proof *proof_new(const char *name, const struct volume_manifest *manifest,
-                                      bool claim_is_gone)
+static struct volume_proof *proof_new(const char *name, bool claim_is_gone)
 {
     if (!volume_is_name(name))
         return NULL;
     struct volume_proof *proof = MEM_NEW(struct volume_proof);
     proof->claim_is_gone = claim_is_gone;
     (void)snprintf(proof->name, sizeof(proof->name), "%s", name);
-    (void)snprintf(proof->text, sizeof(proof->text), "0 %s (%s) was %s\n", manifest->claim,
-                   manifest->uid, claim_is_gone ? "deleted with policy Delete" : "moved");
     return proof;
 }
 
@@ -41,13 +38,13 @@ struct volume_proof *volume_proof_of_tombstone(const char *name,
                                                const struct volume_manifest *manifest,
                                                const struct volume_facts *facts)
 {
-    return volume_is_deleted(manifest, facts) ? proof_new(name, manifest, true) : NULL;
+    return volume_is_deleted(manifest, facts) ? proof_new(name, true) : NULL;
 }
 
 struct volume_proof *volume_proof_of_move(const char *name, const struct volume_manifest *manifest,
                                           const struct volume_facts *facts)
 {
-    return volume_is_moved(manifest, facts) ? proof_new(name, manifest, false) : NULL;
+    return volume_is_moved(manifest, facts) ? proof_new(name, false) : NULL;
 }
 
 static int open_directory(int dir_fd, const char *name)
@@ -60,7 +57,10 @@ static int write_proof(int trash_fd, const char *entry, const char *text)
     int fd = open_directory(trash_fd, entry);
     if (fd < 0)
         return -1;
-    int result = volume_write_file(fd, PROOF, (struct bytes){(const uint8_t *)text, strlen(text)});
+    (void)unlinkat(fd, PROOF ".new", 0);
+    int result = symlinkat(text, fd, PROOF ".new") < 0 || renameat(fd, PROOF ".new", fd, PROOF) < 0
+                     ? -1
+                     : fsync(fd);
     int errnum = errno;
     (void)close(fd);
     errno = errnum;
@@ -89,8 +89,9 @@ int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now
     int fd = volume_open_below(data_dir, VOLUMES, false, error);
     int trash_fd = fd < 0 ? -1 : volume_open_below(data_dir, VOLUMES "/" TRASH, true, error);
     int result = trash_fd < 0 ? -1 : 0;
-    if (result == 0 && (renameat(fd, proof->name, trash_fd, entry) < 0 || fsync(fd) < 0 ||
-                        write_proof(trash_fd, entry, proof->text) < 0))
+    if (result == 0 &&
+        (renameat(fd, proof->name, trash_fd, entry) < 0 || fsync(fd) < 0 ||
+         write_proof(trash_fd, entry, proof->claim_is_gone ? "0-deleted" : "0-moved") < 0))
         result = error_set_errno(error, errno, "cannot delete volume %s", proof->name);
     if (result == 0 && proof->claim_is_gone)
         forget_made(data_dir, proof->name);
@@ -102,31 +103,27 @@ int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now
     return result;
 }
 
-/* Returns the evidence, which points into `text`, or NULL if the entry has no proof. */
+/* Returns the kind of proof, which points into `text`, or NULL if the entry has no proof. */
 static const char *read_proof(int trash_fd, const char *entry, char text[static PROOF_BYTES_MAX],
                               uint64_t *ret_age_seconds)
 {
     char path[ENTRY_BYTES_MAX + sizeof(PROOF)], *end = NULL;
     (void)snprintf(path, sizeof(path), "%s/" PROOF, entry);
-    int fd = openat(trash_fd, path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0)
-        return NULL;
-    ssize_t size_bytes = read(fd, text, PROOF_BYTES_MAX - 1);
-    (void)close(fd);
+    ssize_t size_bytes = readlinkat(trash_fd, path, text, PROOF_BYTES_MAX - 1);
     text[size_bytes > 0 ? size_bytes : 0] = '\0';
     *ret_age_seconds = strtoull(text, &end, 10);
-    return end != text && *end == ' ' ? end + 1 : NULL;
+    return end != text && *end == '-' ? end + 1 : NULL;
 }
 
 static int age_entry(int trash_fd, const char *entry, uint64_t elapsed_seconds)
 {
     char text[PROOF_BYTES_MAX], aged[PROOF_BYTES_MAX + 32], data[ENTRY_BYTES_MAX + sizeof(DATA)];
     uint64_t age_seconds = 0;
-    const char *evidence = read_proof(trash_fd, entry, text, &age_seconds);
-    if (evidence == NULL)
+    const char *kind = read_proof(trash_fd, entry, text, &age_seconds);
+    if (kind == NULL)
         return 0;
     age_seconds += elapsed_seconds;
-    (void)snprintf(aged, sizeof(aged), "%" PRIu64 " %s", age_seconds, evidence);
+    (void)snprintf(aged, sizeof(aged), "%" PRIu64 "-%s", age_seconds, kind);
     if (age_seconds < VOLUME_TRASH_SECONDS)
         return write_proof(trash_fd, entry, aged);
     /* The proof goes last, so that half of the data is never taken for a volume. */

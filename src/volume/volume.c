@@ -43,20 +43,16 @@ bool volume_is_name(const char *name)
 
 /* ---- making */
 
-int volume_write_file(int dir_fd, const char *name, struct bytes content)
-{
-    int fd = openat(dir_fd, ".new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    errno = fd >= 0 ? ENOSPC : errno; /* a short write sets none */
-    bool written = fd >= 0 &&
-                   write(fd, content.data, content.size_bytes) == (ssize_t)content.size_bytes &&
-                   fsync(fd) == 0;
-    close_fd(fd);
-    return written && renameat(dir_fd, ".new", dir_fd, name) == 0 ? fsync(dir_fd) : -1;
-}
-
 static int write_about(int volume_fd, struct bytes about)
 {
-    return volume_write_file(volume_fd, ABOUT, about);
+    int fd = openat(volume_fd, ABOUT ".new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    errno = fd >= 0 ? ENOSPC : errno; /* a short write sets none */
+    bool written = fd >= 0 &&
+                   write(fd, about.data, about.size_bytes) == (ssize_t)about.size_bytes &&
+                   fsync(fd) == 0;
+    close_fd(fd);
+    return written && renameat(volume_fd, ABOUT ".new", volume_fd, ABOUT) == 0 ? fsync(volume_fd)
+                                                                               : -1;
 }
 
 int volume_set_about(const char *data_dir, const char *name, struct bytes about,

@@ -15,8 +15,6 @@
 /* ---- volume.c */
 /* Opens the directory `name` of the data directory, which is created if `make` is set. */
 int volume_open_below(const char *data_dir, const char *name, bool make, struct error *error);
-/* Replaces a small file atomically and durably. Returns -1 with errno set. */
-int volume_write_file(int dir_fd, const char *name, struct bytes content);
 int volume_set_about(const char *data_dir, const char *name, struct bytes about,
                      struct error *error);
 /* Returns the volume's name in an entry "TIME-NAME" of the trash, or NULL for any other string. */
