@@ -282,10 +282,16 @@ static void on_read_first(void *user, enum error_code code, const char *message,
              memcmp(stored.claim_uid, change->binding.claim_uid, sizeof(stored.claim_uid)) == 0)
         change->done(change, ERROR_CONFLICT, "a pod has bound the PVC meanwhile");
     else
-        write_register(change, on_created);
+        change->done(change, ERROR_NONE, "");
 }
 
 void binding_create(struct binding_change *change, binding_done done)
+{
+    change->done = done;
+    write_register(change, on_created);
+}
+
+void binding_read_unbound(struct binding_change *change, binding_done done)
 {
     change->done = done;
     ask_register(change, &(struct brain_register_request){.verb = BRAIN_REGISTER_READ},

@@ -34,8 +34,10 @@ void binding_publish(struct binding_change *change, binding_done done);
 /* After binding_read: sets the node that the data is moving to. 0 cancels a move. */
 void binding_set_target(struct binding_change *change, uint64_t node, const char *name,
                         binding_done done);
-/* Gives a PVC that has no VolumeBinding the one in `binding`. The caller fills the change.
- * ERROR_CONFLICT: a pod has bound the PVC meanwhile. */
+/* Reads the register of a PVC that has no VolumeBinding. The caller fills the change, including the
+ * wanted `binding`. ERROR_CONFLICT: a pod has bound the PVC meanwhile. */
+void binding_read_unbound(struct binding_change *change, binding_done done);
+/* After binding_read_unbound: writes `binding`, and creates the VolumeBinding. */
 void binding_create(struct binding_change *change, binding_done done);
 
 #endif

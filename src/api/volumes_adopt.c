@@ -161,6 +161,15 @@ static void on_read(struct binding_change *change, enum error_code code, const c
         assign(adoption);
 }
 
+static void on_read_unbound(struct binding_change *change, enum error_code code,
+                            const char *message)
+{
+    if (code != ERROR_NONE)
+        finish(change, code, message);
+    else
+        assign((struct adoption *)change);
+}
+
 static void adopt_unbound(struct adoption *adoption, const struct brain_object *object)
 {
     struct binding_change *change = &adoption->change;
@@ -172,12 +181,13 @@ static void adopt_unbound(struct adoption *adoption, const struct brain_object *
         (struct spec_binding){.claim_created_wall_ms = object->created_wall_ms, .revision = 1};
     memcpy(change->binding.claim_uid, object->uid, sizeof(object->uid));
     spec_binding_volume_name(object->uid, change->binding.volume);
+    name_this_node(change);
     if (!is_plain)
         finish(change, ERROR_INVALID, NOT_PROVISIONED);
     else if (!spec_binding_key(object->key, object->uid, change->key))
         finish(change, ERROR_INVALID, "the PVC's name is too long for a volume");
     else
-        assign(adoption);
+        binding_read_unbound(change, on_read_unbound);
 }
 
 static void abandon(void *state)
