@@ -41,6 +41,19 @@ static void diagnose_condition(struct status *status, const char *subject, const
         troubles_add(&status->troubles, subject, message);
 }
 
+/* Returns true if a running node has this dead node's name: the same host, reinstalled. What that
+ * node lacks, such as a volume, it reports itself. */
+static bool is_replaced(const struct status *status, const json_t *node)
+{
+    for (size_t i = 0; i < json_array_size(status->nodes); i++) {
+        const json_t *other = json_array_get(status->nodes, i);
+        if (strcmp(field_text(other, "status.shoal.state"), "alive") == 0 &&
+            strcmp(field_text(other, "metadata.name"), field_text(node, "metadata.name")) == 0)
+            return strcmp(field_text(node, "status.shoal.state"), "dead") == 0;
+    }
+    return false;
+}
+
 static void diagnose_node(struct status *status, const json_t *node)
 {
     const json_t *conditions = field_at(node, "status.conditions");
@@ -50,7 +63,7 @@ static void diagnose_node(struct status *status, const json_t *node)
     if (strcmp(state, "alive") == 0) {
         for (size_t i = 0; i < json_array_size(conditions); i++)
             diagnose_condition(status, buf_text(&subject), json_array_get(conditions, i));
-    } else if (strcmp(state, "left") != 0) {
+    } else if (strcmp(state, "left") != 0 && !is_replaced(status, node)) {
         char duration[WHEN_TEXT_BYTES_MAX];
         int64_t for_ms = field_number(node, "status.shoal.forMs", 0);
         struct buf cause = BUF_INIT;
