@@ -182,10 +182,11 @@ struct agent {
     struct volumereview *volumereview; /* NULL until the pods are adopted */
     uv_timer_t volumes_timer;
     boot_ms_t volumes_synced_boot_ms; /* when volumes were first reviewed */
-    /* When the agent started with a known identity but no record of its volumes; 0: it did not. */
-    boot_ms_t volumes_unrecorded_boot_ms;
-    uv_timer_t clones_timer;                  /* volumeclone.c */
-    boot_ms_t clones_boot_ms;                 /* not before: claims are copied */
+    struct instant restored_at;       /* when the state was read from the disk */
+    uint64_t restored_hlc;            /* the newest version in it */
+    bool volumes_unrecorded;  /* the disk then had this identity, but no record of its volumes */
+    uv_timer_t clones_timer;  /* volumeclone.c */
+    boot_ms_t clones_boot_ms; /* not before: claims are copied */
     char clone_last[SPEC_KEY_TEXT_BYTES_MAX]; /* the claim whose turn it was last */
 
     struct brain *brain;

@@ -35,6 +35,7 @@ bool claims_find(const struct agent *agent, const char *claim_key, struct bound_
         !brain_object(agent->brain, key, &object))
         return false;
     ret_bound->bound_wall_ms = object.created_wall_ms;
+    ret_bound->version = object.version;
     return spec_binding_read(object.body, &ret_bound->binding);
 }
 
@@ -57,9 +58,15 @@ bool claims_is_inherited(const struct agent *agent, const struct bound_claim *bo
     char own[SPEC_NAME_CHARS_MAX + 1];
     const struct instant now = agent_now();
     spec_binding_volume_name(bound->binding.claim_uid, own);
-    return agent->volumes_unrecorded_boot_ms != 0 && bound->binding.node == agent->identity.id &&
-           strcmp(bound->binding.volume, own) == 0 &&
-           bound->bound_wall_ms + (now.boot_ms - agent->volumes_unrecorded_boot_ms) < now.wall_ms;
+    if (bound->binding.node != agent->identity.id || strcmp(bound->binding.volume, own) != 0)
+        return false;
+    /* Both comparisons must hold, because the clock may have been set in either direction. */
+    bool is_older = bound->bound_wall_ms < agent->restored_at.wall_ms &&
+                    bound->bound_wall_ms + (now.boot_ms - agent->restored_at.boot_ms) < now.wall_ms;
+    bool was_forgotten =
+        bound->version.node == agent->identity.id && bound->version.hlc > agent->restored_hlc;
+    return bound->binding.moved_from != 0 ||
+           (is_older && (agent->volumes_unrecorded || was_forgotten));
 }
 
 /* {"server", "path", "options"}, the last one as mount(2) takes it. */

@@ -14,6 +14,7 @@ struct bound_claim {
     struct brain_object claim;
     struct spec_binding binding;
     wall_ms_t bound_wall_ms;
+    struct wire_version version; /* of the binding */
 };
 
 /* Both return false unless the PVC exists and is bound. */
@@ -22,8 +23,9 @@ bool claims_of_binding(const struct agent *agent, const struct brain_object *bin
                        struct bound_claim *ret_bound);
 /* Returns true if the binding's node has or had this node's name. */
 bool claims_names_this_host(const struct agent *agent, const struct spec_binding *binding);
-/* Returns true if this node's identity was restored onto a disk that has no record of its volumes,
- * and the PVC got its volume before that. Such a volume must not be created empty. */
+/* Returns true if the PVC has had data on this node that the disk may have no record of: it was
+ * moved here, or the node's state was restored onto an empty disk or from an older image of the
+ * disk. Such a volume must not be created empty. */
 bool claims_is_inherited(const struct agent *agent, const struct bound_claim *bound);
 
 /* Fills podspec->claims. ERROR_UNAVAILABLE: a volume is being made; then pods that wait are tried

@@ -48,8 +48,7 @@ static int load_identity(struct agent *agent, struct disk_batch *batch, struct e
         (void)volume_records_exist(agent->options->data_dir, true); /* it has no volumes yet */
         result = 0;
     }
-    if (!volume_records_exist(agent->options->data_dir, false))
-        agent->volumes_unrecorded_boot_ms = agent_now().boot_ms;
+    agent->volumes_unrecorded = !volume_records_exist(agent->options->data_dir, false);
     buf_fini(&value);
     return result;
 }
@@ -128,6 +127,8 @@ int state_restore(struct agent *agent, struct error *error)
                                 "directory, which holds the volumes)",
                                 agent->options->data_dir);
     }
+    agent->restored_at = agent_now();
+    agent->restored_hlc = brain_hlc(agent->brain);
     return 0;
 }
 

@@ -38,6 +38,7 @@ case_a_node_that_lost_its_state_finds_its_volume_and_a_clone_does_not() {
 
     machine_exec m3 shoal volume delete "$volume" --node m6
     expect_soon 20 "the copy is in the trash" in_trash 1
+    expect_soon 20 "the former identity is no problem" status_says m1 "All is well"
 
     # The disk moves to a node with another name.
     machine_power_off m2
@@ -83,4 +84,20 @@ case_an_orphaned_volume_is_adopted_and_missing_data_never_starts_empty() {
     expect_equal "new volumes" "" "$(find "$(data_of m2)" -path '*/var-lib-shoal/volumes/*')"
     machine_exec m2 mv -T /var/lib/shoal/away /var/lib/shoal/volumes
     expect_soon 60 "the pod has its data again" diary_says 4
+}
+
+case_an_older_image_of_a_disk_does_not_start_a_later_volume_empty() {
+    rm -f -- "$MACHINES_DIR/well"
+    given_cluster
+    cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
+    machine_exec m2 shoal backup /var/lib/shoal/before --with-keys
+    apply_diary 's/^      terminationGrace/      nodeSelector: {kubernetes.io\/hostname: m2}\n&/'
+    expect_soon 20 "the first pod" diary_says 1
+    machine_power_off m2
+    rm -r -- "$(data_of m2)"/volumes/* "$(data_of m2)"/volumes-made/*
+    machine_power_on m2
+    machine_exec m2 shoal restore /var/lib/shoal/before --force
+    cluster_agent_start m2
+    expect_soon 30 "the problem" status_says m1 "the data of PVC default/diary is missing"
+    expect_equal "new volumes" "" "$(ls "$(data_of m2)/volumes")"
 }
