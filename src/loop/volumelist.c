@@ -76,16 +76,26 @@ static void work(uv_work_t *request)
 
 /* ---- on the loop */
 
+/* Returns false if the volume has been deleted since it was measured, which happens right after a
+ * move. That is checked last, because the receipt goes with the volume. */
+static bool add_state(const struct agent *agent, json_t *volume)
+{
+    struct buf path = BUF_INIT;
+    volumereview_describe(agent, field_text(volume, "name"), volume);
+    if (volumesend_has_moved(agent, field_text(volume, "name")))
+        (void)json_object_set_new(volume, "state", json_string("Moved"));
+    bool exists = volume_find(agent->options->data_dir, field_text(volume, "name"), &path);
+    buf_fini(&path);
+    return exists;
+}
+
 static void on_worked(uv_work_t *request, int status)
 {
     struct volumelist *volumelist = request->data;
     (void)status;
-    for (size_t i = 0; i < json_array_size(volumelist->volumes); i++) {
-        json_t *volume = json_array_get(volumelist->volumes, i);
-        volumereview_describe(volumelist->agent, field_text(volume, "name"), volume);
-        if (volumesend_has_moved(volumelist->agent, field_text(volume, "name")))
-            (void)json_object_set_new(volume, "state", json_string("Moved"));
-    }
+    for (size_t i = json_array_size(volumelist->volumes); i > 0; i--)
+        if (!add_state(volumelist->agent, json_array_get(volumelist->volumes, i - 1)))
+            (void)json_array_remove(volumelist->volumes, i - 1);
     volumelist->done(volumelist->user,
                      json_pack("{s:s, s:o, s:o, s:I}", "node", volumelist->agent->name, "volumes",
                                volumelist->volumes, "discarded", volumelist->discarded,
