@@ -32,7 +32,7 @@ struct gate {
     struct api_child *proxy;
     struct listener listeners[API_PROXY_LISTENERS_COUNT]; /* the advertised address, loopback */
     struct tls_authority *authority;
-    uint64_t authority_fingerprint;
+    uint64_t authority_fingerprint, authority_wall_s;
     uint64_t issued_wall_s;   /* 0: there is no certificate */
     struct address issued_to; /* the advertised address then */
 };
@@ -45,9 +45,13 @@ static bool take_authority(struct gate *gate)
     struct wire_ring_key key;
     if (!keys_secret(gate->agent, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key))
         return false;
-    if (gate->authority == NULL || key.fingerprint != gate->authority_fingerprint) {
+    uint64_t begin_wall_s =
+        tls_authority_begin_s(key.created_wall_ms / 1000, agent_now().wall_ms / 1000);
+    if (gate->authority == NULL || key.fingerprint != gate->authority_fingerprint ||
+        begin_wall_s != gate->authority_wall_s) {
         tls_authority_free(gate->authority);
-        gate->authority = tls_authority_new(key.secret, key.created_wall_ms / 1000);
+        gate->authority = tls_authority_new(key.secret, begin_wall_s);
+        gate->authority_wall_s = begin_wall_s;
         gate->authority_fingerprint = key.fingerprint;
         gate->issued_wall_s = 0;
     }

@@ -148,6 +148,13 @@ static X509 *make_authority(EVP_PKEY *key, uint64_t created_wall_s)
     return certificate;
 }
 
+uint64_t tls_authority_begin_s(uint64_t created_wall_s, uint64_t now_wall_s)
+{
+    const uint64_t fallback_wall_s = 1704067200; /* 2024-01-01, before any cluster */
+    bool is_wrong = created_wall_s < fallback_wall_s || created_wall_s > now_wall_s + EARLY_S;
+    return is_wrong && now_wall_s >= fallback_wall_s ? fallback_wall_s : created_wall_s;
+}
+
 struct tls_authority *tls_authority_new(const uint8_t seed[static TLS_SEED_BYTES],
                                         uint64_t created_wall_s)
 {

@@ -109,6 +109,19 @@ START_TEST(test_a_member_is_known_by_all_its_names_and_by_no_other)
 }
 END_TEST
 
+START_TEST(test_an_authority_from_a_wrong_clock_is_valid)
+{
+    const uint64_t created_wall_s[] = {NOW_S - 1000, 60, NOW_S + UINT64_C(60) * 365 * 86400};
+    struct tls_authority *authority =
+        tls_authority_new(seed, tls_authority_begin_s(created_wall_s[_i], NOW_S));
+    SSL *server = server_new(authority);
+    ck_assert(is_accepted(server, authority, "m1"));
+    ck_assert_uint_eq(tls_authority_begin_s(created_wall_s[0], NOW_S), created_wall_s[0]);
+    SSL_free(server);
+    tls_authority_free(authority);
+}
+END_TEST
+
 START_TEST(test_another_seed_is_another_authority)
 {
     static const uint8_t other_seed[TLS_SEED_BYTES] = {1, 2, 4};
@@ -179,6 +192,7 @@ int main(void)
     Suite *suite = suite_create("tls");
     TCase *tcase = tcase_create("session");
     tcase_add_test(tcase, test_a_member_is_known_by_all_its_names_and_by_no_other);
+    tcase_add_loop_test(tcase, test_an_authority_from_a_wrong_clock_is_valid, 0, 3);
     tcase_add_test(tcase, test_another_seed_is_another_authority);
     tcase_add_test(tcase, test_data_goes_both_ways_until_the_server_closes);
     tcase_add_test(tcase, test_what_is_no_tls_fails_and_waits_for_nothing);

@@ -21,6 +21,9 @@
 
 struct tls_authority;
 
+/* Returns the time to pass to tls_authority_new. It is the key's creation time, unless a wrong
+ * clock recorded one with which the certificate would not be valid now. */
+uint64_t tls_authority_begin_s(uint64_t created_wall_s, uint64_t now_wall_s);
 /* The same seed and time give the same authority: key, name and validity. */
 struct tls_authority *tls_authority_new(const uint8_t seed[static TLS_SEED_BYTES],
                                         uint64_t created_wall_s);
