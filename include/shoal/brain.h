@@ -473,12 +473,14 @@ struct brain_stats {
 void brain_stats(const struct brain *brain, struct brain_stats *ret_stats);
 
 /* What is known of clocks (proto/state.md 2). */
-#define BRAIN_CLOCK_AHEAD_MAX_MS 500
 struct brain_clocks {
-    int64_t ahead_ms;     /* ours, of the others' median; writes are refused above the maximum */
+    int64_t ahead_ms;     /* the system clock minus the peers' time */
+    int64_t base_ms;      /* the time that the core uses, minus the boot clock */
+    bool is_checked;      /* base_ms is more reliable than a new reading of the system clock */
+    bool rejects_writes;  /* it cannot stamp versions safely */
     uint32_t peers_count; /* compared with; 0: nothing is known yet */
-    /* Versions whose writer's clock was more than 500 ms ahead of ours, and those refused, being
-     * more than a day ahead; the last such writer (0: none). */
+    /* Versions whose writer's clock was more than 500 ms ahead of ours, and those rejected
+     * for being too far ahead; the last such writer (0: none). */
     uint64_t versions_ahead, versions_refused;
     uint64_t last_writer, last_ahead_ms;
 };

@@ -20,7 +20,7 @@ static const struct account accounts[] = {
             "Claims that their node cannot have written."),
     COUNTER(versions_ahead, "versionsAhead", "Versions written by a clock ahead of this one."),
     COUNTER(versions_ahead_refused, "versionsAheadRefused",
-            "Versions refused: their writer's clock is a day ahead."),
+            "Versions rejected for being too far in the future."),
     COUNTER(banned_refused, "bannedRefused", "Messages of banned nodes, and records about them."),
     COUNTER(probes_sent, "probesSent", "Members probed."),
     COUNTER(probes_failed, "probesFailed", "Probes that nobody answered."),

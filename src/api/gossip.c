@@ -134,8 +134,7 @@ static json_t *clock_of(const struct brain *brain)
     struct brain_clocks clocks;
     brain_clocks(brain, &clocks);
     json_t *json = json_pack("{s:I, s:i, s:b}", "aheadMs", (json_int_t)clocks.ahead_ms, "peers",
-                             (int)clocks.peers_count, "writesRefused",
-                             (int)(clocks.ahead_ms > BRAIN_CLOCK_AHEAD_MAX_MS));
+                             (int)clocks.peers_count, "writesRefused", (int)clocks.rejects_writes);
     if (clocks.last_writer != 0)
         (void)json_object_set_new(json, "lastWriterAhead",
                                   json_pack("{s:o, s:I}", "node", id_of(clocks.last_writer),

@@ -34,7 +34,10 @@ static bool visit(void *context, const struct brain_object *object)
      */
     if (search->warnings_count == WARNINGS_MAX || !work_goes_on(api))
         return false;
-    if (api->host.now(api->host.context).wall_ms < (object->version.hlc >> 16) + PLACING_MS)
+    /* A version that is far in the future has no known age. */
+    wall_ms_t now_wall_ms = api->host.now(api->host.context).wall_ms;
+    wall_ms_t written_wall_ms = object->version.hlc >> 16;
+    if (now_wall_ms < written_wall_ms + PLACING_MS && written_wall_ms < now_wall_ms + PLACING_MS)
         return true;
     json_t *status = workload_status(api, object);
     if (unplaced_reason(status, reason))

@@ -295,6 +295,7 @@ static void start(struct brain *brain)
     brain->started = true;
     bootstrap_start(brain);
     swim_start(brain);
+    clocks_start(brain);
     strong_start(brain);
     quarantine_apply(brain);
     store_each_object(brain->store, "", mark_restored, brain);
@@ -387,7 +388,7 @@ static void dispatch(struct brain *brain, const struct event *event)
 static bool may_decide(const struct brain *brain)
 {
     bool blank = brain->bootstrap.pending || (brain->stranger && !brain->synced);
-    return brain->adoption_done && !blank;
+    return brain->adoption_done && !brain->clock.unverified && !blank;
 }
 
 /* What is due by time, and what the event left to do. */
@@ -396,6 +397,8 @@ static void settle(struct brain *brain)
     rounds_due(brain); /* first: what membership sends now carries it */
     member_timer(brain->members, brain->now, &brain->member_output);
     swim_carry_out(brain);
+    clocks_tend(brain);
+    copies_tend(brain);
     store_tick(brain->store, brain->now);
     archive_settle(brain);
     strong_timer(brain);
@@ -424,7 +427,8 @@ static void settle(struct brain *brain)
         brain->services_told = true;
         effects_services(brain->effects);
     }
-    quarantine_tend(brain);
+    if (!brain->clock.unverified)
+        quarantine_tend(brain);
     held_settle(brain);
     acks_settle(brain);
     withdrawals_settle(brain);
@@ -478,6 +482,7 @@ boot_ms_t brain_deadline(const struct brain *brain)
     deadline = earlier(deadline, registers_deadline(brain->registers));
     deadline = earlier(deadline, rounds_deadline(brain));
     deadline = earlier(deadline, archive_deadline(brain));
+    deadline = earlier(deadline, clocks_deadline(brain));
     deadline = earlier(deadline, brain->claims_complete_boot_ms);
     deadline = earlier(deadline, acks_deadline(brain));
     deadline = earlier(deadline, leaving_deadline(brain));

@@ -44,8 +44,11 @@
 #define SPREAD_STREAM_MAX 16
 /* Who is given much by one peer is given nothing by others until so long after the last of it. */
 #define GIVER_MS 1000
-/* Clocks of peers that are compared with our own. */
-#define CLOCK_SAMPLES_MAX 16
+/* Clocks of peers that are compared with our own: at most, and at least if there are so many. */
+#define CLOCK_SAMPLES_MAX  16
+#define CLOCK_PEERS_WANTED 3
+/* Clocks that differ by no more than this agree. */
+#define CLOCK_TOLERANCE_MS 500
 /* A disk to which nothing gets for so long is full or broken: a commit takes milliseconds, a busy
  * one a second. Slots that wait for it go to others. */
 #define DISK_LATE_MS 1000
@@ -64,10 +67,31 @@ struct confirmation;
 struct held;
 struct withdrawal;
 
+/* See clocks.c. A base is a wall clock minus this node's boot clock. */
+enum clock_trust { CLOCK_TRUST_NONE, CLOCK_TRUST_ASSUMED, CLOCK_TRUST_CONFIRMED };
 struct clock_sample {
     uint64_t node;
     boot_ms_t taken_boot_ms;
-    int64_t ahead_ms; /* our clock before theirs */
+    bool is_set;            /* the peer's system clock is plausible */
+    int64_t system_base_ms; /* of the peer's system clock */
+    int64_t base_ms;        /* of the time that the peer uses */
+    enum clock_trust trust; /* in that time */
+};
+struct clock {
+    struct clock_sample samples[CLOCK_SAMPLES_MAX];
+    size_t samples_count;
+    int64_t system_base_ms, base_ms;
+    enum clock_trust trust;
+    bool overridden; /* the time in use is not the system clock */
+    bool refuted;    /* peers disagreed with the system clock since it was last set */
+    bool unverified; /* it is implausible for this disk, and peers are being asked */
+    bool accepts_future;
+    boot_ms_t doubt_boot_ms;    /* when the system clock was last set or refuted */
+    boot_ms_t override_boot_ms; /* since when it is overridden */
+    boot_ms_t query_boot_ms;    /* the next query that goes with a digest */
+    boot_ms_t poll_boot_ms;     /* the next queries while the system clock is in doubt */
+    uint64_t poll_ms;
+    int64_t ahead_ms, reported_ms; /* system clock minus the peers' time; as last reported */
 };
 
 struct resumable {
@@ -204,11 +228,8 @@ struct brain {
     boot_ms_t giver_until_boot_ms;
     uint64_t unborn; /* a node of whose later life than we know of a record came; 0: none */
 
-    struct clock_sample clock_samples[CLOCK_SAMPLES_MAX];
-    size_t clock_samples_count;
-    int64_t clock_base_ms; /* our wall clock minus our boot clock */
-    boot_ms_t clock_query_boot_ms;
-    int64_t clock_ahead_ms; /* 0 until enough peers were asked */
+    struct clock clock;
+    boot_ms_t copy_seen_boot_ms; /* see copies.c; 0: no copy is reported */
     struct brain_clocks clocks;
 
     struct digest_seen *digests; /* of members, by node id */
@@ -456,7 +477,18 @@ void withdrawals_take_query(struct brain *brain, uint64_t node, const struct wir
 void withdrawals_take_answer(struct brain *brain, uint64_t node,
                              const struct wire_withdrawn *answer);
 
-/* ---- clocks.c: is our clock ahead of the others'? (proto/state.md 2) */
+/* ---- copies.c: agents that are about to start as an existing node (proto/gossip.md 4.9) */
+void copies_answer(struct brain *brain, const struct wire_identity_query *query,
+                   struct buf *answer);
+void copies_tend(struct brain *brain);
+
+/* ---- clocks.c, clock_choice.c: the time that this node uses (proto/state.md 2) */
+/* Chooses the time from the samples and the system clock. */
+void clock_choose(struct brain *brain);
+void clocks_start(struct brain *brain);
+/* Asks peers, and gives up on them, when it is time. After the event of every step. */
+void clocks_tend(struct brain *brain);
+boot_ms_t clocks_deadline(const struct brain *brain);
 /* Appends a question to a packet for a random member, when it is time. */
 void clocks_put_query(struct brain *brain, struct buf *packet);
 /* A member_filter of those whose clock is not known; `context` is the brain. */
@@ -468,7 +500,7 @@ void clocks_take(struct brain *brain, uint64_t node, const struct wire_clock *cl
 /* A record came whose writer's clock may be ahead of ours. */
 void clocks_note(struct brain *brain, const struct store_change *change,
                  const struct wire_message *message);
-/* Notices when our clock is set. Before every step. */
+/* Notices when the system clock is set, and corrects `brain->now`. Before every step. */
 void clocks_look(struct brain *brain);
 
 /* ---- acks.c: writes that are answered when other members have them on disk (proto/state.md 9) */

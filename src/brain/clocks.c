@@ -1,100 +1,128 @@
 /*
- * Is our clock ahead of the others'? (proto/state.md 2.) A version from a clock that runs ahead
- * would win over everything that others write until their clocks get there, so a peer that knows it
- * of itself takes no writes. A question and its answer bound the error by half a round trip: a
- * packet that lay in a queue while either side did not run proves nothing and is thrown away.
+ * Compares the system clock with those of peers (proto/state.md 2.1); clock_choice.c draws the
+ * conclusions. A query and its response bound the error by half a round trip: a packet that waited
+ * in a queue while either side did not run proves nothing and is dropped.
  */
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/assert.h"
 #include "brain_internal.h"
 
-/* Longer round trips say too little: their half is what the answer may be wrong by. */
+/* Longer round trips say too little: the response may be wrong by half of one. */
 #define ROUND_TRIP_MAX_MS 400
-/* Crystals drift 0.1 ms in ten seconds; until we know enough, and while we are ahead, sooner. */
+/* Crystals drift 0.1 ms in ten seconds. Peers are asked sooner until enough have responded. */
 #define QUERY_MS      10000
 #define QUERY_SOON_MS 1000
-#define SAMPLE_MS     120000
-/* So many peers decide; fewer when there are no more. */
-#define PEERS_WANTED 3
-/* Our own clock was set: what was measured before says nothing any more. */
-#define STEP_MS 100
+/* While the system clock is in doubt, the pause between queries doubles from here. */
+#define POLL_MIN_MS 50
+/* How long a sample counts; and once clocks disagree, because a peer's may have been set since. */
+#define SAMPLE_MS       120000
+#define SAMPLE_FRESH_MS 2500
+/* At the start, a system clock this close to the newest version on disk is used without asking. */
+#define PLAUSIBLE_GAP_MS ((int64_t)3600 * 1000)
 
-static int64_t base_ms(const struct brain *brain)
+static bool is_in_doubt(const struct clock *clock)
 {
-    return (int64_t)(brain->now.wall_ms - brain->now.boot_ms);
+    return clock->overridden || clock->trust == CLOCK_TRUST_NONE;
 }
 
-static size_t wanted_count(const struct brain *brain)
+/* Drops the samples that are older than `age_ms`, and those of nodes that are gone. */
+static void drop_samples(struct brain *brain, uint64_t age_ms)
 {
-    size_t others_count = member_live_count(brain->members) - 1;
-    return others_count < PEERS_WANTED ? others_count : PEERS_WANTED;
+    struct clock *clock = &brain->clock;
+    for (size_t i = clock->samples_count; i-- > 0;)
+        if (brain->now.boot_ms - clock->samples[i].taken_boot_ms > age_ms ||
+            !member_is_live(brain->members, clock->samples[i].node))
+            clock->samples[i] = clock->samples[--clock->samples_count];
 }
 
-static int compare_ahead(const void *left, const void *right)
+static void doubt(struct brain *brain)
 {
-    const int64_t *a = left, *b = right;
-    return *a < *b ? -1 : *a > *b;
+    struct clock *clock = &brain->clock;
+    clock->samples_count = 0;
+    clock->refuted = false;
+    clock->doubt_boot_ms = clock->query_boot_ms = clock->poll_boot_ms = brain->now.boot_ms;
+    clock->poll_ms = POLL_MIN_MS;
+    clock_choose(brain);
 }
 
-/* The median, of an even number the smaller of the two: a peer is ahead when it is ahead of more
- * than half of those it asked. */
-static int64_t median(const struct brain *brain)
+void clocks_start(struct brain *brain)
 {
-    int64_t ahead_ms[CLOCK_SAMPLES_MAX];
-    size_t count = brain->clock_samples_count;
-    /* One of several is no judge: it may be the one that is wrong. */
-    if (count == 0 || (count == 1 && wanted_count(brain) > 1))
-        return 0;
-    for (size_t i = 0; i < count; i++)
-        ahead_ms[i] = brain->clock_samples[i].ahead_ms;
-    qsort(ahead_ms, count, sizeof(ahead_ms[0]), compare_ahead);
-    return ahead_ms[(count - 1) / 2];
-}
-
-static void judge(struct brain *brain)
-{
-    int64_t before_ms = brain->clock_ahead_ms, ahead_ms = median(brain);
-    brain->clock_ahead_ms = ahead_ms;
-    store_set_clock_ahead_ms(brain->store, ahead_ms);
-    if (ahead_ms > HLC_AHEAD_REPORT_MS && before_ms <= HLC_AHEAD_REPORT_MS)
-        effects_trace(brain->effects,
-                      "clock: this node's is %lld ms ahead of the others'; writes are refused here "
-                      "until it is set",
-                      (long long)ahead_ms);
-    else if (ahead_ms <= HLC_AHEAD_REPORT_MS && before_ms > HLC_AHEAD_REPORT_MS)
-        effects_trace(brain->effects, "clock: this node's agrees with the others' again");
-}
-
-static void drop_sample(struct brain *brain, size_t at)
-{
-    brain->clock_samples[at] = brain->clock_samples[--brain->clock_samples_count];
+    int64_t newest_ms = (int64_t)hlc_wall_ms(store_hlc(brain->store));
+    bool fits_disk = llabs((int64_t)brain->now.wall_ms - newest_ms) <= PLAUSIBLE_GAP_MS;
+    if (fits_disk && hlc_is_plausible(brain->now.wall_ms))
+        brain->clock.trust = CLOCK_TRUST_ASSUMED;
+    else
+        brain->clock.unverified = !brain->alone_at_start;
+    brain->clock.accepts_future = swim_all_support(brain, 10);
+    doubt(brain);
 }
 
 void clocks_look(struct brain *brain)
 {
-    int64_t now_ms = base_ms(brain), step_ms = now_ms - brain->clock_base_ms;
-    bool stepped = step_ms > STEP_MS || step_ms < -STEP_MS;
-    brain->clock_base_ms = now_ms;
-    if (!stepped || !brain->started)
+    struct clock *clock = &brain->clock;
+    int64_t system_base_ms = (int64_t)(brain->now.wall_ms - brain->now.boot_ms);
+    bool was_set =
+        brain->started && llabs(system_base_ms - clock->system_base_ms) > CLOCK_TOLERANCE_MS;
+    clock->system_base_ms = system_base_ms;
+    /* A time that is worth something continues until the new one is confirmed. */
+    if (was_set && !clock->overridden && clock->trust != CLOCK_TRUST_NONE) {
+        clock->overridden = true;
+        clock->override_boot_ms = brain->now.boot_ms;
+    }
+    if (llabs(system_base_ms - clock->base_ms) <= CLOCK_TOLERANCE_MS)
+        clock->overridden = false;
+    if (!clock->overridden)
+        clock->base_ms = system_base_ms;
+    brain->now.wall_ms = brain->now.boot_ms + (uint64_t)clock->base_ms;
+    if (was_set)
+        doubt(brain);
+}
+
+static void poll_peers(struct brain *brain)
+{
+    struct member_view peers[MEMBER_PICK_MAX];
+    struct buf packet = BUF_INIT;
+    size_t count = member_pick(brain->members, CLOCK_PEERS_WANTED + 1, 0, NULL, NULL, peers);
+    wire_put_clock_query(&packet, &(struct wire_clock_query){.sent_boot_ms = brain->now.boot_ms});
+    for (size_t i = 0; i < count; i++)
+        tell(brain, peers[i].node, (struct bytes){packet.data, packet.size_bytes});
+    buf_fini(&packet);
+}
+
+void clocks_tend(struct brain *brain)
+{
+    struct clock *clock = &brain->clock;
+    bool is_due = is_in_doubt(clock) && (clock->poll_boot_ms <= brain->now.boot_ms ||
+                                         (clock->unverified && brain->members_changed));
+    if (brain->members_changed)
+        clock->accepts_future = swim_all_support(brain, 10);
+    if (!is_due && !brain->members_changed)
         return;
-    brain->clock_samples_count = 0;
-    brain->clock_query_boot_ms = brain->now.boot_ms;
-    judge(brain);
+    drop_samples(brain, is_in_doubt(clock) ? SAMPLE_FRESH_MS : SAMPLE_MS);
+    clock_choose(brain);
+    if (!is_due)
+        return;
+    poll_peers(brain);
+    clock->poll_boot_ms = brain->now.boot_ms + clock->poll_ms;
+    clock->poll_ms = clock->poll_ms * 2 < QUERY_SOON_MS ? clock->poll_ms * 2 : QUERY_SOON_MS;
+}
+
+boot_ms_t clocks_deadline(const struct brain *brain)
+{
+    return is_in_doubt(&brain->clock) ? brain->clock.poll_boot_ms : BOOT_MS_NEVER;
 }
 
 bool clocks_query_due(const struct brain *brain)
 {
-    return brain->clock_query_boot_ms <= brain->now.boot_ms &&
+    return brain->clock.query_boot_ms <= brain->now.boot_ms &&
            member_live_count(brain->members) > 1;
 }
 
 bool clocks_unknown(void *context, const struct member_view *view)
 {
     const struct brain *brain = context;
-    for (size_t i = 0; i < brain->clock_samples_count; i++)
-        if (brain->clock_samples[i].node == view->node)
+    for (size_t i = 0; i < brain->clock.samples_count; i++)
+        if (brain->clock.samples[i].node == view->node)
             return false;
     return true;
 }
@@ -103,9 +131,9 @@ void clocks_put_query(struct brain *brain, struct buf *packet)
 {
     if (!clocks_query_due(brain))
         return;
-    bool soon = brain->clock_samples_count < wanted_count(brain) ||
-                brain->clock_ahead_ms > HLC_AHEAD_REPORT_MS;
-    brain->clock_query_boot_ms = brain->now.boot_ms + (soon ? QUERY_SOON_MS : QUERY_MS);
+    size_t count = brain->clock.samples_count;
+    bool soon = count < CLOCK_PEERS_WANTED && count + 1 < member_live_count(brain->members);
+    brain->clock.query_boot_ms = brain->now.boot_ms + (soon ? QUERY_SOON_MS : QUERY_MS);
     const struct wire_clock_query query = {.sent_boot_ms = brain->now.boot_ms};
     wire_put_clock_query(packet, &query);
 }
@@ -115,7 +143,10 @@ void clocks_answer(struct brain *brain, uint64_t node, const struct address *add
 {
     struct buf packet = BUF_INIT;
     const struct wire_clock clock = {.sent_boot_ms = query->sent_boot_ms,
-                                     .wall_ms = brain->now.wall_ms};
+                                     .wall_ms =
+                                         brain->now.boot_ms + (uint64_t)brain->clock.system_base_ms,
+                                     .cluster_wall_ms = brain->now.wall_ms,
+                                     .trust = (uint8_t)brain->clock.trust};
     wire_put_clock(&packet, &clock);
     effects_datagram(brain->effects, node, address, (struct bytes){packet.data, packet.size_bytes});
     buf_fini(&packet);
@@ -124,35 +155,49 @@ void clocks_answer(struct brain *brain, uint64_t node, const struct address *add
 /* Where a new sample goes: in place of the same peer's, or of the oldest. */
 static struct clock_sample *sample_place(struct brain *brain, uint64_t node)
 {
-    struct clock_sample *oldest = &brain->clock_samples[0];
-    for (size_t i = 0; i < brain->clock_samples_count; i++) {
-        struct clock_sample *sample = &brain->clock_samples[i];
+    struct clock_sample *oldest = &brain->clock.samples[0];
+    for (size_t i = 0; i < brain->clock.samples_count; i++) {
+        struct clock_sample *sample = &brain->clock.samples[i];
         if (sample->node == node)
             return sample;
         if (sample->taken_boot_ms < oldest->taken_boot_ms)
             oldest = sample;
     }
-    if (brain->clock_samples_count == CLOCK_SAMPLES_MAX)
+    if (brain->clock.samples_count == CLOCK_SAMPLES_MAX)
         return oldest;
-    return &brain->clock_samples[brain->clock_samples_count++];
+    return &brain->clock.samples[brain->clock.samples_count++];
+}
+
+/* `then_boot_ms`: when the peer read its clocks. */
+static struct clock_sample sample_of(const struct wire_clock *clock, boot_ms_t then_boot_ms)
+{
+    bool is_older = clock->cluster_wall_ms == 0;
+    wall_ms_t used_ms = is_older ? clock->wall_ms : clock->cluster_wall_ms;
+    struct clock_sample sample = {.is_set = hlc_is_plausible(clock->wall_ms)};
+    if (sample.is_set)
+        sample.system_base_ms = (int64_t)(clock->wall_ms - then_boot_ms);
+    if (hlc_is_plausible(used_ms)) {
+        sample.base_ms = (int64_t)(used_ms - then_boot_ms);
+        sample.trust = is_older ? CLOCK_TRUST_ASSUMED : (enum clock_trust)clock->trust;
+    }
+    return sample;
 }
 
 void clocks_take(struct brain *brain, uint64_t node, const struct wire_clock *clock)
 {
     boot_ms_t now_boot_ms = brain->now.boot_ms;
     if (clock->sent_boot_ms > now_boot_ms ||
-        now_boot_ms - clock->sent_boot_ms > ROUND_TRIP_MAX_MS || clock->wall_ms < HLC_WALL_MIN_MS ||
-        clock->wall_ms > HLC_WALL_MAX_MS || !member_is_live(brain->members, node))
+        now_boot_ms - clock->sent_boot_ms > ROUND_TRIP_MAX_MS ||
+        !member_is_live(brain->members, node))
         return;
-    for (size_t i = brain->clock_samples_count; i-- > 0;)
-        if (now_boot_ms - brain->clock_samples[i].taken_boot_ms > SAMPLE_MS)
-            drop_sample(brain, i);
-    uint64_t theirs_ms = clock->wall_ms + (now_boot_ms - clock->sent_boot_ms) / 2;
-    *sample_place(brain, node) =
-        (struct clock_sample){.node = node,
-                              .taken_boot_ms = now_boot_ms,
-                              .ahead_ms = (int64_t)brain->now.wall_ms - (int64_t)theirs_ms};
-    judge(brain);
+    struct clock_sample sample =
+        sample_of(clock, now_boot_ms - (now_boot_ms - clock->sent_boot_ms) / 2);
+    sample.node = node;
+    sample.taken_boot_ms = now_boot_ms;
+    bool agrees = llabs(sample.system_base_ms - brain->clock.base_ms) <= CLOCK_TOLERANCE_MS;
+    drop_samples(brain, agrees && !is_in_doubt(&brain->clock) ? SAMPLE_MS : SAMPLE_FRESH_MS);
+    *sample_place(brain, node) = sample;
+    clock_choose(brain);
 }
 
 void clocks_note(struct brain *brain, const struct store_change *change,
@@ -180,7 +225,13 @@ void clocks_note(struct brain *brain, const struct store_change *change,
 
 void brain_clocks(const struct brain *brain, struct brain_clocks *ret_clocks)
 {
+    const struct clock *clock = &brain->clock;
     *ret_clocks = brain->clocks;
-    ret_clocks->ahead_ms = brain->clock_ahead_ms;
-    ret_clocks->peers_count = (uint32_t)brain->clock_samples_count;
+    ret_clocks->ahead_ms = clock->ahead_ms;
+    ret_clocks->base_ms = clock->base_ms;
+    ret_clocks->is_checked = clock->trust != CLOCK_TRUST_NONE &&
+                             (clock->overridden || member_live_count(brain->members) > 1);
+    ret_clocks->rejects_writes =
+        clock->unverified || store_is_too_far_ahead(brain->store, brain->now);
+    ret_clocks->peers_count = (uint32_t)clock->samples_count;
 }

@@ -1,7 +1,7 @@
 /*
  * Writes whose client has seen a newer version than this member: it read or wrote at another one,
  * and what it knows is on its way here. Such a write is held for a moment, and the version asked
- * for, before it is called a conflict.
+ * for, before it is called a conflict. Writes also wait here while the clock is being verified.
  */
 #include <string.h>
 
@@ -53,8 +53,9 @@ void held_fetch(struct brain *brain, uint64_t key_hash, uint64_t first)
 bool held_take(struct brain *brain, const struct brain_request *request,
                const struct store_object *current)
 {
-    if (brain->releasing || request->precondition_hlc == 0 || brain->held_count >= HELD_MAX ||
-        member_live_count(brain->members) < 2 || knows(request, current))
+    bool is_behind = member_live_count(brain->members) > 1 && !knows(request, current);
+    if (brain->releasing || brain->held_count >= HELD_MAX ||
+        (!is_behind && !brain->clock.unverified))
         return false;
     MEM_GROW(brain->held, brain->held_count, brain->held_capacity);
     struct held *held = &brain->held[brain->held_count++];
@@ -64,7 +65,8 @@ bool held_take(struct brain *brain, const struct brain_request *request,
                           .until_boot_ms = brain->now.boot_ms + HELD_MS};
     if (request->precondition_uid != NULL)
         memcpy(held->uid, request->precondition_uid, sizeof(held->uid));
-    held_fetch(brain, store_key_hash(current), 0);
+    if (is_behind)
+        held_fetch(brain, store_key_hash(current), 0);
     return true;
 }
 
@@ -85,6 +87,8 @@ static void release(struct brain *brain, struct held *held)
 void held_settle(struct brain *brain)
 {
     size_t kept_count = 0;
+    if (brain->clock.unverified)
+        return;
     for (size_t i = 0; i < brain->held_count; i++) {
         struct held held = brain->held[i];
         if (held.until_boot_ms > brain->now.boot_ms &&
@@ -99,7 +103,8 @@ void held_settle(struct brain *brain)
 boot_ms_t held_deadline(const struct brain *brain)
 {
     /* The oldest is first. */
-    return brain->held_count > 0 ? brain->held[0].until_boot_ms : BOOT_MS_NEVER;
+    return brain->held_count > 0 && !brain->clock.unverified ? brain->held[0].until_boot_ms
+                                                             : BOOT_MS_NEVER;
 }
 
 void held_fini(struct brain *brain)

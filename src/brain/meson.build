@@ -1,4 +1,4 @@
-brain_lib = static_library('brain', files('acks.c', 'archive.c', 'bans.c', 'bindings.c', 'bootstrap.c', 'brain.c', 'capacity.c', 'clocks.c', 'deletion.c', 'digests.c', 'introduce.c', 'held.c', 'keys.c', 'leaving.c', 'limits.c', 'notify.c', 'problems.c', 'protocol.c', 'quarantine.c', 'receive.c',
+brain_lib = static_library('brain', files('acks.c', 'archive.c', 'bans.c', 'bindings.c', 'bootstrap.c', 'brain.c', 'capacity.c', 'clock_choice.c', 'clocks.c', 'copies.c', 'deletion.c', 'digests.c', 'identity.c', 'introduce.c', 'held.c', 'keys.c', 'leaving.c', 'limits.c', 'notify.c', 'problems.c', 'protocol.c', 'quarantine.c', 'receive.c',
   'records.c', 'registers.c', 'requests.c', 'ring.c', 'rotation.c', 'rounds.c', 'rumours.c', 'swim.c', 'view.c', 'withdrawals.c'),
   include_directories: shoal_inc,
   dependencies: [base_dep, effect_dep, wire_dep, spec_dep, seal_values_dep, member_dep, gossip_dep, store_dep, register_dep, service_dep, control_dep], c_args: core_args)

@@ -17,7 +17,7 @@ static bool take_swim(struct brain *brain, uint64_t node, const struct address *
 
 static void take_offer(struct brain *brain, const struct wire_offer *offer)
 {
-    if (!brain->adoption_done || brain->bootstrap.pending)
+    if (!brain->adoption_done || brain->bootstrap.pending || brain->clock.unverified)
         return; /* it cannot decide yet; the peer goes on by itself */
     struct control_view view = control_view_of(brain);
     struct control_output output = control_output_of(brain);
@@ -197,6 +197,10 @@ static bool take(struct brain *brain, uint64_t node, const struct address *addre
         return true;
     case WIRE_MESSAGE_CLOCK:
         clocks_take(brain, node, &message->as.clock);
+        return true;
+    case WIRE_MESSAGE_IDENTITY_QUERY:
+        if (answer != NULL)
+            copies_answer(brain, &message->as.identity_query, answer);
         return true;
     case WIRE_MESSAGE_STORED_QUERY:
         acks_take_query(brain, node, &message->as.stored_query);

@@ -195,12 +195,11 @@ static void show_clock(struct cli *cli, const json_t *clock)
     long long peers = (long long)field_number(clock, "peers", 0);
     const json_t *writer = field_at(clock, "lastWriterAhead");
     if (peers > 0)
-        (void)fprintf(cli->io.out, "Clock: %lld ms %s the others' (median of %lld)%s\n",
-                      ahead_ms < 0 ? -ahead_ms : ahead_ms, ahead_ms < 0 ? "behind" : "ahead of",
-                      peers,
-                      field_true(clock, "writesRefused")
-                          ? "; writes are refused here: set it, or use another node"
-                          : "");
+        (void)fprintf(
+            cli->io.out, "Clock: %lld ms %s the others' (median of %lld)%s\n",
+            ahead_ms < 0 ? -ahead_ms : ahead_ms, ahead_ms < 0 ? "behind" : "ahead of", peers,
+            field_true(clock, "writesRefused") ? "; writes are rejected here: see `shoal status`"
+                                               : "");
     if (writer != NULL)
         (void)fprintf(cli->io.out, "Last version from a clock ahead of this one: by %s, %lld ms\n",
                       field_text(writer, "node"), (long long)field_number(writer, "aheadMs", 0));

@@ -97,7 +97,8 @@ struct control_workload {
     const struct controller *controller; /* of the key's kind */
     bool leased; /* its new pods need a lease on their names, and have no data that binds them */
     struct control_workload_pods pods; /* ours, by uid */
-    uint64_t hlc, writer; /* version of the object that `spec` was decoded from; 0: none yet */
+    uint64_t hlc, writer;      /* version of the object that `spec` was decoded from; 0: none yet */
+    wall_ms_t written_wall_ms; /* of that version */
     uint64_t generation;
     bool deleted; /* no such object any more: our pods go */
     bool spec_valid;

@@ -70,7 +70,7 @@ bool held_available(const struct held *held, uint32_t min_ready_seconds, wall_ms
     uint64_t needed_ms = (uint64_t)min_ready_seconds * 1000;
     uint64_t ready_for_ms =
         now_wall_ms > held->ready_wall_ms ? now_wall_ms - held->ready_wall_ms : 0;
-    if (ready_for_ms >= needed_ms)
+    if (ready_for_ms >= needed_ms || hlc_is_future(held->ready_wall_ms, now_wall_ms))
         return true;
     *ret_in_ms = needed_ms - ready_for_ms;
     return false;

@@ -40,6 +40,8 @@ struct scheduled {
     size_t runs_count, runs_capacity;
     uint64_t last_minute; /* of the schedule, that had its run; 0: none */
     wall_ms_t succeeded_wall_ms;
+    wall_ms_t now_wall_ms;
+    bool was_ahead; /* a wrong clock recorded a run in the future */
 };
 
 /* "nightly-29459520" of "nightly"; false: a user made it, by `kubectl create job --from`, say. */
@@ -55,6 +57,14 @@ static bool read_minute(const char *name, const char *owner, uint64_t *ret_minut
     return digits > 0 && name[digits] == '\0';
 }
 
+/* Returns 0 for a time in the future, which would hold up the schedule until then. */
+static uint64_t past_minute(struct scheduled *scheduled, uint64_t minute)
+{
+    bool is_future = hlc_is_future(minute * MINUTE_MS, scheduled->now_wall_ms);
+    scheduled->was_ahead = scheduled->was_ahead || is_future;
+    return is_future ? 0 : minute;
+}
+
 static void note_run(void *context, const char *text)
 {
     struct scheduled *scheduled = context;
@@ -67,6 +77,7 @@ static void note_run(void *context, const char *text)
         spec_owners_of(object->body, owners) == 0 ||
         memcmp(owners[0].uid, scheduled->uid, sizeof(scheduled->uid)) != 0)
         return;
+    run.minute = past_minute(scheduled, run.minute);
     memcpy(run.uid, object->uid, sizeof(run.uid));
     scheduled->kind->read_end(scheduled->store, &key, run.uid, &run.end);
     run.key = mem_strdup(text);
@@ -130,7 +141,8 @@ static void read_progress(struct scheduled *scheduled)
         return;
     json_t *json = spec_stored_parse(object->body.data, object->body.size_bytes);
     const json_t *status = json_object_get(json, "status");
-    scheduled->last_minute = time_in(status, "lastScheduleTime") / MINUTE_MS;
+    scheduled->last_minute =
+        past_minute(scheduled, time_in(status, "lastScheduleTime") / MINUTE_MS);
     scheduled->succeeded_wall_ms = time_in(status, "lastSuccessfulTime");
     json_decref(json);
 }
@@ -195,6 +207,9 @@ static uint64_t due_minute(const struct object_view *view, const struct schedule
 {
     const json_t *deadline = json_object_get(spec, "startingDeadlineSeconds");
     uint64_t after = view->object->created_wall_ms / MINUTE_MS;
+    /* It is unknown what ran before the clock went wrong, so nothing is made up for. */
+    if (hlc_is_future(view->object->created_wall_ms, view->now.wall_ms) || scheduled->was_ahead)
+        after = view->now.wall_ms / MINUTE_MS - 1;
     if (scheduled->last_minute > after)
         after = scheduled->last_minute;
     uint64_t minute = spec_schedule_last(schedule, after, view->now.wall_ms / MINUTE_MS);
@@ -257,7 +272,8 @@ static int read_schedule(const json_t *spec, struct spec_schedule *ret_schedule,
 boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct object_view *view,
                              const struct object_writer *writer)
 {
-    struct scheduled scheduled = {.kind = kind, .store = view->store};
+    struct scheduled scheduled = {
+        .kind = kind, .store = view->store, .now_wall_ms = view->now.wall_ms};
     struct spec_schedule schedule;
     struct error error = ERROR_INIT;
     json_t *json = spec_stored_parse(view->object->body.data, view->object->body.size_bytes);

@@ -94,7 +94,7 @@ static void start_matured(const struct scene *scene, struct control_workload *wo
 static boot_ms_t heirs_begin(const struct control_workload *workload, uint32_t ordinal,
                              bool keeps_old, struct instant now)
 {
-    bool is_offered = now.wall_ms < hlc_wall_ms(workload->hlc) + OFFER_SPAN_MS;
+    bool is_offered = now.wall_ms < workload->written_wall_ms + OFFER_SPAN_MS;
     boot_ms_t since_boot_ms = slot_vacant_since(workload, ordinal);
     if (workload->heal_since_boot_ms > since_boot_ms)
         since_boot_ms = workload->heal_since_boot_ms;

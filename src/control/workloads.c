@@ -330,6 +330,8 @@ static void take_version(const struct scene *scene, struct control_workload *wor
     workload->redecided = false;
     workload->hlc = object->version.hlc;
     workload->writer = object->version.node;
+    workload->written_wall_ms =
+        store_written_wall_ms(scene->view->store, scene->view->now, object->version.hlc);
     /* The version's clock, not metadata.generation: of two concurrent edits the one that wins may
      * be the one with the smaller count, and what runs in a slot must only go forward
      * (docs/adr/0006). */

@@ -128,6 +128,7 @@ static void stop_for_twin(struct member_table *table, const struct address *addr
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
     table->stats.conflicts++;
+    table->displaced = true;
     table->twin_due_ms = PROTOCOL_MS_NEVER;
     output_trace(output, MEMBER_FATAL, member_self(table),
                  "the node key of %016llx is in use by a younger process at %s: this one stops; "
@@ -224,6 +225,16 @@ void member_twin(struct member_table *table, struct instant now, const struct ad
         stop_for_twin(table, address, output);
     else
         table->stats.conflicts++;
+}
+
+bool member_is_displaced(const struct member_table *table)
+{
+    return table->displaced;
+}
+
+bool member_record_is_authentic(const struct wire_member *record, const struct signer *signer)
+{
+    return record_is_authentic(record, signer);
 }
 
 /* ---- what we do ourselves */

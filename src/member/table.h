@@ -160,6 +160,7 @@ struct member_table {
     protocol_ms_t leave_due_ms;
     uint32_t leave_rounds_count;
     protocol_ms_t twin_due_ms; /* a larger generation of ourselves is being looked for */
+    bool displaced;            /* it has stopped for a twin */
     uint64_t twin_generation;
     bool
         twin_signed; /* a record of ourselves that we did not write, at another address, was seen */

@@ -47,14 +47,14 @@ static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_num
     return canonical;
 }
 
-/* One whose clock is ahead refuses, and says that the user should ask another. */
+/* A node that cannot stamp versions rejects writes, and the user asks another. */
 static bool takes_writes(const struct sim_machine *machine)
 {
     struct brain_clocks clocks;
     if (machine->brain == NULL || machine->stalled || !brain_has_synchronized(machine->brain))
         return false;
     brain_clocks(machine->brain, &clocks);
-    return clocks.ahead_ms <= BRAIN_CLOCK_AHEAD_MAX_MS;
+    return !clocks.rejects_writes;
 }
 
 static struct sim_machine *pick_live(struct sim *sim)
@@ -154,18 +154,9 @@ char *users_body(struct sim *sim, uint32_t number, uint32_t replicas, const char
                    &size_bytes);
 }
 
-/* A peer whose clock is ahead refuses writes, and users go to another one. */
 struct sim_machine *users_pick(struct sim *sim)
 {
-    struct sim_machine *machine = pick_live(sim);
-    for (int tries = 0; tries < 100 && machine != NULL; tries++) {
-        struct brain_clocks clocks;
-        brain_clocks(machine->brain, &clocks);
-        if (clocks.ahead_ms <= BRAIN_CLOCK_AHEAD_MAX_MS)
-            break;
-        machine = pick_live(sim);
-    }
-    return machine;
+    return pick_live(sim);
 }
 
 void users_put(struct sim *sim, uint32_t number, const char *body, uint32_t replicas)

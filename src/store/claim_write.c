@@ -10,7 +10,9 @@
 static uint64_t next_seq(struct store *store, struct instant now)
 {
     struct hlc clock = store->hlc;
-    uint64_t next = hlc_next(&clock, now.wall_ms);
+    if (store->clock.unverified)
+        now.wall_ms = 0;
+    uint64_t next = hlc_next(&clock, hlc_time_ms(&clock, now));
     store->seq = next > store->seq ? next : store->seq + 1;
     return store->seq;
 }

@@ -4,6 +4,45 @@
 
 /* Far below HLC_AHEAD_REPORT_MS. */
 #define RESUME_MS_MAX 128u
+/* Version time loses one millisecond in this many while it is ahead of the wall clock. */
+#define SLEW_PERIOD_MS 16
+/* A smaller lead is ordinary skew, which the counter absorbs. */
+#define LEAD_MIN_MS 1000
+/* Nodes that cannot reach each other may differ by minutes without either being years off. */
+#define SKEW_MAX_MS ((uint64_t)15 * 60 * 1000)
+
+bool hlc_is_plausible(wall_ms_t wall_ms)
+{
+    return wall_ms >= HLC_WALL_MIN_MS && wall_ms <= HLC_WALL_PLAUSIBLE_MAX_MS;
+}
+
+bool hlc_is_future(wall_ms_t stored_ms, wall_ms_t now_wall_ms)
+{
+    return hlc_is_plausible(now_wall_ms) && stored_ms > now_wall_ms + SKEW_MAX_MS;
+}
+
+static wall_ms_t projected_ms(const struct hlc *hlc, boot_ms_t now_boot_ms)
+{
+    if (hlc->anchor_ms == 0 || now_boot_ms < hlc->anchor_boot_ms)
+        return hlc->anchor_ms;
+    uint64_t elapsed_ms = now_boot_ms - hlc->anchor_boot_ms;
+    return hlc->anchor_ms + elapsed_ms - elapsed_ms / SLEW_PERIOD_MS;
+}
+
+wall_ms_t hlc_time_ms(const struct hlc *hlc, struct instant now)
+{
+    wall_ms_t wall_ms = now.wall_ms <= HLC_WALL_PLAUSIBLE_MAX_MS ? now.wall_ms : 0;
+    wall_ms_t time_ms = projected_ms(hlc, now.boot_ms);
+    return time_ms > wall_ms + LEAD_MIN_MS ? time_ms : wall_ms;
+}
+
+void hlc_anchor(struct hlc *hlc, boot_ms_t now_boot_ms)
+{
+    if (hlc_wall_ms(hlc->latest) <= projected_ms(hlc, now_boot_ms))
+        return;
+    hlc->anchor_ms = hlc_wall_ms(hlc->latest);
+    hlc->anchor_boot_ms = now_boot_ms;
+}
 
 wall_ms_t hlc_wall_ms(uint64_t hlc)
 {

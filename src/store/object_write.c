@@ -8,8 +8,7 @@
 #include "serials.h"
 #include "store/revision.h"
 
-static int check_request(const struct store *store, const struct store_request *request,
-                         struct error *error)
+static int check_request(const struct store_request *request, struct error *error)
 {
     size_t key_bytes = strlen(request->key);
     if (key_bytes == 0 || key_bytes > WIRE_OBJECT_KEY_BYTES_MAX)
@@ -18,11 +17,19 @@ static int check_request(const struct store *store, const struct store_request *
     if (request->body.size_bytes > WIRE_OBJECT_BODY_BYTES_MAX)
         return error_set(error, ERROR_LIMIT, "%s: %zu bytes, the limit is %d", request->key,
                          request->body.size_bytes, WIRE_OBJECT_BODY_BYTES_MAX);
-    if (store->clock_ahead_ms > HLC_AHEAD_REPORT_MS && !request->no_client)
-        return error_set(
-            error, ERROR_UNAVAILABLE,
-            "the clock of this node is %lld ms ahead of the others; set it, or use another node",
-            (long long)store->clock_ahead_ms);
+    return 0;
+}
+
+static int check_clock(const struct store *store, struct instant now,
+                       const struct store_request *request, struct error *error)
+{
+    if (store->clock.unverified)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "this node is still comparing its clock with other nodes; try again");
+    if (!request->no_client && store_is_too_far_ahead(store, now))
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "a wrong clock left versions from the future on this node, and nodes with "
+                         "an older release reject them; upgrade all nodes, or use another node");
     return 0;
 }
 
@@ -86,6 +93,13 @@ static bool same_body(const struct store_request *request, const struct version 
             memcmp(request->body.data, current->view.body.data, request->body.size_bytes) == 0);
 }
 
+/* The version's time keeps creations in causal order despite skew. If it is far ahead, it comes
+ * from a wrong clock and would delay everything that counts from the creation. */
+static wall_ms_t creation_wall_ms(uint64_t hlc, struct instant now)
+{
+    return hlc_is_future(hlc_wall_ms(hlc), now.wall_ms) ? now.wall_ms : hlc_wall_ms(hlc);
+}
+
 /* The version that follows `before`: the current one, the tombstone of the last, or NULL. */
 static struct wire_object next_version(struct store *store, struct instant now,
                                        const struct store_request *request,
@@ -94,8 +108,8 @@ static struct wire_object next_version(struct store *store, struct instant now,
     struct wire_object object;
     wire_object_init(&object);
     object.key = (struct bytes){(const uint8_t *)request->key, strlen(request->key)};
-    object.version = (struct wire_version){.hlc = hlc_next(&store->hlc, now.wall_ms),
-                                           .node = store->config.node};
+    object.version = (struct wire_version){
+        .hlc = hlc_next(&store->hlc, hlc_time_ms(&store->hlc, now)), .node = store->config.node};
     if (before != NULL) {
         object.has_parent = true;
         object.parent = (struct wire_version){.hlc = before->view.version.hlc,
@@ -104,7 +118,7 @@ static struct wire_object next_version(struct store *store, struct instant now,
     if (before == NULL || before->deleted) {
         memcpy(object.uid, request->new_uid, sizeof(object.uid));
         object.generation = 1;
-        object.created_wall_ms = hlc_wall_ms(object.version.hlc);
+        object.created_wall_ms = creation_wall_ms(object.version.hlc, now);
     } else {
         memcpy(object.uid, before->view.uid, sizeof(object.uid));
         object.generation = before->view.generation + (request->spec_changed ? 1 : 0);
@@ -138,7 +152,7 @@ int store_write(struct store *store, struct instant now, const struct store_requ
 {
     struct version *before = persist_face(store, request->key);
     struct version *current = before != NULL && !before->deleted ? before : NULL;
-    if (check_request(store, request, error) != 0 ||
+    if (check_request(request, error) != 0 || check_clock(store, now, request, error) != 0 ||
         check_preconditions(request, current, error) != 0)
         return -1;
     bool keeps_uid = current != NULL && request->reinstated_wall_ms == 0;

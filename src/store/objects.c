@@ -267,12 +267,14 @@ static bool observe(struct store *store, struct instant now, uint64_t hlc, enum 
                     struct store_change *change)
 {
     uint64_t ahead_ms = 0;
-    if (origin == STORE_DISK) {
+    /* Without a wall clock, hlc_observe rejects nothing for being ahead. */
+    bool is_far = hlc_wall_ms(hlc) > now.wall_ms + HLC_AHEAD_MAX_MS;
+    bool follows = is_far && store->clock.accepts_future && hlc_is_plausible(hlc_wall_ms(hlc));
+    if (origin == STORE_DISK)
         hlc_resume(&store->hlc, hlc, store->config.generation);
-        return true;
-    }
-    if (!hlc_observe(&store->hlc, hlc, now.wall_ms, &ahead_ms))
+    else if (!hlc_observe(&store->hlc, hlc, follows ? 0 : now.wall_ms, &ahead_ms))
         return false;
+    hlc_anchor(&store->hlc, now.boot_ms);
     change->ahead_ms = ahead_ms > HLC_AHEAD_REPORT_MS ? ahead_ms : 0;
     return true;
 }

@@ -162,7 +162,7 @@ struct store {
     struct store_config config;
     size_t cluster_objects_max, cluster_body_bytes_max; /* store_limit_writes */
     struct hlc hlc;
-    int64_t clock_ahead_ms;
+    struct store_clock clock;
     uint64_t seq; /* last one of this node's T2 records */
 
     struct slab entries;

@@ -154,9 +154,22 @@ void store_put_record(const struct store *store, const struct store_change *chan
         record_reader_put(store, id, out);
 }
 
-void store_set_clock_ahead_ms(struct store *store, int64_t ahead_ms)
+void store_set_clock(struct store *store, struct store_clock clock)
 {
-    store->clock_ahead_ms = ahead_ms;
+    store->clock = clock;
+}
+
+bool store_is_too_far_ahead(const struct store *store, struct instant now)
+{
+    return !store->clock.accepts_future && hlc_is_plausible(now.wall_ms) &&
+           hlc_wall_ms(store->hlc.latest) > now.wall_ms + HLC_AHEAD_MAX_MS;
+}
+
+wall_ms_t store_written_wall_ms(const struct store *store, struct instant now, uint64_t hlc)
+{
+    wall_ms_t time_ms = hlc_time_ms(&store->hlc, now), version_ms = hlc_wall_ms(hlc);
+    uint64_t lead_ms = time_ms > now.wall_ms ? time_ms - now.wall_ms : 0;
+    return version_ms > lead_ms ? version_ms - lead_ms : 0;
 }
 
 uint64_t store_hlc(const struct store *store)

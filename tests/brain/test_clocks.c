@@ -1,11 +1,14 @@
-/* proto/state.md 2: a peer whose clock is ahead of the others' takes no writes, and says so. */
+/* proto/state.md 2: a node uses the cluster's time while its own clock is wrong, and reports it. */
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster.h"
 
-#define KEY "configmaps/default/x"
+#define KEY     "configmaps/default/x"
+#define DAY_MS  INT64_C(86400000)
+#define YEAR_MS (365 * DAY_MS)
 
 static struct cluster c;
 
@@ -42,59 +45,151 @@ static struct brain_clocks clocks_of(size_t peer)
     return clocks;
 }
 
-/* Mutation: store_set_clock_ahead_ms() not called. */
-START_TEST(a_clock_that_is_ahead_takes_no_writes)
+/* How far the time that the peer uses is from the true time. */
+static int64_t error_ms(size_t peer)
 {
-    start(4, 1000);
-    c.peers[2].wall_ahead_ms = 2000;
+    return clocks_of(peer).base_ms - (int64_t)WALL_0;
+}
+
+static void expect_time(size_t peer, int64_t expected_ms)
+{
+    ck_assert_msg(llabs(error_ms(peer) - expected_ms) <= 10, "p%zu is %lld ms off, not %lld", peer,
+                  (long long)error_ms(peer), (long long)expected_ms);
+}
+
+/* The first problem of `peer` as `observer` sees it; "": none. */
+static const char *problem(size_t observer, size_t peer)
+{
+    static char text[512];
+    struct brain_member member;
+    ck_assert(brain_member(c.peers[observer].brain, c.peers[peer].node, &member));
+    if (member.problems_count == 0)
+        return "";
+    const struct wire_problem *first = &member.problems[0];
+    (void)snprintf(text, sizeof(text), "%.*s: %.*s", (int)first->reason.size_bytes,
+                   (const char *)first->reason.data, (int)first->message.size_bytes,
+                   (const char *)first->message.data);
+    return text;
+}
+
+static const struct {
+    size_t nodes;
+    int64_t error_ms;
+    const char *report;
+} errors[] = {
+    {4, 3000, "3 seconds ahead of"}, {3, -3 * 3600000, "3 hours behind"},
+    {3, YEAR_MS, "365 days ahead"},  {3, -(int64_t)WALL_0, "days behind"},
+    {2, YEAR_MS, "365 days ahead"},  {2, -YEAR_MS, "365 days behind"},
+    {2, 65 * YEAR_MS, "days ahead"}, {2, 300 * YEAR_MS, "days ahead"},
+};
+
+/* Even iterations: the clock is set while the node runs. Odd: the node starts with it. */
+START_TEST(a_wrong_clock_is_overridden_and_reported_until_it_is_set)
+{
+    size_t row = (size_t)_i / 2;
+    start(errors[row].nodes, 1000);
     join_all();
-    const struct answer *answer = write_at(2);
-    ck_assert_int_eq(answer->code, ERROR_UNAVAILABLE);
-    ck_assert_msg(strstr(answer->text, "ahead of the others") != NULL, "%s", answer->text);
-    ck_assert_int_ge(clocks_of(2).ahead_ms, 1990);
-    ck_assert_int_le(clocks_of(2).ahead_ms, 2010);
-    for (size_t i = 0; i < 4; i++)
-        if (i != 2)
-            ck_assert_int_eq(write_at(i)->code, ERROR_NONE);
-    /* Somebody sets it: what was measured before is thrown away. Mutation: clocks_look() that keeps
-     * the samples. */
-    c.peers[2].wall_ahead_ms = 0;
-    cluster_run(&c, 3);
-    ck_assert_int_eq(write_at(2)->code, ERROR_NONE);
-    cluster_run(&c, 5000);
-    ck_assert_int_eq(write_at(2)->code, ERROR_NONE);
+    c.peers[1].wall_ahead_ms = errors[row].error_ms;
+    if (_i % 2 == 1) {
+        cluster_kill(&c, 1);
+        cluster_start(&c, 1);
+        (void)cluster_agree(&c, 10000);
+        cluster_run(&c, 1000); /* it has no disk, so it synchronizes first */
+    }
+    ck_assert_int_eq(write_at(1)->code, ERROR_NONE);
+    ck_assert_uint_le(brain_hlc(c.peers[1].brain) >> 16, WALL_0 + c.now_ms + 10);
+    cluster_run(&c, 30000);
+    for (size_t i = 0; i < c.peers_count; i++)
+        expect_time(i, 0);
+    ck_assert(cluster_has(&c, 0, KEY));
+    ck_assert_msg(strstr(problem(0, 1), errors[row].report) != NULL, "%s", problem(0, 1));
+    ck_assert_str_eq(problem(1, 0), "");
+    c.peers[1].wall_ahead_ms = 0;
+    cluster_run(&c, 2000);
+    ck_assert_str_eq(problem(0, 1), "");
 }
 END_TEST
 
-/* One that is behind is the odd one out; nobody else is ahead because of it. Mutation: the larger
- * of the two middle ones as median(). */
-START_TEST(one_clock_behind_makes_nobody_ahead)
+START_TEST(clocks_that_jump_one_after_the_other_are_followed)
 {
-    start(3, 1000);
-    c.peers[1].wall_ahead_ms = -3600000;
+    start((size_t)_i, 1000);
     join_all();
-    for (size_t i = 0; i < 3; i++)
+    for (size_t i = 0; i < c.peers_count; i++) {
+        c.peers[i].wall_ahead_ms = 3 * DAY_MS;
         ck_assert_int_eq(write_at(i)->code, ERROR_NONE);
-    ck_assert_int_eq(clocks_of(0).ahead_ms, 0);
+        cluster_run(&c, 200);
+    }
+    cluster_run(&c, 1500);
+    for (size_t i = 0; i < c.peers_count; i++) {
+        expect_time(i, 3 * DAY_MS);
+        ck_assert_str_eq(problem(0, i), "");
+    }
 }
 END_TEST
 
-START_TEST(of_two_the_one_ahead_refuses)
+START_TEST(a_jump_of_days_is_followed_when_the_only_peer_is_off)
 {
     start(2, 1000);
-    c.peers[1].wall_ahead_ms = 1000;
     join_all();
+    cluster_kill(&c, 1);
+    c.peers[0].wall_ahead_ms = 2 * DAY_MS;
     ck_assert_int_eq(write_at(0)->code, ERROR_NONE);
-    ck_assert_int_eq(write_at(1)->code, ERROR_UNAVAILABLE);
+    cluster_run(&c, 7000);
+    expect_time(0, 2 * DAY_MS);
 }
 END_TEST
 
-START_TEST(small_differences_are_borne)
+START_TEST(a_lone_node_believes_a_jump_of_years_only_if_it_lasts)
+{
+    start(1, 1000);
+    join_all();
+    c.peers[0].wall_ahead_ms = YEAR_MS;
+    cluster_run(&c, 10000);
+    expect_time(0, 0);
+    cluster_run(&c, 10000);
+    expect_time(0, YEAR_MS);
+    ck_assert_int_eq(write_at(0)->code, ERROR_NONE);
+    c.peers[0].wall_ahead_ms = 0;
+    (void)cluster_write(&c, 0, BRAIN_APPLY, KEY "2", "{}", BRAIN_ACK_LOCAL, 0);
+    struct brain_object object;
+    ck_assert(brain_object(c.peers[0].brain, KEY "2", &object));
+    ck_assert_uint_eq(object.created_wall_ms, WALL_0 + c.now_ms);
+}
+END_TEST
+
+START_TEST(a_refuted_clock_is_not_believed_when_the_peers_are_gone)
+{
+    start(2, 1000);
+    join_all();
+    c.peers[1].wall_ahead_ms = 2 * DAY_MS;
+    cluster_run(&c, 1000);
+    cluster_kill(&c, 0);
+    cluster_run(&c, 60000);
+    expect_time(1, 0);
+}
+END_TEST
+
+START_TEST(a_lone_node_reports_a_clock_that_was_never_set)
+{
+    start(1, 1000);
+    c.peers[0].wall_ahead_ms = -(int64_t)WALL_0;
+    join_all();
+    ck_assert_int_eq(write_at(0)->code, ERROR_NONE);
+    ck_assert_ptr_nonnull(strstr(problem(0, 0), "ClockNotSet"));
+    c.peers[0].wall_ahead_ms = 0;
+    cluster_run(&c, 1000);
+    expect_time(0, 0);
+    ck_assert_str_eq(problem(0, 0), "");
+}
+END_TEST
+
+START_TEST(small_differences_are_tolerated)
 {
     start(3, 1000);
     c.peers[1].wall_ahead_ms = 480;
     join_all();
-    ck_assert_int_eq(write_at(1)->code, ERROR_NONE);
+    expect_time(1, 480);
+    ck_assert_str_eq(problem(0, 1), "");
 }
 END_TEST
 
@@ -147,13 +242,12 @@ static void tell_version(size_t peer, uint64_t ahead_ms)
     buf_fini(&payload);
 }
 
-/* 3 s: taken, since our own clock may be the slow one, and reported. Two days: refused. */
-START_TEST(versions_from_the_future)
+START_TEST(versions_from_the_future_are_accepted_up_to_a_limit)
 {
     start(1, 1000);
     cluster_start(&c, 0);
     cluster_run(&c, 100);
-    tell_version(0, 2 * UINT64_C(86400000));
+    tell_version(0, 150 * YEAR_MS);
     ck_assert(!cluster_has(&c, 0, KEY));
     ck_assert_uint_eq(clocks_of(0).versions_refused, 1);
     ck_assert_uint_eq(clocks_of(0).last_writer, 0x7777);
@@ -161,6 +255,8 @@ START_TEST(versions_from_the_future)
     ck_assert(cluster_has(&c, 0, KEY));
     ck_assert_uint_eq(clocks_of(0).versions_ahead, 1);
     ck_assert_uint_eq(clocks_of(0).last_ahead_ms, 3000);
+    tell_version(0, YEAR_MS);
+    ck_assert_uint_eq(clocks_of(0).versions_refused, 1);
     ck_assert_int_eq(write_at(0)->code, ERROR_NONE); /* the same body: nothing to write */
 }
 END_TEST
@@ -171,13 +267,17 @@ int main(void)
     TCase *tcase = tcase_create("clocks");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, NULL, end);
-    tcase_add_test(tcase, a_clock_that_is_ahead_takes_no_writes);
-    tcase_add_test(tcase, one_clock_behind_makes_nobody_ahead);
-    tcase_add_test(tcase, of_two_the_one_ahead_refuses);
-    tcase_add_test(tcase, small_differences_are_borne);
+    tcase_add_loop_test(tcase, a_wrong_clock_is_overridden_and_reported_until_it_is_set, 0,
+                        2 * sizeof(errors) / sizeof(errors[0]));
+    tcase_add_loop_test(tcase, clocks_that_jump_one_after_the_other_are_followed, 1, 6);
+    tcase_add_test(tcase, a_jump_of_days_is_followed_when_the_only_peer_is_off);
+    tcase_add_test(tcase, a_lone_node_believes_a_jump_of_years_only_if_it_lasts);
+    tcase_add_test(tcase, a_refuted_clock_is_not_believed_when_the_peers_are_gone);
+    tcase_add_test(tcase, a_lone_node_reports_a_clock_that_was_never_set);
+    tcase_add_test(tcase, small_differences_are_tolerated);
     tcase_add_test(tcase, a_clock_set_back_keeps_the_order);
     tcase_add_test(tcase, a_year_of_uptime);
-    tcase_add_test(tcase, versions_from_the_future);
+    tcase_add_test(tcase, versions_from_the_future_are_accepted_up_to_a_limit);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

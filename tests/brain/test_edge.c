@@ -211,7 +211,7 @@ static void put_counters(struct buf *out, size_t to)
     wire_put_nack(out, &(struct wire_nack){.seq = 1});
     wire_put_node_status(out, &status);
     wire_put_claim(out, &claim);
-    put_object(out, "configmaps/default/late", WALL_0 * 2, 9);
+    put_object(out, "configmaps/default/late", WALL_0 * 4, 9);
 }
 
 static void lie(int round)

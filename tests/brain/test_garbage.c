@@ -108,6 +108,25 @@ START_TEST(a_namespace_that_is_made_again_keeps_what_is_new)
 }
 END_TEST
 
+/* The deletion's version is then later than the creation time of everything new. */
+START_TEST(a_namespace_that_is_made_again_after_clocks_were_ahead_keeps_what_is_new)
+{
+    for (size_t i = 0; i < 3; i++)
+        c.peers[i].wall_ahead_ms = INT64_C(365) * 86400000;
+    cluster_run(&c, 3000);
+    put(0, NAMESPACE, NAMESPACE_BODY);
+    for (size_t i = 0; i < 3; i++)
+        c.peers[i].wall_ahead_ms = 0;
+    cluster_run(&c, 3000);
+    delete (0, NAMESPACE);
+    cluster_run(&c, 2000);
+    put(1, NAMESPACE, NAMESPACE_BODY);
+    put(1, "configmaps/lab/new", "{\"data\":{\"a\":\"b\"}}");
+    cluster_run(&c, 15000);
+    ck_assert_uint_eq(contents(0), 1);
+}
+END_TEST
+
 static void put_child(const char *key, const char *uid)
 {
     char body[512];
@@ -177,6 +196,7 @@ int main(void)
     tcase_add_test(tcase, a_namespace_is_emptied_although_the_peer_that_took_the_deletion_dies);
     tcase_add_test(tcase, what_was_made_elsewhere_at_the_same_time_goes_too);
     tcase_add_test(tcase, a_namespace_that_is_made_again_keeps_what_is_new);
+    tcase_add_test(tcase, a_namespace_that_is_made_again_after_clocks_were_ahead_keeps_what_is_new);
     tcase_add_test(tcase, what_is_owned_goes_with_its_owner_and_not_before);
     tcase_add_test(tcase, an_owner_that_nobody_knows_deletes_nothing);
     tcase_add_test(tcase, orphans_stay_without_an_owner);

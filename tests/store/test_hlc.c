@@ -29,6 +29,25 @@ START_TEST(follows_the_wall_clock_and_counts_within_a_millisecond)
 }
 END_TEST
 
+START_TEST(version_time_continues_from_a_future_version_until_the_wall_clock_catches_up)
+{
+    const wall_ms_t wall_ms = HLC_WALL_MIN_MS;
+    struct hlc hlc = {.latest = hlc_from_wall_ms(wall_ms + 100000)};
+    hlc_anchor(&hlc, 0);
+    struct instant now = {.boot_ms = 16000, .wall_ms = wall_ms + 16000};
+    ck_assert_uint_eq(hlc_time_ms(&hlc, now), wall_ms + 115000);
+    /* Its own writes do not slow it down. */
+    for (int i = 0; i < 1600; i++) {
+        now.boot_ms++;
+        (void)hlc_next(&hlc, hlc_time_ms(&hlc, now));
+        hlc_anchor(&hlc, now.boot_ms);
+    }
+    ck_assert_uint_eq(hlc_wall_ms(hlc.latest), wall_ms + 116500);
+    now = (struct instant){.boot_ms = 1600000, .wall_ms = wall_ms + 1600000};
+    ck_assert_uint_eq(hlc_time_ms(&hlc, now), now.wall_ms);
+}
+END_TEST
+
 START_TEST(a_full_counter_carries)
 {
     struct hlc hlc = {.latest = (UINT64_C(7) << 16) + 65535};
@@ -119,6 +138,8 @@ int main(void)
     suite_add_tcase(suite, tcase);
     tcase_add_test(tcase, never_falls_whatever_the_wall_clock_does);
     tcase_add_test(tcase, follows_the_wall_clock_and_counts_within_a_millisecond);
+    tcase_add_test(tcase,
+                   version_time_continues_from_a_future_version_until_the_wall_clock_catches_up);
     tcase_add_test(tcase, a_full_counter_carries);
     tcase_add_test(tcase, a_new_run_repeats_no_value_of_those_before);
     tcase_add_test(tcase, what_was_seen_is_older_than_what_is_written);

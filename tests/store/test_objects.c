@@ -204,6 +204,15 @@ START_TEST(clocks_ahead_are_reported_then_refused)
     /* Our own disk is believed: the clock may have been set back while the machine was off. */
     ck_verdict(store_put_object(store, at_ms(0), &object, STORE_DISK, &change), STORE_REPLACED);
     ck_assert_uint_eq(store_hlc(store), hlc_at(26 * HOUR_MS + 2)); /* generation 1 */
+    /* A write on top of it would never reach nodes that run an older release. */
+    struct error error = ERROR_INIT;
+    const struct store_request request = {.verb = STORE_DELETE, .key = KEY};
+    ck_assert_int_eq(store_write(store, at_ms(0), &request, &change, &error), -1);
+    ck_assert_int_eq(error.code, ERROR_UNAVAILABLE);
+    store_set_clock(store, (struct store_clock){.accepts_future = true});
+    object = make_object(KEY, 9000 * HOUR_MS, 2, 26 * HOUR_MS, 1, "{}");
+    ck_verdict(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change), STORE_REPLACED);
+    ck_assert_int_eq(store_write(store, at_ms(0), &request, &change, &error), 0);
     store_free(store);
 }
 END_TEST

@@ -133,10 +133,10 @@ START_TEST(refusals)
     memset(large, ' ', WIRE_OBJECT_BODY_BYTES_MAX + 1);
     write_fails(store, request_of(STORE_APPLY, large, 2), ERROR_LIMIT);
     free(large);
-    /* Writes from a clock that is known to be ahead: refused, until it is right again. */
-    store_set_clock_ahead_ms(store, HLC_AHEAD_REPORT_MS + 1);
+    /* Nothing is stamped from a clock that is in doubt. */
+    store_set_clock(store, (struct store_clock){.unverified = true});
     write_fails(store, request_of(STORE_APPLY, "{}", 2), ERROR_UNAVAILABLE);
-    store_set_clock_ahead_ms(store, HLC_AHEAD_REPORT_MS);
+    store_set_clock(store, (struct store_clock){.unverified = false});
     write_ok(store, 40, request_of(STORE_APPLY, "{}", 2), &change);
     store_free(store);
 }

@@ -248,7 +248,8 @@ static bool is_to_be_written(const struct object_view *view, const struct store_
     json_t *json = parse(before->body);
     bool same = json_equal(member(json, "spec", "currentMetrics"), decision->metrics) == 1;
     json_decref(json);
-    return !same && (before->version.hlc >> 16) + SHOW_AGAIN_MS <= view->now.wall_ms;
+    wall_ms_t written_wall_ms = store_written_wall_ms(view->store, view->now, before->version.hlc);
+    return !same && written_wall_ms + SHOW_AGAIN_MS <= view->now.wall_ms;
 }
 
 static void write(const struct object_writer *writer, const struct spec_key *target,

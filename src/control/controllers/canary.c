@@ -155,7 +155,9 @@ struct canary {
 static wall_ms_t cluster_wall_ms(const struct object_view *view)
 {
     wall_ms_t seen_wall_ms = hlc_wall_ms(store_hlc(view->store));
-    return seen_wall_ms > view->now.wall_ms ? seen_wall_ms : view->now.wall_ms;
+    return seen_wall_ms > view->now.wall_ms && !hlc_is_future(seen_wall_ms, view->now.wall_ms)
+               ? seen_wall_ms
+               : view->now.wall_ms;
 }
 
 static void write_progress(const struct canary *canary, size_t step, wall_ms_t since_wall_ms)
@@ -203,7 +205,8 @@ static void advance(const struct canary *canary)
     size_t step = spec_canary_step_at(steps, weight);
     bool is_due =
         step + 1 < steps->count && now_wall_ms >= since_wall_ms + steps->items[step].pause_ms;
-    if (steps->items[step].weight != weight) /* the steps were edited */
+    /* The steps were edited, or a wrong clock dated this one. */
+    if (steps->items[step].weight != weight || hlc_is_future(since_wall_ms, now_wall_ms))
         write_progress(canary, step, now_wall_ms);
     else if (weight == canary->ingress.canary.weight_total)
         return; /* it has all requests; the version before may have no pods left to take them */

@@ -38,9 +38,13 @@ static bool has_lost_namespace(const struct object_view *view)
     uint64_t deleted_hlc = store_last_deletion(view->store, text);
     if (deleted_hlc == 0)
         return false;
+    /* Versions can be far ahead of creation times (proto/state.md 2), so both must agree. */
+    bool is_older = view->object->version.hlc < deleted_hlc;
     if (store_object(view->store, text) != NULL)
-        return view->object->created_wall_ms < hlc_wall_ms(deleted_hlc);
-    return !may_hold_data(key.kind) || view->object->created_wall_ms <= hlc_wall_ms(deleted_hlc);
+        return is_older && view->object->created_wall_ms < hlc_wall_ms(deleted_hlc);
+    return !may_hold_data(key.kind) ||
+           (view->object->created_wall_ms <= hlc_wall_ms(deleted_hlc) &&
+            (is_older || !hlc_is_future(hlc_wall_ms(deleted_hlc), view->now.wall_ms)));
 }
 
 /* An owner that was created twice is named twice: the one that won adds itself after the one that

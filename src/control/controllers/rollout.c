@@ -66,7 +66,8 @@ revision_now(const struct store *store, const struct store_object *workload, uin
 static wall_ms_t progressed_wall_ms(const struct object_view *view)
 {
     const struct workload_view *workload = view->workload;
-    wall_ms_t last_wall_ms = hlc_wall_ms(view->object->version.hlc);
+    wall_ms_t last_wall_ms =
+        store_written_wall_ms(view->store, view->now, view->object->version.hlc);
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct held *held = &workload->slots[i].best;
         if (held->present && held->ready && held->template_hash == workload->spec->template_hash &&

@@ -121,6 +121,11 @@ void member_watch_lost(struct member_table *table, struct instant now, uint64_t 
 void member_twin(struct member_table *table, struct instant now, const struct address *address,
                  struct member_output *output);
 
+/* Returns true once this process has stopped because another one uses its node key. */
+bool member_is_displaced(const struct member_table *table);
+/* Returns true if the record is signed by its subject, or if `signer` verifies nothing. */
+bool member_record_is_authentic(const struct wire_member *record, const struct signer *signer);
+
 void member_timer(struct member_table *table, struct instant now, struct member_output *output);
 /* When member_timer is due; BOOT_MS_NEVER before member_start. O(1). */
 boot_ms_t member_deadline(const struct member_table *table);

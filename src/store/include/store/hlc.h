@@ -19,16 +19,32 @@
  * (proto/state.md 6). */
 #define HLC_WALL_MIN_MS UINT64_C(1704067200000)
 #define HLC_WALL_MAX_MS UINT64_C(7258118400000)
-/* A clock further ahead than this is reported, and a peer that knows it of itself refuses writes.
- */
+/* A version further ahead than this is reported. */
 #define HLC_AHEAD_REPORT_MS 500
-/* Further ahead than this is refused, so that no packet drags every clock far away. A clock that
- * was never set judges nobody. */
+/* Agents before schema 10 reject a version that is further ahead than this. */
 #define HLC_AHEAD_MAX_MS ((uint64_t)24 * 3600 * 1000)
+/* No clock that shows a later time is believed, and no later version is accepted: 2150-01-01. That
+ * leaves the version clock 50 years below HLC_WALL_MAX_MS. */
+#define HLC_WALL_PLAUSIBLE_MAX_MS UINT64_C(5680281600000)
 
 struct hlc {
     uint64_t latest; /* newest made or observed; 0: none yet */
+    /* Version time was `anchor_ms` at `anchor_boot_ms`; see hlc_time_ms. */
+    wall_ms_t anchor_ms;
+    boot_ms_t anchor_boot_ms;
 };
+
+/* Returns false for a time that no correct clock shows. */
+bool hlc_is_plausible(wall_ms_t wall_ms);
+/* Returns true if a stored time is too far ahead for skew to explain: a wrong clock wrote it. */
+bool hlc_is_future(wall_ms_t stored_ms, wall_ms_t now_wall_ms);
+/* Returns version time, the time to pass to hlc_next. It is the wall clock, unless a wrong clock
+ * has left versions in the future. Then it continues from the newest of them, at 15/16 of the speed
+ * of the boot clock, until the wall clock catches up. So versions keep ordering writes by real
+ * time, and tombstones keep aging. */
+wall_ms_t hlc_time_ms(const struct hlc *hlc, struct instant now);
+/* Ties version time to `latest`. Call it after `latest` may have risen. */
+void hlc_anchor(struct hlc *hlc, boot_ms_t now_boot_ms);
 
 wall_ms_t hlc_wall_ms(uint64_t hlc);
 /* The smallest value of a millisecond; of HLC_WALL_MAX_MS for later ones. */

@@ -141,9 +141,18 @@ void store_put_record(const struct store *store, const struct store_change *chan
 void store_tick(struct store *store, struct instant now);
 /* When store_tick has something to do; BOOT_MS_NEVER: nothing. */
 boot_ms_t store_deadline(const struct store *store);
-/* What the other peers' clocks say: own wall clock minus theirs (a median), 0 until known. Local
- * writes are refused with ERROR_UNAVAILABLE while it is above HLC_AHEAD_REPORT_MS. */
-void store_set_clock_ahead_ms(struct store *store, int64_t ahead_ms);
+/* What the caller knows about clocks (proto/state.md 2). All false at first. */
+struct store_clock {
+    bool unverified;     /* the wall clock is in doubt: nothing is stamped from it */
+    bool accepts_future; /* every node accepts versions beyond HLC_AHEAD_MAX_MS, so this one does */
+};
+void store_set_clock(struct store *store, struct store_clock clock);
+/* Returns true if new versions would be too far ahead for nodes that run an older release. */
+bool store_is_too_far_ahead(const struct store *store, struct instant now);
+/* Returns the wall time at which the version `hlc` was written. Use it instead of hlc_wall_ms to
+ * compare a version with the wall clock. While version time is ahead (hlc_time_ms) it is an
+ * estimate, and versions from before that began look older than they are. */
+wall_ms_t store_written_wall_ms(const struct store *store, struct instant now, uint64_t hlc);
 /* The newest version made or seen. */
 uint64_t store_hlc(const struct store *store);
 
