@@ -33,6 +33,7 @@
 
 static void on_datagram(void *context, const struct net_origin *from, struct bytes payload)
 {
+    identity_close(context);
     agent_step(context, &(struct event){.kind = EVENT_DATAGRAM,
                                         .node = from->id,
                                         .address = from->address,
@@ -72,6 +73,8 @@ static void on_unreachable(void *context, const struct address *address, int err
 
 static void on_stream_message(void *context, const struct net_origin *from, struct bytes message)
 {
+    if (!identity_admits_stream(context, from->id))
+        return;
     agent_step(context, &(struct event){.kind = EVENT_STREAM,
                                         .node = from->id,
                                         .address = from->address,
@@ -98,7 +101,7 @@ static void on_twin(void *context, const struct address *from)
     agent_step(context, &(struct event){.kind = EVENT_TWIN, .address = *from});
 }
 
-static int open_net(struct agent *agent, struct error *error)
+static int open_net(struct agent *agent, const struct address *listen, struct error *error)
 {
     const struct net_callbacks callbacks = {
         .context = agent,
@@ -113,16 +116,22 @@ static int open_net(struct agent *agent, struct error *error)
         .admits = admits,
         .find_key = find_key,
     };
-    struct net_config config = {
+    const struct net_config config = {
         .identity = &agent->identity,
         .cluster = &agent->cluster,
         .generation = agent->generation,
+        .listen = *listen,
     };
-    config.listen.port = NET_PORT_DEFAULT;
-    if (agent->options->listen != NULL &&
-        address_parse(agent->options->listen, NET_PORT_DEFAULT, &config.listen, error) < 0)
-        return error_prefix(error, "--listen");
     return net_open(agent->loop, &config, &callbacks, &agent->net, error);
+}
+
+static int parse_listen(const struct agent *agent, struct address *ret_listen, struct error *error)
+{
+    *ret_listen = (struct address){.port = NET_PORT_DEFAULT};
+    if (agent->options->listen != NULL &&
+        address_parse(agent->options->listen, NET_PORT_DEFAULT, ret_listen, error) < 0)
+        return error_prefix(error, "--listen");
+    return 0;
 }
 
 /* ---- seeds: names are looked up before the start and now and then after it */
@@ -297,9 +306,13 @@ static int open_all(struct agent *agent, struct error *error)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     if (agent->has_token && !agent->closing && join_run(agent, error) < 0)
         return -1;
+    struct address listen;
+    if (parse_listen(agent, &listen, error) < 0 ||
+        (!agent->closing && identity_open(agent, &listen, error) < 0))
+        return -1;
     if (agent->closing)
         return 0;
-    if (open_net(agent, error) < 0)
+    if (open_net(agent, &listen, error) < 0)
         return -1;
     struct address bound = net_address(agent->net);
     if (machine_advertise(agent, &bound, error) < 0 || open_images_and_network(agent, error) < 0 ||
@@ -330,6 +343,7 @@ static void close_all(struct agent *agent)
     agent->closing = agent->ended = true;
     if (agent->api != NULL)
         doors_close(agent);
+    identity_close(agent);
     gate_close(agent);
     lastrequests_close(agent);
     network_stop(agent);
@@ -358,6 +372,10 @@ static void close_all(struct agent *agent)
         close_handle(handles[i]);
     (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     volumereview_close(agent);
+    if (agent->displaced) {
+        identity_stop_pods(agent);
+        (void)uv_run(agent->loop, UV_RUN_DEFAULT);
+    }
     gate_free(agent);
     api_free(agent->api);
     network_free(agent);

@@ -210,6 +210,8 @@ struct agent {
     struct remote *remotes; /* tunnels that carry API requests */
     uv_timer_t api_timer;
     bool leaves, has_left;
+    struct identity_run *identity_run; /* NULL: the node may use its key */
+    bool displaced; /* another machine runs as this node: pods do not outlive this agent */
     struct lastrequests *lastrequests; /* NULL: it waits for none */
     uv_timer_t left_timer;             /* until it ends, after it has left the cluster */
     struct pending_submit *submits;
@@ -302,6 +304,20 @@ void marks_tell(struct agent *agent);
 /* Runs the loop until a member has given the keys for the token, or the agent closes; -1: it is
  * refused, and the disk holds no keys. */
 int join_run(struct agent *agent, struct error *error);
+
+/* ---- identity.c */
+/* Fails if this data directory is a copy that must not start as its node. Runs the loop; call it
+ * before the first packet under the node key. May raise the generation. */
+int identity_open(struct agent *agent, const struct address *listen, struct error *error);
+/* Ends a check that continued because no peer responded. A peer's datagram is reason enough: the
+ * cluster expects this node here. */
+void identity_close(struct agent *agent);
+/* Returns true if this packet or connection must be dropped because that check continues. */
+bool identity_holds_back(struct agent *agent, const struct effect *effect);
+/* Returns false for a message of this agent's own check. Responses to others are not held back. */
+bool identity_admits_stream(struct agent *agent, uint64_t from_id);
+/* Stops the pods of a displaced node. The agent's own runtime must be closed. Runs the loop. */
+void identity_stop_pods(struct agent *agent);
 
 /* ---- agent.c */
 void seeds_resolve(struct agent *agent);

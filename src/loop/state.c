@@ -64,6 +64,8 @@ static int load_generation(struct agent *agent, struct disk_batch *batch, struct
         return -1;
     buf_fini(&value);
     uint64_t now_s = agent_now().wall_ms / 1000;
+    if (now_s > UINT32_MAX * UINT64_C(2)) /* before 1970, or after 2242 */
+        now_s = 0;
     agent->generation = last + 1 > now_s ? last + 1 : now_s;
     (void)snprintf(text, sizeof(text), "%" PRIu64, agent->generation);
     disk_batch_put(batch, DISK_META, text_bytes("generation"), text_bytes(text));

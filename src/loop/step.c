@@ -1,6 +1,7 @@
 #include <malloc.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 #include "problems.h"
 #include "quarantine.h"
 #include "services.h"
+#include "shoal/identity.h"
 #include "volumeclone.h"
 
 static uint64_t clock_us(clockid_t clock)
@@ -24,12 +26,27 @@ static uint64_t clock_us(clockid_t clock)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-struct instant agent_now(void)
+/* The core's time minus the boot clock, while that is more reliable than the system clock; else 0.
+ * Worker threads read it too. */
+static _Atomic int64_t checked_base_ms;
+/* A reading of the system clock that is this close to the core's time is used as it is. */
+#define CLOCK_AGREES_MS 100
+
+static struct instant system_now(void)
 {
     uint64_t boot_us = clock_us(CLOCK_BOOTTIME);
     return (struct instant){.boot_ms = boot_us / 1000,
                             .wall_ms = clock_us(CLOCK_REALTIME) / 1000,
                             .sub_us = (uint32_t)(boot_us % 1000)};
+}
+
+struct instant agent_now(void)
+{
+    struct instant now = system_now();
+    int64_t base_ms = checked_base_ms;
+    if (base_ms != 0 && llabs((int64_t)(now.wall_ms - now.boot_ms) - base_ms) > CLOCK_AGREES_MS)
+        now.wall_ms = now.boot_ms + (uint64_t)base_ms;
+    return now;
 }
 
 void agent_log(const struct agent *agent, const char *format, ...)
@@ -133,6 +150,10 @@ static void watch(struct agent *agent, const struct effect *effect)
 
 static void carry_out(struct agent *agent, const struct effect *effect)
 {
+    bool sends = effect->kind == EFFECT_DATAGRAM || effect->kind == EFFECT_STREAM ||
+                 effect->kind == EFFECT_WATCH;
+    if (sends && identity_holds_back(agent, effect))
+        return;
     switch (effect->kind) {
     case EFFECT_DATAGRAM:
         send_datagram(agent, effect);
@@ -176,6 +197,7 @@ static void carry_out(struct agent *agent, const struct effect *effect)
         return;
     case EFFECT_FATAL:
         (void)error_set(&agent->fatal, ERROR_CONFLICT, "%s", (const char *)effect->text.data);
+        agent->displaced = brain_is_displaced(agent->brain);
         agent_stop(agent);
         return;
     case EFFECT_TRACE:
@@ -271,9 +293,12 @@ void agent_failure(struct agent *agent, const char *reason, const char *what,
 static void step_once(struct agent *agent, const struct event *event)
 {
     struct effects effects;
-    const struct instant now = agent_now();
+    struct brain_clocks clocks;
+    const struct instant now = system_now();
     pace_control(agent, now.boot_ms);
     brain_step(agent->brain, now, event, &agent->effects);
+    brain_clocks(agent->brain, &clocks);
+    checked_base_ms = clocks.is_checked ? clocks.base_ms : 0;
     /* Carrying out never steps the brain (it defers), so the list is ours until it is done. */
     effects = agent->effects;
     for (size_t i = 0; i < effects.count; i++)

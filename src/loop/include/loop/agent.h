@@ -52,6 +52,7 @@ struct agent_options {
     enum brain_profile profile;
     size_t objects_max; /* 0: the default */
     bool safe_mode;     /* only gossip and the API run; pods are left as they are */
+    bool take_over;     /* start even if the data directory is known to be an outdated copy */
     bool verbose;
 };
 

@@ -1,0 +1,329 @@
+/* Runs the identity check (shoal/identity.h) before the agent uses its node key. */
+#include "shoal/identity.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "seal/random.h"
+
+/* A copy that was rejected once stays rejected. Otherwise it would take over as soon as the
+ * original reboots. The value is the node's ID, so it does not apply to a new identity. */
+#define REJECTED_KEY "rejected-copy"
+/* The check can continue for as long as all peers are off, so it then wakes the agent less often.
+ */
+#define UNCONFIRMED_TICK_MS 250
+/* The boot nonce has 40 bits for it (proto/envelope.md 3.2). */
+#define GENERATION_MAX ((UINT64_C(1) << 40) - 1)
+/* How long the pods of a displaced node get to stop, and how long the agent waits for that. */
+#define STOP_GRACE_MS 2000
+#define STOP_MS_MAX   10000
+
+/* A check that is under way. */
+struct identity_run {
+    struct agent *agent;
+    struct identity_check *check;
+    struct net *net;
+    uint64_t temporary_id;
+    uint64_t caller; /* the last node that sent this agent a stream message; 0: none */
+    struct effects effects;
+    uv_timer_t timer;
+};
+
+static struct bytes text_bytes(const char *text)
+{
+    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
+}
+
+static void on_message(void *context, const struct net_origin *from, struct bytes payload)
+{
+    struct identity_run *run = context;
+    identity_check_take(
+        run->check, agent_now().boot_ms,
+        &(struct event){
+            .kind = EVENT_STREAM, .node = from->id, .address = from->address, .payload = payload});
+}
+
+static void on_failed(void *context, uint64_t to_id, const struct address *address,
+                      const struct error *error)
+{
+    struct identity_run *run = context;
+    (void)to_id;
+    identity_check_take(run->check, agent_now().boot_ms,
+                        &(struct event){.kind = EVENT_STREAM_FAILED,
+                                        .address = *address,
+                                        .refused = error->code == ERROR_DENIED});
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    mem_free(handle->data);
+}
+
+void identity_close(struct agent *agent)
+{
+    struct identity_run *run = agent->identity_run;
+    if (run == NULL)
+        return;
+    agent->identity_run = NULL;
+    net_close(run->net, NULL, NULL);
+    effects_fini(&run->effects);
+    identity_check_free(run->check);
+    uv_close((uv_handle_t *)&run->timer, on_timer_closed);
+}
+
+static int reject(const struct agent *agent, const struct identity_result *result,
+                  struct error *error)
+{
+    static const char *const reasons[] = {
+        [IDENTITY_FREE] = "was rejected before, as a copy of a node that was running elsewhere",
+        [IDENTITY_IN_USE] = "is a copy of a node that is running at ",
+        [IDENTITY_UNREACHABLE] = "is a copy of a node that other nodes see running at ",
+        [IDENTITY_SUPERSEDED] = "is out of date: a copy of it has since run as this node at ",
+    };
+    char where[ADDRESS_TEXT_BYTES_MAX] = "";
+    if (result->verdict != IDENTITY_FREE)
+        (void)address_format(&result->other, where);
+    return error_set(error, ERROR_CONFLICT,
+                     "%s %s%s. To add this machine as a new node, use an empty --data-dir. To "
+                     "replace the other machine and give up what it has written since, shut it "
+                     "down and start this agent once with --take-over",
+                     agent->options->data_dir, reasons[result->verdict], where);
+}
+
+/* Ends a check that has continued after the start, once it has a result. */
+static void conclude(struct agent *agent)
+{
+    struct identity_result result =
+        identity_check_result(agent->identity_run->check, agent_now().boot_ms);
+    if (result.verdict == IDENTITY_UNDECIDED || result.is_unconfirmed)
+        return;
+    if (result.verdict == IDENTITY_FREE) {
+        identity_close(agent);
+        return;
+    }
+    (void)reject(agent, &result, &agent->fatal);
+    agent->displaced = true;
+    agent_stop(agent);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct identity_run *run = timer->data;
+    identity_check_tick(run->check, agent_now().boot_ms, &run->effects);
+    for (size_t i = 0; i < run->effects.count; i++) {
+        const struct effect *effect = &run->effects.items[i];
+        struct error error = ERROR_INIT;
+        if (net_send_stream_message(run->net, 0, &effect->address, effect->payload, &error) < 0)
+            on_failed(run, 0, &effect->address, &error);
+    }
+    effects_clear(&run->effects);
+    if (run->agent->brain != NULL)
+        conclude(run->agent);
+}
+
+static bool restore_member(void *context, struct bytes key, struct bytes value)
+{
+    (void)key;
+    identity_check_restore(context, value);
+    return true;
+}
+
+static int begin(struct agent *agent, struct error *error)
+{
+    struct seal_identity temporary;
+    struct identity_run *run = MEM_NEW(struct identity_run);
+    const struct net_callbacks callbacks = {
+        .context = run, .on_stream_message = on_message, .on_stream_failed = on_failed};
+    const struct identity_config config = {.node = agent->identity.id,
+                                           .address = agent->advertise,
+                                           .signer = seal_signer(&agent->identity)};
+    seal_random_identity(&temporary);
+    run->temporary_id = temporary.id;
+    int result =
+        net_open_guest(agent->loop, &agent->cluster, &temporary, &callbacks, &run->net, error);
+    seal_identity_fini(&temporary);
+    if (result < 0) {
+        mem_free(run);
+        return -1;
+    }
+    agent->identity_run = run;
+    run->agent = agent;
+    run->check = identity_check_new(&config, agent_now().boot_ms);
+    effects_init(&run->effects);
+    ASSERT(uv_timer_init(agent->loop, &run->timer) == 0);
+    run->timer.data = run;
+    (void)uv_timer_start(&run->timer, on_tick, 0, IDENTITY_TICK_MS);
+    for (size_t i = 0; i < agent->seeds_count; i++)
+        identity_check_add_peer(run->check, &agent->seeds[i]);
+    return disk_each(agent->disk, DISK_MEMBERS, restore_member, run->check, error);
+}
+
+/* The result is undecided if a signal ends the agent meanwhile. */
+static struct identity_result await_result(struct agent *agent)
+{
+    for (;;) {
+        struct identity_result result =
+            identity_check_result(agent->identity_run->check, agent_now().boot_ms);
+        if (result.verdict != IDENTITY_UNDECIDED || agent->closing)
+            return result;
+        (void)uv_run(agent->loop, UV_RUN_ONCE);
+    }
+}
+
+bool identity_holds_back(struct agent *agent, const struct effect *effect)
+{
+    struct identity_run *run = agent->identity_run;
+    if (run == NULL || (run->caller != 0 && effect->node == run->caller))
+        return false;
+    identity_check_add_peer(run->check, &effect->address);
+    return true;
+}
+
+bool identity_admits_stream(struct agent *agent, uint64_t from_id)
+{
+    struct identity_run *run = agent->identity_run;
+    if (run != NULL && from_id == run->temporary_id)
+        return false;
+    if (run != NULL)
+        run->caller = from_id;
+    return true;
+}
+
+/* ---- the disk */
+
+/* NULL deletes the key. */
+static int write_meta(struct agent *agent, const char *key, const char *value, struct error *error)
+{
+    struct disk_batch *batch = disk_batch_new();
+    if (value != NULL)
+        disk_batch_put(batch, DISK_META, text_bytes(key), text_bytes(value));
+    else
+        disk_batch_delete(batch, DISK_META, text_bytes(key));
+    int result = disk_commit(agent->disk, batch, error);
+    disk_batch_free(batch);
+    return result;
+}
+
+static const char *format_id(const struct agent *agent, char text[static 17])
+{
+    (void)snprintf(text, 17, "%016" PRIx64, agent->identity.id);
+    return text;
+}
+
+static int mark_rejected(struct agent *agent, struct error *error)
+{
+    char id[17];
+    return write_meta(agent, REJECTED_KEY, format_id(agent, id), error);
+}
+
+static bool was_rejected(struct agent *agent)
+{
+    char id[17];
+    struct buf value = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    bool found =
+        disk_get(agent->disk, DISK_META, text_bytes(REJECTED_KEY), &value, &ignored) == 0 &&
+        strcmp(buf_text(&value), format_id(agent, id)) == 0;
+    buf_fini(&value);
+    return found;
+}
+
+/* Peers drop the packets of a generation below one that they have seen. That happens after a
+ * restore if the clock is behind now, or was ahead at an earlier start. */
+static int raise_generation(struct agent *agent, uint64_t known, struct error *error)
+{
+    char text[32];
+    if (known < agent->generation || known >= GENERATION_MAX)
+        return 0;
+    agent->generation = known + 1;
+    (void)snprintf(text, sizeof(text), "%" PRIu64, agent->generation);
+    return write_meta(agent, "generation", text, error);
+}
+
+int identity_open(struct agent *agent, const struct address *listen, struct error *error)
+{
+    if (machine_advertise(agent, listen, error) < 0 || begin(agent, error) < 0)
+        return -1;
+    struct identity_result result = await_result(agent);
+    if (result.verdict == IDENTITY_UNDECIDED)
+        return 0;
+    bool is_marked = was_rejected(agent);
+    bool is_running = result.verdict == IDENTITY_IN_USE || result.verdict == IDENTITY_UNREACHABLE;
+    bool is_outdated = is_marked || result.verdict == IDENTITY_SUPERSEDED;
+    if (is_running || (is_outdated && !agent->options->take_over)) {
+        agent->displaced = result.was_here && !is_marked;
+        return !is_marked && mark_rejected(agent, error) < 0 ? -1 : reject(agent, &result, error);
+    }
+    if (result.is_unconfirmed && !agent->options->take_over)
+        (void)uv_timer_start(&agent->identity_run->timer, on_tick, UNCONFIRMED_TICK_MS,
+                             UNCONFIRMED_TICK_MS);
+    else
+        identity_close(agent);
+    if (is_marked && write_meta(agent, REJECTED_KEY, NULL, error) < 0)
+        return -1;
+    return raise_generation(agent, result.generation, error);
+}
+
+/* ---- a node that a copy has displaced */
+
+struct stopping {
+    struct runtime *runtime;
+    bool done;
+};
+
+static void on_adopted(void *user, const struct runtime_status *status, bool lost)
+{
+    struct stopping *stopping = user;
+    struct error ignored = ERROR_INIT;
+    if (lost) /* it would be started again */
+        (void)runtime_stop_pod(stopping->runtime, status->id, 0, "Displaced", &ignored);
+}
+
+static void on_stopped(void *user)
+{
+    struct stopping *stopping = user;
+    stopping->done = true;
+}
+
+static void on_stop_timer(uv_timer_t *timer)
+{
+    on_stopped(timer->data);
+}
+
+static void on_stop_timer_closed(uv_handle_t *handle)
+{
+    mem_free(handle);
+}
+
+void identity_stop_pods(struct agent *agent)
+{
+    struct stopping stopping = {.done = false};
+    struct error error = ERROR_INIT;
+    const struct runtime_callbacks callbacks = {.user = &stopping, .on_adopted = on_adopted};
+    const struct runtime_config config = {.loop = agent->loop,
+                                          .data_dir = agent->options->data_dir,
+                                          .run_dir = agent->options->run_dir,
+                                          .cgroup_parent = agent->options->cgroup_parent,
+                                          .node_name = agent->name,
+                                          .vault = podvault_of(agent)};
+    agent_log(agent, "another machine runs as this node: stopping the pods here; volumes are kept");
+    if (mark_rejected(agent, &error) < 0)
+        agent_log(agent, "%s", error.message);
+    if (runtime_open(&config, &callbacks, &stopping.runtime, &error) < 0) {
+        agent_log(agent, "cannot stop the pods: %s; reboot this machine", error.message);
+        return;
+    }
+    uv_timer_t *timer = MEM_NEW(uv_timer_t);
+    ASSERT(uv_timer_init(agent->loop, timer) == 0);
+    timer->data = &stopping;
+    (void)uv_timer_start(timer, on_stop_timer, STOP_MS_MAX, 0);
+    runtime_shutdown(stopping.runtime, STOP_GRACE_MS, on_stopped, &stopping);
+    while (!stopping.done)
+        (void)uv_run(agent->loop, UV_RUN_ONCE);
+    uv_close((uv_handle_t *)timer, on_stop_timer_closed);
+    runtime_close(stopping.runtime);
+}
