@@ -149,6 +149,15 @@ void machine_lose_disk(struct sim *sim, struct sim_machine *machine)
     check_free(machine); /* what it knew of the past */
 }
 
+void sim_disk_each(struct sim *sim, struct sim_machine *machine, enum effect_table table,
+                   void (*visit)(struct sim *sim, struct bytes payload))
+{
+    struct sim_record *record = NULL;
+    RB_FOREACH (record, sim_records, &machine->disk)
+        if (record->table == table)
+            visit(sim, intern_key(record->payload));
+}
+
 void sim_disk_restore(struct sim *sim, struct sim_machine *machine)
 {
     struct error error = ERROR_INIT;

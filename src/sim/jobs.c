@@ -168,13 +168,20 @@ static bool is_complete(struct brain *brain, const uint8_t uid[static 16])
     return complete;
 }
 
+struct newest_job {
+    uint64_t minute, minute_max; /* later ones were created by a wrong clock */
+};
+
 static bool note_minute(void *context, const struct brain_object *object)
 {
-    *(uint64_t *)context = strtoull(object->key + strlen(CRONJOB_PREFIX), NULL, 10);
+    struct newest_job *newest = context;
+    uint64_t minute = strtoull(object->key + strlen(CRONJOB_PREFIX), NULL, 10);
+    if (minute > newest->minute && minute <= newest->minute_max)
+        newest->minute = minute;
     return true;
 }
 
-/* By the slowest clock, since those that are ahead may not write. */
+/* By the slowest clock, which the others may follow. */
 static bool cronjob_settled(struct sim *sim, char *reason)
 {
     wall_ms_t wall_ms = UINT64_MAX;
@@ -185,13 +192,14 @@ static bool cronjob_settled(struct sim *sim, char *reason)
     }
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         const struct brain *brain = sim->machines[i].brain;
-        uint64_t minute = (wall_ms - LATE_MS) / MINUTE_MS, newest = 0;
+        uint64_t minute = (wall_ms - LATE_MS) / MINUTE_MS;
+        struct newest_job newest = {.minute_max = minute + 60};
         struct brain_object object;
         if (brain == NULL || !brain_object(brain, CRONJOB_KEY, &object) ||
             object.created_wall_ms / MINUTE_MS >= minute)
             continue;
         brain_each_object(brain, CRONJOB_PREFIX, note_minute, &newest);
-        if (newest >= minute)
+        if (newest.minute >= minute)
             continue;
         (void)snprintf(reason, SIM_REASON_BYTES, "m%u has no Job of %s for minute %llu", i,
                        CRONJOB_KEY, (unsigned long long)minute);

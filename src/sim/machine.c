@@ -51,7 +51,8 @@ static void carry_out(struct sim *sim, struct sim_machine *machine, const struct
         sim_send_datagram(sim, machine->index, effect);
         return;
     case EFFECT_STREAM:
-        sim_send_stream(sim, machine->index, effect);
+        if (!copies_receive(sim, machine->index, effect))
+            sim_send_stream(sim, machine->index, effect);
         return;
     case EFFECT_WATCH:
         sim_watch(sim, machine, effect);

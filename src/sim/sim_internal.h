@@ -227,7 +227,8 @@ struct sim {
     uint64_t requests;
     struct sim_leases *leases;
     struct sim_absences *absences; /* NULL outside the statement `absences` */
-    struct sim_once *once; /* NULL without options.run_once */
+    struct sim_once *once;         /* NULL without options.run_once */
+    struct sim_copy *copy;         /* whose identity check runs (check_copies.c); NULL: none */
     struct sim_rollout rollout;
     struct sim_drain *drain;  /* NULL: pods that stop are not judged (check_drain.c) */
     uint64_t broken_template; /* its pods are never Ready */
@@ -310,6 +311,8 @@ void sim_disk_measure(struct sim_machine *machine, uint64_t *records_count, uint
 void sim_disk_die(struct sim *sim, struct sim_machine *machine);
 /* Everything on it into a brain that has not started. */
 void sim_disk_restore(struct sim *sim, struct sim_machine *machine);
+void sim_disk_each(struct sim *sim, struct sim_machine *machine, enum effect_table table,
+                   void (*visit)(struct sim *sim, struct bytes payload));
 void machine_lose_disk(struct sim *sim, struct sim_machine *machine); /* without power */
 
 /* ---- users.c */
@@ -521,6 +524,14 @@ void check_drains(struct sim *sim);
 /* The machine asks that pod to end. */
 void check_drained(struct sim *sim, const struct sim_machine *machine,
                    const uint8_t uid[static 16]);
+
+/* ---- check_clocks.c */
+void check_clocks(struct sim *sim);
+
+/* ---- check_copies.c */
+void check_copies(struct sim *sim);
+/* Returns true if the stream message is for the identity check of a copy, and delivers it. */
+bool copies_receive(struct sim *sim, uint32_t from, const struct effect *effect);
 
 /* ---- check_undo.c */
 void check_undo(struct sim *sim);

@@ -1,0 +1,135 @@
+/*
+ * 37: a copy of a disk does not start while its original runs. The identity check of a copy runs at
+ * an address of its own against the real cores. It must let the node itself restart, and a copy
+ * start once the original is dead, but not an original whose copy has run since.
+ */
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "shoal/identity.h"
+#include "sim_internal.h"
+
+/* One seed in so many. */
+#define SEEDS_JUDGED 2
+/* The temporary identity of the check. Those of machines are odd. */
+#define TEMPORARY_NODE 2
+#define CHECK_MS_MAX   15000
+
+struct sim_copy {
+    struct identity_check *check;
+    const struct sim_machine *original;
+    bool
+        is_outdated; /* the disk last ran at the copy's address, before the original's last start */
+    bool is_cut_off; /* from the original alone */
+};
+
+bool copies_receive(struct sim *sim, uint32_t from, const struct effect *effect)
+{
+    if (effect->node != TEMPORARY_NODE)
+        return false;
+    const struct event event = {.kind = EVENT_STREAM,
+                                .node = sim->machines[from].node,
+                                .address = sim_address(from),
+                                .payload = effect->payload};
+    if (sim->copy != NULL)
+        identity_check_take(sim->copy->check, sim->now_ms, &event);
+    return true;
+}
+
+static void send_query(struct sim *sim, const struct effect *effect)
+{
+    struct event event = {.kind = EVENT_STREAM_FAILED, .address = effect->address};
+    struct sim_machine *machine = NULL;
+    for (uint32_t i = 0; i < sim->options.nodes; i++) {
+        struct address address = sim_address(i);
+        if (address_equal(&address, &effect->address))
+            machine = &sim->machines[i];
+    }
+    if (machine != NULL &&
+        (!machine->powered || (sim->copy->is_cut_off && machine == sim->copy->original)))
+        return;
+    if (machine == NULL || machine->brain == NULL) {
+        identity_check_take(sim->copy->check, sim->now_ms, &event);
+        return;
+    }
+    event = (struct event){.kind = EVENT_STREAM,
+                           .node = TEMPORARY_NODE,
+                           .address = sim_address(sim->options.nodes),
+                           .payload = effect->payload};
+    machine_step(sim, machine, &event);
+}
+
+static void restore_member(struct sim *sim, struct bytes payload)
+{
+    struct wire_arena arena;
+    struct wire_member record;
+    struct buf changed = BUF_INIT;
+    wire_arena_init(&arena, (size_t)1 << 20);
+    if (sim->copy->is_outdated && wire_member_decode(payload, &arena, &record) == WIRE_OK &&
+        record.node == sim->copy->original->node) {
+        memcpy(record.address.ip, sim_address(sim->options.nodes).ip, sizeof(record.address.ip));
+        record.generation--;
+        wire_member_encode(&record, &changed);
+        payload = (struct bytes){changed.data, changed.size_bytes};
+    }
+    identity_check_restore(sim->copy->check, payload);
+    buf_fini(&changed);
+    wire_arena_fini(&arena);
+}
+
+/* Runs the check of the original's disk at the address of machine `at`. */
+static void expect(struct sim *sim, struct sim_copy copy, uint32_t at,
+                   enum identity_verdict expected, const char *who)
+{
+    const struct identity_config config = {.node = copy.original->node, .address = sim_address(at)};
+    struct identity_result result = {.verdict = IDENTITY_UNDECIDED};
+    struct effects effects;
+    effects_init(&effects);
+    copy.check = identity_check_new(&config, sim->now_ms);
+    sim->copy = &copy;
+    sim_disk_each(sim, &sim->machines[copy.original->index], EFFECT_TABLE_MEMBER, restore_member);
+    for (uint64_t end_ms = sim->now_ms + CHECK_MS_MAX;
+         result.verdict == IDENTITY_UNDECIDED && sim->now_ms < end_ms && !sim->result->broken;) {
+        identity_check_tick(copy.check, sim->now_ms, &effects);
+        for (size_t i = 0; i < effects.count; i++)
+            send_query(sim, &effects.items[i]);
+        effects_clear(&effects);
+        result = identity_check_result(copy.check, sim->now_ms);
+        (void)sim_run_until(sim, sim->now_ms + IDENTITY_TICK_MS);
+    }
+    sim->copy = NULL;
+    identity_check_free(copy.check);
+    effects_fini(&effects);
+    sim_trace(sim, "the identity check of %s ends with verdict %d", who, (int)result.verdict);
+    if (result.verdict != expected && !sim->result->broken)
+        sim_break(sim, "invariant 37: %s of m%u gets the verdict %d, not %d", who,
+                  copy.original->index, (int)result.verdict, (int)expected);
+}
+
+void check_copies(struct sim *sim)
+{
+    struct prng prng;
+    prng_seed(&prng, hash64_pair(sim->options.seed, 37));
+    uint32_t elsewhere = sim->options.nodes;
+    struct sim_machine *machine = &sim->machines[prng_below(&prng, sim->options.nodes)];
+    const struct sim_copy copy = {.original = machine};
+    bool has_peers = sim->options.nodes > 1;
+    if (prng_below(&prng, SEEDS_JUDGED) != 0 || sim->loss_ppm != 0 ||
+        !sim_await_quiet(sim, "before a disk is copied"))
+        return;
+    expect(sim, copy, elsewhere, IDENTITY_IN_USE, "a copy");
+    if (has_peers)
+        expect(sim, (struct sim_copy){.original = machine, .is_cut_off = true}, elsewhere,
+               IDENTITY_UNREACHABLE, "a copy that reaches only the peers");
+    machine_kill_agent(sim, machine);
+    expect(sim, copy, machine->index, IDENTITY_FREE, "a restart");
+    machine_power_off(sim, machine);
+    expect(sim, copy, elsewhere, IDENTITY_FREE, "a copy after the death");
+    if (has_peers)
+        expect(sim, (struct sim_copy){.original = machine, .is_outdated = true}, elsewhere,
+               IDENTITY_SUPERSEDED, "an outdated disk");
+    machine->powered = true;
+    machine_boot(sim, machine);
+    (void)sim_await_quiet(sim, "after a disk was copied");
+}
