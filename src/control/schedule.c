@@ -109,7 +109,8 @@ static void find_runs(struct scheduled *scheduled, const struct object_writer *w
         scheduled->last_minute = scheduled->runs[0].minute;
     for (size_t i = 0; i < scheduled->runs_count; i++) {
         const struct schedule_end *end = &scheduled->runs[i].end;
-        if (end->state == SCHEDULE_SUCCEEDED && end->ended_wall_ms > scheduled->succeeded_wall_ms)
+        if (end->state == SCHEDULE_SUCCEEDED && end->ended_wall_ms > scheduled->succeeded_wall_ms &&
+            !hlc_is_future(end->ended_wall_ms, scheduled->now_wall_ms))
             scheduled->succeeded_wall_ms = end->ended_wall_ms;
     }
 }
@@ -144,6 +145,8 @@ static void read_progress(struct scheduled *scheduled)
     scheduled->last_minute =
         past_minute(scheduled, time_in(status, "lastScheduleTime") / MINUTE_MS);
     scheduled->succeeded_wall_ms = time_in(status, "lastSuccessfulTime");
+    if (hlc_is_future(scheduled->succeeded_wall_ms, scheduled->now_wall_ms))
+        scheduled->succeeded_wall_ms = 0;
     json_decref(json);
 }
 

@@ -138,7 +138,7 @@ static boot_ms_t reclaim(const struct object_view *view, const struct object_wri
         return BOOT_MS_NEVER;
     if (hlc < view->object->version.hlc)
         hlc = view->object->version.hlc;
-    wall_ms_t due_wall_ms = hlc_wall_ms(hlc) + RECLAIM_DELAY_MS;
+    wall_ms_t due_wall_ms = store_written_wall_ms(view->store, view->now, hlc) + RECLAIM_DELAY_MS;
     /* A much longer wait comes from a wrong clock. */
     if (view->now.wall_ms < due_wall_ms && due_wall_ms - view->now.wall_ms <= 2 * RECLAIM_DELAY_MS)
         return view->now.boot_ms + (due_wall_ms - view->now.wall_ms);
