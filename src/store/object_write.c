@@ -94,10 +94,15 @@ static bool same_body(const struct store_request *request, const struct version 
 }
 
 /* The version's time keeps creations in causal order despite skew. If it is far ahead, it comes
- * from a wrong clock and would delay everything that counts from the creation. */
-static wall_ms_t creation_wall_ms(uint64_t hlc, struct instant now)
+ * from a wrong clock and would delay everything that counts from the creation. A PVC keeps it even
+ * then: whether its volume is kept depends on the order of its creation and deletions of its name.
+ */
+static wall_ms_t creation_wall_ms(const char *key, uint64_t hlc, struct instant now)
 {
-    return hlc_is_future(hlc_wall_ms(hlc), now.wall_ms) ? now.wall_ms : hlc_wall_ms(hlc);
+    static const char claims[] = "persistentvolumeclaims/";
+    bool is_claim = strncmp(key, claims, strlen(claims)) == 0;
+    return !is_claim && hlc_is_future(hlc_wall_ms(hlc), now.wall_ms) ? now.wall_ms
+                                                                     : hlc_wall_ms(hlc);
 }
 
 /* The version that follows `before`: the current one, the tombstone of the last, or NULL. */
@@ -118,7 +123,7 @@ static struct wire_object next_version(struct store *store, struct instant now,
     if (before == NULL || before->deleted) {
         memcpy(object.uid, request->new_uid, sizeof(object.uid));
         object.generation = 1;
-        object.created_wall_ms = creation_wall_ms(object.version.hlc, now);
+        object.created_wall_ms = creation_wall_ms(request->key, object.version.hlc, now);
     } else {
         memcpy(object.uid, before->view.uid, sizeof(object.uid));
         object.generation = before->view.generation + (request->spec_changed ? 1 : 0);

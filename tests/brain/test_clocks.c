@@ -154,6 +154,10 @@ START_TEST(a_lone_node_believes_a_jump_of_years_only_if_it_lasts)
     struct brain_object object;
     ck_assert(brain_object(c.peers[0].brain, KEY "2", &object));
     ck_assert_uint_eq(object.created_wall_ms, WALL_0 + c.now_ms);
+    static const char claim[] = "persistentvolumeclaims/default/data";
+    (void)cluster_write(&c, 0, BRAIN_APPLY, claim, "{}", BRAIN_ACK_LOCAL, 0);
+    ck_assert(brain_object(c.peers[0].brain, claim, &object));
+    ck_assert_uint_eq(object.created_wall_ms, object.version.hlc >> 16);
 }
 END_TEST
 
