@@ -130,7 +130,9 @@ static void run_measure(struct worker_job *worker_job)
 
 static void arm(struct runtime *runtime)
 {
-    if (runtime->pods_count > 0 && !runtime->eviction.running && !runtime->eviction_turn.is_set)
+    /* A node that is low on space gets no pods, so it must keep checking without any. */
+    bool is_needed = runtime->pods_count > 0 || runtime->eviction.is_low;
+    if (is_needed && !runtime->eviction.running && !runtime->eviction_turn.is_set)
         deadline_set(&runtime->deadlines, &runtime->eviction_turn, runtime->disk_look_ms);
 }
 
