@@ -135,6 +135,8 @@ json_t *pipelinerun_status(struct api *api, const struct brain_object *object);
 
 /* ---- volumes.c: for struct api_kind */
 void claim_enrich(struct api *api, const struct brain_object *object, json_t *json);
+bool claim_choose(struct api_connection *connection, const struct resource_path *path,
+                  json_t *json);
 json_t *claim_status(struct api *api, const struct brain_object *object);
 json_t *volume_status(struct api *api, const struct brain_object *object);
 

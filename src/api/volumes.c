@@ -30,6 +30,29 @@ void claim_enrich(struct api *api, const struct brain_object *object, json_t *js
                                   json_string(binding.volume));
 }
 
+/* Clients write back the volumeName that claim_enrich has shown them. That is no change. */
+bool claim_choose(struct api_connection *connection, const struct resource_path *path, json_t *json)
+{
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct spec_key key;
+    struct brain_object claim;
+    struct spec_binding binding;
+    if (path->name == NULL ||
+        !spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUMECLAIM, path->namespace_name, path->name) ||
+        !brain_object(brain_of(connection->api), spec_key_format(&key, text), &claim) ||
+        !find_binding(connection->api, &claim, &binding) ||
+        strcmp(field_text(json, "spec.volumeName"), binding.volume) != 0)
+        return true;
+    json_t *stored = present_body(connection->api, &claim);
+    json_t *written = field_at(stored, "spec.volumeName");
+    if (written != NULL)
+        (void)json_object_set(json_object_get(json, "spec"), "volumeName", written);
+    else
+        (void)json_object_del(json_object_get(json, "spec"), "volumeName");
+    json_decref(stored);
+    return true;
+}
+
 json_t *claim_status(struct api *api, const struct brain_object *object)
 {
     struct spec_binding binding;

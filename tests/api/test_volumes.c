@@ -83,6 +83,23 @@ static void bind_claim(void)
     ck_assert_uint_eq(look()->node, RIG_NODE);
 }
 
+static void patch_claim(const char *patch, int status)
+{
+    answer_free(&answer);
+    ask(&rig, "PATCH", CLAIMS "/data", "application/merge-patch+json", patch, &answer);
+    ck_assert_int_eq(answer.status, status);
+}
+
+START_TEST(a_bound_claim_can_be_labeled_and_enlarged)
+{
+    bind_claim();
+    patch_claim("{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200);
+    patch_claim("{\"spec\":{\"resources\":{\"requests\":{\"storage\":\"2Gi\"}}}}", 200);
+    ck_assert_str_eq(at(&answer, "spec.volumeName"), look()->volume);
+    patch_claim("{\"spec\":{\"volumeName\":\"another\"}}", 422);
+}
+END_TEST
+
 static void on_changed(struct binding_change *change, enum error_code code, const char *message)
 {
     (void)change, (void)message;
@@ -303,6 +320,7 @@ int main(void)
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_claim_moves_once_it_has_data);
+    tcase_add_test(tcase, a_bound_claim_can_be_labeled_and_enlarged);
     tcase_add_loop_test(tcase, an_interrupted_move_is_canceled, 0, 2);
     tcase_add_test(tcase, a_move_from_a_node_that_is_down_changes_nothing);
     tcase_add_loop_test(tcase, a_stale_register_does_not_undo_a_move, 0, 2);
