@@ -120,6 +120,23 @@ static const struct {
      "in the middle of its answer"},
 };
 
+START_TEST(test_a_request_is_repeated_after_retry_after)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /a",
+         .status = 503,
+         .headers = "Retry-After: 1\r\n",
+         .body = "{\"message\":\"m\"}"},
+        {.request = "GET /a", .status = 200, .body = "{}"}};
+    struct error error = ERROR_INIT;
+    json_t *json = NULL;
+    struct client *client = make(script, 2);
+    ck_assert_int_eq(client_get(client, "/a", &json, &error), 0);
+    json_decref(json);
+    end(client);
+}
+END_TEST
+
 START_TEST(test_failures)
 {
     struct error error = ERROR_INIT;
@@ -270,6 +287,7 @@ int main(void)
     tcase_add_test(tcase, test_the_connection_stays_open);
     tcase_add_test(tcase, test_a_get_is_repeated_once_on_a_stale_connection);
     tcase_add_test(tcase, test_a_first_get_is_not_repeated);
+    tcase_add_test(tcase, test_a_request_is_repeated_after_retry_after);
     tcase_add_loop_test(tcase, test_failures, 0, sizeof(failures) / sizeof(failures[0]));
     tcase_add_test(tcase, test_enough_is_no_failure_and_the_next_connection_is_new);
     tcase_add_test(tcase, test_the_body_of_a_failure_does_not_go_to_on_body);
