@@ -147,7 +147,8 @@ void roster_take_query(struct registers *registers, uint64_t from,
     buf_fini(&payload);
 }
 
-static void query(struct registers *registers)
+/* Returns false if there is nobody to ask. */
+static bool query(struct registers *registers)
 {
     const struct register_roster *roster = &registers->roster;
     struct wire_roster_query query = {.origin = roster->origin,
@@ -157,10 +158,11 @@ static void query(struct registers *registers)
     uint64_t peer = registers->output->peer(registers->output->context);
     struct buf payload = BUF_INIT;
     if (peer == 0)
-        return;
+        return false;
     wire_put_roster_query(&payload, &query);
     send_now(registers, peer, &payload);
     buf_fini(&payload);
+    return true;
 }
 
 static bool is_first_of_many(const struct registers *registers,
@@ -452,7 +454,9 @@ void roster_timer(struct registers *registers)
         uint64_t period_ms = r->roster.epoch == 0 ? QUERY_FAST_MS : QUERY_SLOW_MS;
         r->query_due_boot_ms =
             now_ms + prng_between(&r->prng, period_ms, period_ms + period_ms / 4);
-        query(r);
+        /* The voters may have changed while this node was away, so it asks its first peer. */
+        if (!query(r) && r->roster.epoch != 0 && now_ms < r->start_boot_ms + FOUND_MS)
+            r->query_due_boot_ms = now_ms + 1;
     }
     if (now_ms < r->driver.due_boot_ms)
         return;
