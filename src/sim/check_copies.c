@@ -115,9 +115,9 @@ void check_copies(struct sim *sim)
     struct sim_machine *machine = &sim->machines[prng_below(&prng, sim->options.nodes)];
     const struct sim_copy copy = {.original = machine};
     bool has_peers = sim->options.nodes > 1;
-    if (prng_below(&prng, SEEDS_JUDGED) != 0 || sim->loss_ppm != 0 ||
-        !sim_await_quiet(sim, "before a disk is copied"))
+    if (prng_below(&prng, SEEDS_JUDGED) != 0 || !sim_await_quiet(sim, "before a disk is copied"))
         return;
+    sim->loss_ppm = 0; /* a node that is suspected by chance is not seen alive */
     expect(sim, copy, elsewhere, IDENTITY_IN_USE, "a copy");
     if (has_peers)
         expect(sim, (struct sim_copy){.original = machine, .is_cut_off = true}, elsewhere,
@@ -129,6 +129,7 @@ void check_copies(struct sim *sim)
     if (has_peers)
         expect(sim, (struct sim_copy){.original = machine, .is_outdated = true}, elsewhere,
                IDENTITY_SUPERSEDED, "an outdated disk");
+    sim->loss_ppm = sim->options.loss_ppm;
     machine->powered = true;
     machine_boot(sim, machine);
     (void)sim_await_quiet(sim, "after a disk was copied");
