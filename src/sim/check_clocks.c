@@ -131,6 +131,9 @@ static void all_are_wrong(struct sim *sim, struct sim_machine *machine, struct p
 /* The first side writes more often, which would win if versions only counted writes. */
 static void write_concurrently(struct sim *sim, struct sim_machine *first, struct sim_machine *last)
 {
+    /* A node that received a future version late lags by that delay until the next write. */
+    put(sim, first, "before", "{}");
+    pass(sim, 5000);
     sim->side[first->index] = first != last;
     put(sim, first, "after", "{\"a\":1}");
     put(sim, first, "after", "{\"a\":2}");
