@@ -61,7 +61,7 @@ ACTIONS = (
     Action(procedures.restore_node, 3, lambda cluster: cluster.backup and _can_lose_state(cluster)),
     Action(procedures.restore_cluster, 2, lambda cluster: cluster.backup and not cluster.faults),
     Action(procedures.move, 7, _several),
-    Action(procedures.upgrade, 35, lambda cluster: any(node.version == 'old' for node in cluster.running()), early=True),
+    Action(procedures.upgrade, 50, lambda cluster: any(node.version == 'old' for node in cluster.running()), early=True),
     Action(procedures.days_pass, 7, lambda cluster: True),
 )
 NAMES = [action.run.__name__ for action in ACTIONS]
