@@ -82,6 +82,7 @@ RB_HEAD(control_workload_pods, control_pod);
 /* Of nodes, soon after they had started a pod (deaths.c). */
 struct control_deaths {
     uint32_t count;
+    bool is_pinned;         /* by a volume, which shortens the pause */
     uint64_t template_hash; /* they count for this template alone */
     boot_ms_t noted_boot_ms;
 };

@@ -16,6 +16,9 @@
 #define PAUSE_MS     10000
 #define PAUSE_MS_MAX 300000
 #define FORGET_MS    600000
+/* A pod that its volume ties to one node cannot reach the others, and nothing replaces it while it
+ * waits. A short pause is enough, and a database is back within a minute of its node. */
+#define PINNED_PAUSE_MS_MAX 20000
 
 static uint64_t pause_ms(uint32_t deaths_count)
 {
@@ -25,12 +28,26 @@ static uint64_t pause_ms(uint32_t deaths_count)
     return ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
 }
 
-static void raise(struct control_workload *workload, uint32_t deaths_count, boot_ms_t now_boot_ms)
+static bool is_pinned(const struct control_view *view, const struct control_workload *workload)
+{
+    struct version version;
+    if (!version_current(view, workload, &version))
+        return false;
+    bool pinned = volumes_hold(view, version.spec, 0);
+    version_fini(&version);
+    return pinned;
+}
+
+static void raise(const struct control_view *view, struct control_workload *workload,
+                  uint32_t deaths_count)
 {
     struct control_deaths *deaths = &workload->deaths;
+    boot_ms_t now_boot_ms = view->now.boot_ms;
     if (deaths_count <= deaths_known(workload, now_boot_ms))
         return;
     *deaths = (struct control_deaths){.count = deaths_count,
+                                      .is_pinned = pause_ms(deaths_count) > PINNED_PAUSE_MS_MAX &&
+                                                   is_pinned(view, workload),
                                       .template_hash = workload->template_hash,
                                       .noted_boot_ms = now_boot_ms};
 }
@@ -45,7 +62,10 @@ uint32_t deaths_known(const struct control_workload *workload, boot_ms_t now_boo
 
 boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t now_boot_ms)
 {
-    return workload->deaths.noted_boot_ms + pause_ms(deaths_known(workload, now_boot_ms));
+    uint64_t ms = pause_ms(deaths_known(workload, now_boot_ms));
+    if (workload->deaths.is_pinned && ms > PINNED_PAUSE_MS_MAX)
+        ms = PINNED_PAUSE_MS_MAX;
+    return workload->deaths.noted_boot_ms + ms;
 }
 
 struct search {
@@ -68,7 +88,7 @@ void deaths_note(const struct scene *scene, struct control_workload *workload)
 {
     struct search search = {.workload = workload, .now_wall_ms = scene->view->now.wall_ms};
     store_each_void_claim_brief_of(scene->view->store, workload->uid, note_dead, &search);
-    raise(workload, search.count, scene->view->now.boot_ms);
+    raise(scene->view, workload, search.count);
 }
 
 bool deaths_note_own(const struct scene *scene, struct control_workload *workload,
@@ -77,6 +97,6 @@ bool deaths_note_own(const struct scene *scene, struct control_workload *workloa
     const struct instant now = scene->view->now;
     bool soon = now.wall_ms < claim->created_wall_ms + FORGET_MS; /* a machine takes long to boot */
     if (soon && claim->template_hash == workload->template_hash)
-        raise(workload, claim->deaths + 1, now.boot_ms);
+        raise(scene->view, workload, claim->deaths + 1);
     return deaths_pause_end(workload, now.boot_ms) > now.boot_ms;
 }
