@@ -19,6 +19,7 @@
 #include "jobs.h"
 #include "lastrequests.h"
 #include "nfsservers.h"
+#include "peerfile.h"
 #include "policies.h"
 #include "pulls.h"
 #include "quarantine.h"
@@ -302,6 +303,7 @@ static int open_all(struct agent *agent, struct error *error)
         marks_load(agent, error) < 0)
         return -1;
     seeds_resolve(agent);
+    peerfile_recall(agent);
     if (agent->resolving_count > 0)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     if (agent->has_token && !agent->closing && join_run(agent, error) < 0)

@@ -3,6 +3,7 @@
 #include <sys/statvfs.h>
 
 #include "edge.h"
+#include "peerfile.h"
 #include "policies.h"
 #include "problems.h"
 
@@ -79,6 +80,7 @@ static void on_timer(uv_timer_t *timer)
                       ? "its disk is full, so it accepts only deletions; free some space"
                       : NULL);
     check_limits(agent);
+    peerfile_update(agent);
 }
 
 void health_open(struct agent *agent)

@@ -97,10 +97,26 @@ case_a_torn_state_file_is_refused_and_replaced_by_the_others() {
     truncate -s -4096 "$state"
     cluster_agent_spawn m3
     expect_soon 5 "the agent says that its file is damaged" eval 'grep -q "is damaged" "$(machine_log m3)"'
-    expect_match "what to do" 'start again with --join' "$(tail -n 3 "$(machine_log m3)")"
+    expect_match "what to do" 'start the agent with --join' "$(tail -n 3 "$(machine_log m3)")"
     mv -- "$state" "$state.torn"
     cluster_agent_start m3
     expect_soon 5 "it has everything again" eval '[[ $(namespaces_on m3) == *shared* ]]'
+}
+
+case_a_founder_that_lost_its_state_does_not_found_the_cluster_again() {
+    local data name
+    given_cluster
+    data=$(machine_dir m1)/disk/var-lib-shoal
+    apply_namespace m1 shared --ack all
+    expect_soon 10 "m1 has noted its peers" grep -qF "$(machine_address m2)" "$data/peers"
+    for name in $(cluster_names); do machine_power_off "$name"; done
+    rm -- "$data/state.mdb"
+    machine_power_on m1
+    cluster_agent_start m1
+    expect_soon 10 "it waits for them" eval '[[ $(machine_exec m1 shoal status) == *"has not received"* ]]'
+    machine_power_on m2
+    cluster_agent_start m2
+    expect_soon 20 "it has everything again" eval '[[ $(namespaces_on m1) == *shared* ]]'
 }
 
 case_a_full_disk_is_reported_and_survived() {
