@@ -223,6 +223,15 @@ static void on_start_timer(uv_timer_t *timer)
     flush(agent);
 }
 
+static void start_in_next_turn(struct agent *agent)
+{
+    if (agent->closing || uv_is_active((uv_handle_t *)&agent->start_timer))
+        return;
+    /* Not 0 ms: libuv would run the timer again before it polls for I/O. */
+    uv_update_time(agent->loop);
+    (void)uv_timer_start(&agent->start_timer, on_start_timer, 1, 0);
+}
+
 /* Tries the queued pods in order until this turn of the loop has spent its share on them. A pod
  * that is expensive and cannot start backs off, so that its retries do not keep the loop busy. */
 static void start_queued(struct agent *agent)
@@ -240,12 +249,8 @@ static void start_queued(struct agent *agent)
             pod->retry_boot_ms <= agent_now().boot_ms)
             try_later(pod);
     }
-    /* Not 0 ms: libuv would run the timer again before it polls for I/O. */
-    if (agent->starts_cpu_us > 0 && !agent->closing &&
-        !uv_is_active((uv_handle_t *)&agent->start_timer)) {
-        uv_update_time(agent->loop);
-        (void)uv_timer_start(&agent->start_timer, on_start_timer, 1, 0);
-    }
+    if (agent->starts_cpu_us > 0)
+        start_in_next_turn(agent);
 }
 
 void pods_start(struct agent *agent, const struct effect *effect)
@@ -327,8 +332,7 @@ static void on_remains_gone(struct agent *agent, struct agent_pod *pod)
         drop(agent, pod);
         return;
     }
-    try_start(agent, pod);
-    agent_step(agent, &(struct event){.kind = EVENT_TIMER}); /* tells what try_start deferred */
+    enqueue(agent, pod);
 }
 
 static void on_gone(struct agent *agent, struct agent_pod *pod, struct event *event)
@@ -346,8 +350,9 @@ static void retry_writers(struct agent *agent)
     RB_FOREACH (pod, agent_pods, &agent->pods)
         if (!pod->in_runtime && strcmp(pod->reason, WRITERS_REASON) == 0)
             enqueue(agent, pod);
-    start_queued(agent);
-    flush(agent);
+    /* Not now: the runtime holds the ID of a pod that is gone until its callback returns. */
+    if (!TAILQ_EMPTY(&agent->start_queue))
+        start_in_next_turn(agent);
 }
 
 static void on_status(void *user, const struct runtime_status *status)

@@ -67,6 +67,21 @@ case_all_agents_restarted_change_nothing() {
     then_deleted web
 }
 
+case_a_single_node_starts_its_pods_right_after_a_power_cut() {
+    given_cluster
+    machine_agent_start m6
+    cluster_await_agent m6
+    cluster_load_image "$SHOAL_CACHE/images/web-1.tar" m6
+    machine_exec m6 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
+    await_ready m6 10
+    machine_power_off m6
+    machine_power_on m6
+    machine_agent_start m6
+    cluster_await_agent m6
+    await_ready m6 10
+    expect_no_match "its events" 'is here already' "$(machine_exec m6 shoal get events)"
+}
+
 case_a_power_cut_of_all_machines_loses_no_object() {
     local name before
     given_cluster
