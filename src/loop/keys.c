@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "agent_internal.h"
 #include "base/assert.h"
@@ -149,14 +148,6 @@ static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_
     return result;
 }
 
-static void format_wall_s(uint64_t wall_s, char text[static 32])
-{
-    time_t seconds = (time_t)wall_s;
-    struct tm utc;
-    if (gmtime_r(&seconds, &utc) == NULL || strftime(text, 32, "%Y-%m-%dT%H:%M:%SZ", &utc) == 0)
-        (void)snprintf(text, 32, "%" PRIu64, wall_s);
-}
-
 /* The ring on disk knows a key of that id as removed: the token is older than what we hold. */
 static bool was_removed(const struct agent *agent, uint8_t key_id)
 {
@@ -179,7 +170,6 @@ static int consider_token(struct agent *agent, bool stored, struct error *error)
 {
     const struct agent_options *options = agent->options;
     struct seal_cluster given;
-    char expires[32], now[32];
     uint64_t now_wall_s = agent_now().wall_ms / 1000;
     if (net_token_file_read(options->token_file, &given, error) < 0) {
         if (!stored || error->errnum != ENOENT)
@@ -198,16 +188,10 @@ static int consider_token(struct agent *agent, bool stored, struct error *error)
     if (stored &&
         (seal_cluster_find_key(&agent->cluster, key_id) != NULL || was_removed(agent, key_id)))
         return 0;
-    if (given.token_expires_wall_s <= now_wall_s) {
-        format_wall_s(given.token_expires_wall_s, expires);
-        format_wall_s(now_wall_s, now);
-        if (stored) /* it has joined long ago; the file is just still there */
-            return 0;
-        return error_set(error, ERROR_DENIED,
-                         "the token in %s has expired at %s (the clock here says %s); run `shoal "
-                         "token` on a member for a new one",
-                         options->token_file, expires, now);
-    }
+    if (stored && given.token_expires_wall_s <= now_wall_s)
+        return 0; /* it has joined long ago; the file is just still there */
+    /* The clock of a new node may be years off, so its peers decide whether the token has expired.
+     */
     agent->token = given;
     agent->has_token = true; /* newer than our keys, or older: the seeds know */
     set_cluster_id(agent, given.id);

@@ -89,8 +89,8 @@ case_an_expired_token_admits_nobody() {
     sleep 2 # its second is over
     expect_fail 1 machine_exec m6 timeout 20 shoal agent --name m6 --data-dir /var/lib/shoal/late \
         --join "$(machine_address m1)" --token-file /etc/shoal/short
-    expect_match "what the joiner says" 'has expired at .*shoal token' "$output"
-    # A command that does not look at its clock is refused by the member.
+    expect_match "what the joiner says" 'refuses the token .*has expired .*shoal token' "$output"
+    # So is a command.
     before=$(refusals m1 expired_token)
     expect_fail 1 machine_exec m6 shoal --server "$(machine_address m1)" --token-file /etc/shoal/short status
     expect_match "what the command says" 'refuses the token' "$output"
