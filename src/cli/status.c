@@ -31,7 +31,8 @@ const struct spec_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
     &spec_kind_replicationcontroller,
     &spec_kind_job,
     &spec_kind_persistentvolumeclaim,
-    &spec_kind_ingress};
+    &spec_kind_ingress,
+    &spec_kind_service};
 
 /* ---- members */
 

@@ -11,7 +11,7 @@
 
 /* The kinds in status.lists. The first ones are the long-running workloads. */
 #define STATUS_WORKLOAD_KINDS_COUNT 5
-#define STATUS_KINDS_COUNT          8
+#define STATUS_KINDS_COUNT          9
 extern const struct spec_kind_info *const status_kinds[STATUS_KINDS_COUNT];
 
 struct status {

@@ -227,7 +227,7 @@ static void diagnose_job(struct status *status, const json_t *job)
         diagnose_workload(status, &spec_kind_job, job);
 }
 
-/* ---- volumes and Ingresses */
+/* ---- volumes, Services and Ingresses */
 
 static void diagnose_pvc(struct status *status, const json_t *pvc)
 {
@@ -237,6 +237,24 @@ static void diagnose_pvc(struct status *status, const json_t *pvc)
     if (strcmp(field_text(pvc, "status.phase"), "Lost") == 0)
         troubles_add(&status->troubles, buf_text(&subject),
                      "its volume is lost; see `shoal volume list`");
+    buf_fini(&subject);
+}
+
+/* A lack of endpoints may be intended, and is not worth a line if its cause is reported. */
+static void diagnose_service(struct status *status, const json_t *service)
+{
+    const json_t *conditions = field_at(service, "status.conditions");
+    struct buf subject = BUF_INIT;
+    buf_printf(&subject, "service/%s in %s", field_text(service, "metadata.name"),
+               field_text(service, "metadata.namespace"));
+    for (size_t i = 0; i < json_array_size(conditions); i++) {
+        const json_t *condition = json_array_get(conditions, i);
+        const char *message = field_text(condition, "message");
+        if (strcmp(field_text(condition, "reason"), "NoEndpoints") != 0)
+            troubles_add(&status->troubles, buf_text(&subject), message);
+        else if (status->troubles.count == 0)
+            troubles_add(&status->notes, buf_text(&subject), message);
+    }
     buf_fini(&subject);
 }
 
@@ -283,4 +301,5 @@ void status_diagnose(struct status *status)
                      "it is still catching up with its peers, so this report may be incomplete");
     if (status->troubles.count == 0)
         each_workload(status, STATUS_WORKLOAD_KINDS_COUNT, diagnose_shortage);
+    each(status, json_object_get(status->lists, "services"), diagnose_service);
 }

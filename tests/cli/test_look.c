@@ -159,6 +159,10 @@ END_TEST
 #define STOPPED INGRESS("next", AT_M1, "\"this canary is stopped: too many errors\"")
 #define FOREIGN INGRESS("other", "", "\"its IngressClass x belongs to another controller\"")
 
+#define SERVICE(name, reason, message)                                                             \
+    "{\"metadata\":{\"name\":\"" name "\",\"namespace\":\"n\"},\"status\":{\"conditions\":[{"      \
+    "\"status\":\"False\",\"reason\":\"" reason "\",\"message\":\"" message "\"}]}}"
+
 #define QUARANTINE(name, current)                                                                  \
     "{\"object\":{\"resource\":\"job\",\"namespace\":\"lab\",\"name\":\"" name                     \
     "\"},\"current\":" current "}"
@@ -180,6 +184,10 @@ START_TEST(test_status)
         {.request = "GET /apis/networking.k8s.io/v1/ingresses",
          .status = 200,
          .body = LIST(WELL "," LOST "," STOPPED "," FOREIGN)},
+        {.request = "GET /api/v1/services",
+         .status = 200,
+         .body = LIST(SERVICE("idle", "NoEndpoints", "no pod matches") "," SERVICE(
+             "front", "PortTaken", "port 80 is taken"))},
         {.request = "GET /api/v1/pods",
          .status = 200,
          .body = LIST(RUNNING("web-0", "m1") "," RUNNING("web-1", "m2") "," KILLED)},
@@ -209,7 +217,8 @@ START_TEST(test_status)
                  "  pod/eater on m3: CrashLoopBackOff: back-off 20s?[2J\n"
                  "  ingress/next: this canary is stopped: too many errors\n"
                  "  ingress/shop: there is no Service wbe\n"
-                 "  ingress/shop: there is no Secret tls\n");
+                 "  ingress/shop: there is no Secret tls\n"
+                 "  service/front in n: port 80 is taken\n");
     fake_run_fini(&run);
 }
 END_TEST
@@ -232,6 +241,7 @@ START_TEST(test_status_groups_by_cause)
              LIST("{\"metadata\":{\"name\":\"web\",\"uid\":\"d1\"},\"status\":{\"pendingSlots\":[{"
                   "\"ordinal\":0,\"reason\":\"waiting on m1\"},{\"ordinal\":1,\"reason\":"
                   "\"no room\"}]}}")},
+        {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
@@ -272,6 +282,7 @@ START_TEST(test_status_of_an_empty_cluster)
     static const struct fake_exchange script[] = {
         {.status = 200, .body = "{\"node\":\"m1\"}"},
         {.status = 200, .body = LIST(NODE("m1", "alive", "True"))},
+        {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
@@ -327,6 +338,7 @@ START_TEST(test_status_check)
         {.status = 200, .body = checks[_i].jobs},
         {.status = 200, .body = checks[_i].pvcs},
         none,
+        {.status = 200, .body = LIST(SERVICE("idle", "NoEndpoints", "no pod matches"))},
         none,
         none,
     };
@@ -335,6 +347,8 @@ START_TEST(test_status_check)
     EXPECT_HAS(run.out, checks[_i].expected);
     ck_assert_int_eq(strstr(run.out, "All is well") != NULL, is_well);
     ck_assert_int_eq(run.code, is_well ? 0 : 1);
+    if (is_well)
+        EXPECT_HAS(run.out, "Notes\n  service/idle in n: no pod matches\n");
     fake_run_fini(&run);
 }
 END_TEST
