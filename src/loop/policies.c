@@ -144,6 +144,18 @@ static void report_all(struct policy_feed *feed)
     feed->reported_hash = hash;
 }
 
+/* Events expire, so the first isolated namespace is also a problem of the node. */
+static void report_isolation(const struct policy_feed *feed)
+{
+    struct buf message = BUF_INIT;
+    for (size_t i = 0; i < feed->result.namespaces_count && message.size_bytes == 0; i++)
+        if (feed->error.code == ERROR_NONE && problem_of(feed, i) != NULL)
+            buf_printf(&message, "namespace %s is isolated: %s", feed->result.namespaces[i].name,
+                       problem_of(feed, i));
+    agent_problem(feed->agent, "NamespaceIsolated", PROBLEM_ERROR, buf_text(&message));
+    buf_fini(&message);
+}
+
 /* ---- the loop's part */
 
 static void on_timer(uv_timer_t *timer);
@@ -165,6 +177,7 @@ static void on_worked(uv_work_t *request, int status)
     bool failed = error->code != ERROR_NONE;
     agent_failure(feed->agent, "PoliciesNotEnforced", "NetworkPolicies are not enforced", error);
     report_all(feed);
+    report_isolation(feed);
     if (failed)
         feed->revision = 0;
     plan(feed, failed ? RETRY_MS : GATHER_MS);

@@ -187,9 +187,11 @@ case_a_tenant_cannot_get_around_the_network_rules() {
     # A namespace over its budget is isolated, and is told so.
     _flood_policies | machine_exec m1 shoal apply -f -
     expect_soon 10 "an Event" eval '[[ $(machine_exec m3 shoal get events) == *NamespaceIsolated*"too many rules"* ]]'
+    expect_soon 10 "status" eval '[[ $(machine_exec m3 shoal status) == *"namespace default is isolated"* ]]'
     expect_fail 124 _tenant_connects "$second" 6443
     machine_exec m1 shoal delete networkpolicy flood-0 flood-1
     expect_soon 10 "the isolation ends" _tenant_reaches "$second" 6443
+    expect_soon 10 "in status too" eval '[[ $(machine_exec m3 shoal status) != *"is isolated"* ]]'
 
     _flood_policies | tail -n +5 | machine_exec m1 shoal delete -f -
     for machine in m1 m2; do machine_exec "$machine" nft delete table inet evil; done
