@@ -13,7 +13,7 @@ static void report_copy(struct brain *brain, const struct address *address)
     char text[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1], where[ADDRESS_TEXT_BYTES_MAX];
     (void)snprintf(text, sizeof(text),
                    "a copy of this node's disk tried to start at %s and was rejected. Shut that "
-                   "machine down, or join it with an empty data directory",
+                   "machine down, or join it with another, empty --data-dir",
                    address_format(address, where));
     if (brain_set_problem(brain, "ClonedDisk", PROBLEM_WARNING, text))
         effects_trace(brain->effects, "%s", text);

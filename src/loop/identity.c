@@ -88,7 +88,8 @@ static int reject(const struct agent *agent, const struct identity_result *resul
     if (result->verdict != IDENTITY_FREE)
         (void)address_format(&result->other, where);
     return error_set(error, ERROR_CONFLICT,
-                     "%s %s%s. To add this machine as a new node, use an empty --data-dir. To "
+                     "%s %s%s. To add this machine as a new node, use another, empty --data-dir, "
+                     "and keep this one: its volumes may have data that no other node has. To "
                      "replace the other machine and give up what it has written since, shut it "
                      "down and start this agent once with --take-over",
                      agent->options->data_dir, reasons[result->verdict], where);

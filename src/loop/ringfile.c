@@ -80,9 +80,12 @@ int ring_file_read(const char *data_dir, uint8_t ret_cluster_id[static SEAL_CLUS
     if (errnum != 0)
         return error_set_errno(error, errnum, "cannot read the cluster's keys from %s", path);
     if (size_bytes <= SEAL_CLUSTER_ID_BYTES || size_bytes == sizeof(data))
-        return error_set(error, ERROR_CORRUPT,
-                         "%s is damaged: remove it, and start the agent with --join and a token",
-                         path);
+        return error_set(
+            error, ERROR_CORRUPT,
+            "%s is damaged: move it away, and start the agent with --join and a token. "
+            "If this is the only node, restore a backup that has the keys: Secrets "
+            "cannot be opened without them",
+            path);
     memcpy(ret_cluster_id, data, SEAL_CLUSTER_ID_BYTES);
     buf_clear(ret_ring);
     buf_append(ret_ring, data + SEAL_CLUSTER_ID_BYTES, size_bytes - SEAL_CLUSTER_ID_BYTES);
