@@ -3,11 +3,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/memory.h"
 #include "claims.h"
 #include "jobs.h"
 #include "runtime/mount_users.h"
 #include "shoal/deleted_version.h"
 #include "shoal/quarantine.h"
+#include "spec/canonical.h"
 #include "spec/field.h"
 #include "spec/owner.h"
 #include "spec/stored.h"
@@ -140,6 +142,36 @@ static void read_policy(const struct agent *agent, struct volume_inquiry *inquir
     json_decref(json);
 }
 
+static void on_retained(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)user, (void)code, (void)message, (void)object; /* the next review tries again */
+}
+
+/* The manifest does not travel with a move, so the PersistentVolume must say Retain too. */
+static void publish_retain(struct agent *agent, const char *name)
+{
+    struct spec_key key;
+    char text[SPEC_KEY_TEXT_BYTES_MAX];
+    struct brain_object object;
+    size_t size_bytes = 0;
+    if (!spec_key_set(&key, SPEC_KIND_PERSISTENTVOLUME, "", name) ||
+        !brain_object(agent->brain, spec_key_format(&key, text), &object))
+        return;
+    json_t *json = spec_stored_parse(object.body.data, object.body.size_bytes);
+    (void)json_object_set_new(json_object_get(json, "spec"), "persistentVolumeReclaimPolicy",
+                              json_string("Retain"));
+    char *body = spec_dump_made(json, &size_bytes);
+    host_submit(agent,
+                &(struct brain_request){.verb = BRAIN_REPLACE,
+                                        .key = text,
+                                        .body = {(const uint8_t *)body, size_bytes},
+                                        .precondition_hlc = object.version.hlc,
+                                        .ack = BRAIN_ACK_LOCAL},
+                on_retained, NULL);
+    mem_free(body);
+    json_decref(json);
+}
+
 static void stop_user(void *context, const char *id, uint32_t grace_ms)
 {
     struct agent *agent = context;
@@ -182,6 +214,9 @@ static void answer(void *owner, void *context)
     buf_fini(&path);
     if (inquiry->answered && inquiry->verdict.is_displaced && inquiry->facts.in_use)
         volumefacts_stop_users(agent, inquiry->name);
+    if (inquiry->answered && inquiry->verdict.state == VOLUME_BOUND && inquiry->manifest.retain &&
+        !inquiry->facts.pv.retains)
+        publish_retain(agent, inquiry->name);
 }
 
 bool volumefacts_assess(struct agent *agent, const char *name, struct volume_inquiry *ret_inquiry)

@@ -13,17 +13,24 @@ bool volume_is_deleted(const struct volume_manifest *manifest, const struct volu
 
 bool volume_is_moved(const struct volume_manifest *manifest, const struct volume_facts *facts)
 {
+    /* A PVC that is bound to a former identity of this disk has its data here. */
+    bool is_elsewhere = facts->binding.node != 0 && facts->binding.node != facts->self &&
+                        !volume_manifest_has_node(manifest, facts->binding.node);
     return facts->claim.exists && facts->binding.names_volume && facts->binding.confirms_receipt &&
-           facts->binding.node != 0 && facts->binding.node != facts->self && !manifest->stale &&
-           !facts->in_use;
+           is_elsewhere && !manifest->stale && !facts->in_use;
 }
 
-/* A PersistentVolume that was created again, or restored from a backup, does not undo Retain. */
+/* Only an edit of a version that said Retain undoes it. A PersistentVolume that was created again,
+ * was restored from a backup, or belongs to the PVC that has adopted the volume does not. */
 static void note_policy(struct volume_manifest *manifest, const struct volume_facts *facts)
 {
     if (facts->pv.version == 0)
         return;
-    manifest->retain = facts->pv.retains || (manifest->retain && !facts->pv.edited);
+    bool undone = facts->pv.edited && manifest->policy_version != 0 &&
+                  facts->pv.version > manifest->policy_version;
+    if (manifest->retain && !facts->pv.retains && !undone)
+        return;
+    manifest->retain = facts->pv.retains;
     manifest->policy_version = facts->pv.version;
 }
 

@@ -4,6 +4,7 @@
 status_says() { [[ $(machine_exec "$1" shoal status) == *"$2"* ]]; }
 data_of() { printf '%s/disk/var-lib-shoal' "$(machine_dir "$1")"; }
 diary_volume() { machine_exec m1 shoal get pvc diary -o 'jsonpath={.spec.volumeName}'; }
+is_retained() { [[ $(machine_exec m1 shoal get pv "$1" -o 'jsonpath={.spec.persistentVolumeReclaimPolicy}') == Retain ]]; }
 has_no_orphans() { [[ $(machine_exec m1 shoal volume list -A -o json | jq '.orphans | length') == 0 ]]; }
 in_trash() { [[ $(machine_exec m1 shoal volume list -A -o json | jq '.trash | length') == "$1" ]]; }
 _diary_has_manifest() { grep -q '"policyVersion":"0*[1-9a-f]' "$(data_of "$1")/volumes/$(diary_volume)/about"; }
@@ -67,6 +68,7 @@ case_an_orphaned_volume_is_adopted_and_missing_data_never_starts_empty() {
     expect_match "the refusal" "already has a volume on m2. Use --replace" "$said"
     machine_exec m3 shoal volume adopt "$old" diary --replace
     expect_soon 20 "the pod restarts with the adopted data" diary_says 3
+    expect_soon 10 "it stays retained" is_retained "$(diary_volume)"
     expect_soon 10 "the replaced data is kept" volume_is m4 "$(diary_volume)-old-1" Orphaned
     machine_exec m4 shoal volume adopt "$(diary_volume)-old-1" spare
     expect_match "the new PVC" "spare +Bound .* 10Mi" "$(machine_exec m1 shoal get pvc)"

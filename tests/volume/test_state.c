@@ -43,6 +43,8 @@ static const struct example {
     {"only the PV was deleted", MINE(), {.pv.deleted_version = 7}, VOLUME_ORPHANED},
     {"a displaced copy", MINE(.stale = true), DELETED(.pv.deleted_version = 7), VOLUME_ORPHANED},
     {"moved", MINE(), BOUND(.node = OTHER, .confirms_receipt = true), VOLUME_MOVED},
+    {"the receipt of a canceled move, after the state was lost", FOUND(),
+     BOUND(.node = FORMER, .confirms_receipt = true, GONE), VOLUME_RECOVERED},
     {"bound elsewhere without a receipt", MINE(), BOUND(.node = OTHER), VOLUME_ORPHANED},
     {"moving here", {.claim = "c"}, BOUND(.node = OTHER, .moving_to = SELF), VOLUME_INCOMING},
     {"the state was lost", FOUND(), BOUND(.node = FORMER, GONE), VOLUME_RECOVERED},
@@ -83,6 +85,20 @@ START_TEST(only_an_edit_undoes_retain)
     ck_assert(manifest.retain);
     (void)volume_assess(&manifest, &(struct volume_facts){.pv = {.version = 9, .edited = true}});
     ck_assert(!manifest.retain && manifest.policy_version == 9);
+}
+END_TEST
+
+/* The PersistentVolume was there before the adoption, or is from an older backup. */
+START_TEST(an_earlier_edit_does_not_undo_retain)
+{
+    struct volume_manifest manifest = {.claim = "c", .retain = true, .policy_version = _i ? 9 : 0};
+    struct volume_facts facts = BOUND(.node = SELF);
+    facts.self = SELF;
+    facts.pv.edited = true;
+    for (facts.pv.version = 7; facts.pv.version <= 8; facts.pv.version++) {
+        (void)volume_assess(&manifest, &facts);
+        ck_assert(manifest.retain);
+    }
 }
 END_TEST
 
@@ -134,7 +150,8 @@ static bool obeys_the_laws(const struct volume_manifest *before, const struct vo
         return was_current && facts->claim.deleted && !before->retain &&
                before->policy_version != 0;
     if (moved)
-        return was_current && facts->binding.confirms_receipt && facts->binding.node > SELF;
+        return was_current && facts->binding.confirms_receipt && facts->binding.node > SELF &&
+               facts->binding.node != before->nodes[0];
     return state != VOLUME_RECOVERED ||
            (was_current && facts->binding.presence == VOLUME_NODE_GONE &&
             facts->binding.names_volume);
@@ -158,6 +175,7 @@ int main(void)
     tcase_add_loop_test(tcase, examples_have_their_states, 0,
                         sizeof(examples) / sizeof(examples[0]));
     tcase_add_test(tcase, only_an_edit_undoes_retain);
+    tcase_add_loop_test(tcase, an_earlier_edit_does_not_undo_retain, 0, 2);
     tcase_add_test(tcase, data_is_deleted_or_taken_over_only_with_evidence);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
