@@ -7,6 +7,7 @@
 #include "api/vault.h"
 #include "loop/backup.h"
 #include "spec/stored.h"
+#include "volume/volume.h"
 
 static struct bytes text_bytes(const char *text)
 {
@@ -178,7 +179,9 @@ int restore_of_stopped(const char *data_dir, const char *file, bool force, bool 
     const char *directory = data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT;
     if (new_identity)
         restore.edit = leave_identity(changes);
-    int result = disk_restore_backup(directory, &restore, error);
+    int result = volume_distrust_records(directory, error) < 0
+                     ? -1
+                     : disk_restore_backup(directory, &restore, error);
     disk_batch_free(changes);
     return result < 0 ? -1 : backup_each_object(file, directory, note_sealed, ret_unopened, error);
 }

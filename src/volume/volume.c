@@ -13,6 +13,9 @@
 #include "dirtree/dirtree.h"
 #include "volume_internal.h"
 
+/* Among the records of volumes that were made: they may lack some. No volume has this name. */
+#define INCOMPLETE ".incomplete"
+
 static void close_fd(int fd)
 {
     if (fd >= 0)
@@ -76,8 +79,17 @@ bool volume_records_exist(const char *data_dir, bool create)
 {
     struct error ignored = ERROR_INIT;
     int fd = volume_open_below(data_dir, MADE, create, &ignored);
+    if (fd >= 0 && create)
+        (void)unlinkat(fd, INCOMPLETE, 0);
+    bool exist = fd >= 0 && faccessat(fd, INCOMPLETE, F_OK, 0) < 0;
     close_fd(fd);
-    return fd >= 0;
+    return exist;
+}
+
+int volume_distrust_records(const char *data_dir, struct error *error)
+{
+    return volume_records_exist(data_dir, false) ? volume_note_made(data_dir, INCOMPLETE, error)
+                                                 : 0;
 }
 
 bool volume_was_made(const char *data_dir, const char *name)

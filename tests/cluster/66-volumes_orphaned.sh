@@ -103,3 +103,17 @@ case_an_older_image_of_a_disk_does_not_start_a_later_volume_empty() {
     expect_soon 30 "the problem" status_says m1 "the data of PVC default/diary is missing"
     expect_equal "new volumes" "" "$(ls "$(data_of m2)/volumes")"
 }
+
+case_a_restored_state_does_not_start_a_deleted_volume_empty() {
+    local name
+    given_a_diary_on_m2
+    machine_exec m2 shoal backup /var/lib/shoal/before --with-keys
+    machine_exec m1 shoal delete deployment/diary pvc/diary
+    expect_soon 45 "the data is in the trash" in_trash 1
+    for name in $(cluster_names); do machine_power_off "$name"; done
+    machine_power_on m2
+    machine_exec m2 shoal restore /var/lib/shoal/before --force
+    cluster_agent_start m2
+    expect_soon 60 "the problem" status_says m2 "the data of PVC default/diary is missing"
+    expect_equal "new volumes" "" "$(ls "$(data_of m2)/volumes")"
+}

@@ -119,6 +119,18 @@ START_TEST(a_volume_that_is_missing_is_not_made_anew)
 }
 END_TEST
 
+START_TEST(records_are_incomplete_after_a_restore)
+{
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(volume_distrust_records(place, &error), 0);
+    ck_assert_int_eq(make("a"), 0);
+    ck_assert(volume_records_exist(place, false));
+    ck_assert_int_eq(volume_distrust_records(place, &error), 0);
+    ck_assert(!volume_records_exist(place, false) && volume_was_made(place, "a"));
+    ck_assert(volume_records_exist(place, true) && volume_records_exist(place, false));
+}
+END_TEST
+
 START_TEST(what_is_deleted_stays_in_the_trash_for_a_day_of_running_time)
 {
     struct error error = ERROR_INIT;
@@ -342,6 +354,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_volume_is_made_once_and_listed);
     tcase_add_test(tcase, a_volume_that_is_missing_is_not_made_anew);
+    tcase_add_test(tcase, records_are_incomplete_after_a_restore);
     tcase_add_test(tcase, what_is_deleted_stays_in_the_trash_for_a_day_of_running_time);
     tcase_add_test(tcase, nothing_is_deleted_without_a_proof);
     tcase_add_test(tcase, trash_without_a_proof_never_expires_and_is_rescued);

@@ -54,6 +54,9 @@ int volume_note_made(const char *data_dir, const char *name, struct error *error
 /* Returns true if the data directory has these records. Otherwise volume_was_made knows nothing,
  * as after the node's state was restored onto an empty disk. `create` starts the records. */
 bool volume_records_exist(const char *data_dir, bool create);
+/* Makes volume_records_exist return false until the records are started again. An older state may
+ * have PVCs whose volumes were deleted since, and the records have forgotten those. */
+int volume_distrust_records(const char *data_dir, struct error *error);
 
 /* Appends the path at which to put the data of a volume that comes from another machine; nothing is
  * there then. */
