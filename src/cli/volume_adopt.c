@@ -14,6 +14,8 @@
 #define POLICY_WAIT_MS 30000
 /* No StorageClass has this name, so the reclaim policy is Delete. */
 #define DISCARD_CLASS "discard.shoal.dev"
+/* Whoever can create pods in the namespace of the temporary PVC can read the volume. */
+#define DISCARD_NAMESPACE "kube-system"
 
 struct adoption {
     struct client *client;
@@ -214,7 +216,9 @@ static int discard(struct adoption *adoption, struct error *error)
     }
     if (await_policy(adoption, error) < 0 ||
         ask(adoption, "DELETE", adoption->claim, NULL, error) < 0)
-        return error_prefix(error, "the volume now belongs to pvc/%s; delete that to finish",
+        return error_prefix(error,
+                            "the volume now belongs to pvc/%s in " DISCARD_NAMESPACE
+                            "; delete that to finish",
                             adoption->claim);
     return 0;
 }
@@ -225,7 +229,8 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     char claim[48];
-    struct adoption adoption = {.namespace_name = "default", .claim = claim, .discard = true};
+    struct adoption adoption = {
+        .namespace_name = DISCARD_NAMESPACE, .claim = claim, .discard = true};
     if (cli_operands_count(arguments) != 1)
         return cli_misused(cli, arguments, "name one volume");
     const char *volume = cli_operand(arguments, 0);

@@ -255,6 +255,19 @@ START_TEST(an_ambiguous_volume_is_not_deleted)
 }
 END_TEST
 
+START_TEST(a_volume_is_deleted_out_of_reach_of_tenants)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /shoal/v1/volumes", .status = 200, .body = ORPHANS},
+        {.request = "POST /api/v1/namespaces/kube-system/persistentvolumeclaims",
+         .status = 403,
+         .body = "{}"}};
+    struct fake_run run = FAKE_RUN(script, "volume", "delete", "pvc-9", "--node", "m2");
+    ck_assert_int_eq(run.code, 1);
+    fake_run_fini(&run);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli volume");
@@ -271,6 +284,7 @@ int main(void)
     tcase_add_test(tcase, move_refuses_to_end_a_pod_for_good);
     tcase_add_test(tcase, a_copy_that_fails_is_taken_back);
     tcase_add_test(tcase, an_ambiguous_volume_is_not_deleted);
+    tcase_add_test(tcase, a_volume_is_deleted_out_of_reach_of_tenants);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
