@@ -15,6 +15,7 @@ struct restore {
     struct cli *cli;
     struct client *client;
     bool overwrite, dry_run;
+    json_t *skipped_claims; /* "NAMESPACE/NAME", each without its last dash and what follows */
 };
 
 static enum stage stage_of(const struct backup_object *object)
@@ -27,10 +28,39 @@ static enum stage stage_of(const struct backup_object *object)
     return kind->pod_keys != NULL || kind->jobs != NULL ? STAGE_WORKLOADS : STAGE_SETTINGS;
 }
 
+static void note_skipped_claim(const struct restore *restore, const struct spec_key *key)
+{
+    struct buf stem = BUF_INIT;
+    const char *dash = strrchr(key->name, '-');
+    if (key->kind != SPEC_KIND_PERSISTENTVOLUMECLAIM || dash == NULL)
+        return;
+    buf_printf(&stem, "%s/%.*s", key->namespace_name, (int)(dash - key->name), key->name);
+    (void)json_object_set_new(restore->skipped_claims, buf_text(&stem), json_true());
+    buf_fini(&stem);
+}
+
+static bool has_skipped_claim(const struct restore *restore, const struct backup_object *set)
+{
+    const json_t *templates = field_at(set->json, "spec.volumeClaimTemplates");
+    struct buf stem = BUF_INIT;
+    bool found = false;
+    for (size_t i = 0; i < json_array_size(templates) && !found; i++) {
+        buf_clear(&stem);
+        buf_printf(&stem, "%s/%s-%s", set->key.namespace_name,
+                   field_text(json_array_get(templates, i), "metadata.name"), set->key.name);
+        found = json_object_get(restore->skipped_claims, buf_text(&stem)) != NULL;
+    }
+    buf_fini(&stem);
+    return found;
+}
+
 /* Returns why a missing object is created only if the user names it, or NULL. */
-static const char *needs_name(const struct backup_object *object)
+static const char *needs_name(const struct restore *restore, const struct backup_object *object)
 {
     enum spec_kind kind = object->key.kind;
+    if (kind == SPEC_KIND_STATEFULSET && has_skipped_claim(restore, object))
+        return "it would create its PVCs empty; adopt their volumes and run this again, or name "
+               "it to start empty";
     if (kind == SPEC_KIND_PERSISTENTVOLUMECLAIM &&
         field_text(object->json, "spec.volumeName")[0] == '\0')
         return "a backup has no volume data; if `shoal volume list` still shows it, run `shoal "
@@ -130,8 +160,9 @@ static int create(const struct restore *restore, const struct backup_object *obj
                   struct error *error)
 {
     bool changed = false;
-    const char *reason = object->is_named ? NULL : needs_name(object);
+    const char *reason = object->is_named ? NULL : needs_name(restore, object);
     if (reason != NULL) {
+        note_skipped_claim(restore, &object->key);
         say(restore, object, "skipped", reason);
         return 0;
     }
@@ -232,12 +263,15 @@ int backup_objects_restore(struct cli *cli, const struct cli_arguments *argument
         client_get(restore.client, "/version", &version, &error) < 0)
         return cli_fail(cli, &error);
     json_decref(version);
-    for (enum stage stage = 0; stage < STAGES_COUNT; stage++)
-        if (restore_stage(&restore, objects, stage) != CLI_OK) {
-            (void)error_set(&error, ERROR_INVALID,
-                            "the restore is incomplete; fix the errors and run it again, or "
-                            "select fewer objects");
-            return cli_fail(cli, &error);
-        }
-    return CLI_OK;
+    int code = CLI_OK;
+    restore.skipped_claims = json_object();
+    for (enum stage stage = 0; stage < STAGES_COUNT && code == CLI_OK; stage++)
+        code = restore_stage(&restore, objects, stage);
+    json_decref(restore.skipped_claims);
+    if (code == CLI_OK)
+        return CLI_OK;
+    (void)error_set(&error, ERROR_INVALID,
+                    "the restore is incomplete; fix the errors and run it again, or select fewer "
+                    "objects");
+    return cli_fail(cli, &error);
 }

@@ -22,6 +22,10 @@ static const struct {
     {"namespaces//shop", "{\"metadata\":{}}", false, false},
     {"persistentvolumeclaims/shop/data", "{\"metadata\":{}}", false, false},
     {"replicasets.apps/shop/web-1", OWNED, true, false},
+    {"persistentvolumeclaims/kube-public/data-db-0", "{\"metadata\":{}}", true, false},
+    {"statefulsets.apps/kube-public/db",
+     "{\"metadata\":{},\"spec\":{\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"data\"}}]}}",
+     false, false},
     {"secrets/other/lost", "{\"metadata\":{}}", false, true},
 };
 
@@ -87,6 +91,23 @@ START_TEST(a_namespace_is_restored_without_what_would_run_again_or_be_empty)
 }
 END_TEST
 
+START_TEST(a_stateful_set_is_restored_only_with_its_claims)
+{
+    const struct fake_exchange script[] = {
+        {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request = "GET /api/v1/namespaces/kube-public/persistentvolumeclaims/data-db-0",
+         .status = 404,
+         .body = "{}"},
+        {.request = "GET /apis/apps/v1/namespaces/kube-public/statefulsets/db",
+         .status = 404,
+         .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "kube-public");
+    EXPECT_HAS(run.out, "statefulset.apps/db in kube-public skipped: it would create its PVCs");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(an_existing_object_is_replaced_only_on_request)
 {
     const struct fake_exchange script[] = {
@@ -143,6 +164,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_test(tcase, a_listing_needs_no_agent);
     tcase_add_test(tcase, a_namespace_is_restored_without_what_would_run_again_or_be_empty);
+    tcase_add_test(tcase, a_stateful_set_is_restored_only_with_its_claims);
     tcase_add_loop_test(tcase, an_existing_object_is_replaced_only_on_request, 0, 2);
     tcase_add_test(tcase, a_secret_that_does_not_open_is_not_written);
     tcase_add_loop_test(tcase, a_mistake_changes_nothing, 0,
