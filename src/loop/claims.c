@@ -112,12 +112,21 @@ json_t *claims_described_data(const struct agent *agent, const char *name, struc
 
 /* The UID of a StatefulSet's claim is a hash of its key, which another namespace can match on
  * purpose. So the volume's name does not prove whose data it is. */
-static bool is_of_another_claim(const struct agent *agent, const char *volume,
-                                const char *claim_key)
+int claims_check_owner(const struct agent *agent, const char *claim_key,
+                       const uint8_t claim_uid[static 16], const char *volume, struct error *error)
 {
+    char own[SPEC_NAME_CHARS_MAX + 1];
     struct volume_manifest manifest;
+    spec_binding_volume_name(claim_uid, own);
+    if (strcmp(volume, own) != 0)
+        return 0;
     volume_manifest_read(agent->options->data_dir, volume, &manifest);
-    return manifest.claim[0] != '\0' && strcmp(manifest.claim, claim_key) != 0;
+    if (manifest.claim[0] == '\0' || strcmp(manifest.claim, claim_key) == 0)
+        return 0;
+    return error_set(error, ERROR_DENIED,
+                     "volume %s holds the data of another claim; delete this claim to get a new "
+                     "volume",
+                     volume);
 }
 
 json_t *claims_data(const struct agent *agent, const char *claim_key,
@@ -127,12 +136,9 @@ json_t *claims_data(const struct agent *agent, const char *claim_key,
     struct buf path = BUF_INIT;
     json_t *text = NULL;
     spec_binding_volume_name(binding->claim_uid, own);
-    if (strcmp(binding->volume, own) == 0 && is_of_another_claim(agent, own, claim_key)) {
-        (void)error_set(error, ERROR_DENIED,
-                        "volume %s holds the data of another claim; delete this claim to get a "
-                        "new volume",
-                        own);
-    } else if (volume_find(agent->options->data_dir, binding->volume, &path)) {
+    if (claims_check_owner(agent, claim_key, binding->claim_uid, binding->volume, error) < 0)
+        return NULL;
+    if (volume_find(agent->options->data_dir, binding->volume, &path)) {
         /* Its own volume, or one that was retained of an earlier claim. */
         text = json_string(buf_text(&path));
     } else if (strcmp(binding->volume, own) != 0) {

@@ -28,6 +28,10 @@ bool claims_names_this_host(const struct agent *agent, const struct spec_binding
  * disk. Such a volume must not be created empty. */
 bool claims_is_inherited(const struct agent *agent, const struct bound_claim *bound);
 
+/* ERROR_DENIED: this node has a volume of that name for another PVC with the same UID. */
+int claims_check_owner(const struct agent *agent, const char *claim_key,
+                       const uint8_t claim_uid[static 16], const char *volume, struct error *error);
+
 /* Fills podspec->claims. ERROR_UNAVAILABLE: a volume is being made; then pods that wait are tried
  * again. Others: the claim is gone, or its data is not here. */
 int claims_read(struct agent *agent, struct podspec *podspec, struct error *error);

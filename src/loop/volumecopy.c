@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "claims.h"
 #include "jobs.h"
 #include "memberget.h"
 #include "spec/canonical.h"
@@ -116,6 +117,8 @@ int volumecopy_begin(void *context, const struct api_volume_copy *wanted,
     if (agent->volume_copying || tidying || agent->closing)
         return error_set(error, ERROR_LIMIT, "node %s %s: try again", agent->name,
                          agent->volume_copying ? "gets another volume" : "has just started");
+    if (claims_check_owner(agent, wanted->claim, wanted->claim_uid, wanted->volume, error) < 0)
+        return error_prefix(error, "node %s", agent->name);
     struct volumecopy *copy = MEM_NEW(struct volumecopy);
     *copy = (struct volumecopy){
         .agent = agent, .from = wanted->from, .error = ERROR_INIT, .done = done, .user = user};

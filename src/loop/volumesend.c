@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "claims.h"
 #include "dirtree/stream.h"
 #include "jobs.h"
 #include "spec/volume.h"
@@ -93,6 +94,8 @@ static int find_data(struct agent *agent, const char *claim_key, uint64_t to, st
     if (!volume_find(agent->options->data_dir, binding.volume, path))
         return error_set(error, ERROR_NOT_FOUND, "the data of volume %s is missing on %s",
                          binding.volume, agent->name);
+    if (claims_check_owner(agent, claim_key, binding.claim_uid, binding.volume, error) < 0)
+        return -1;
     if (runtime_uses_path(agent->runtime, buf_text(path)))
         return error_set(error, ERROR_UNAVAILABLE, "a pod on %s still uses the data", agent->name);
     *ret_binding = binding;

@@ -72,15 +72,17 @@ no_volumes() { [[ -z $(machine_exec m2 shoal get pv -o name) ]]; }
 
 # Claims of two namespaces can have the same UID, and with it the same name for their volumes.
 case_a_volume_of_another_claim_is_not_mounted() {
-    local volume
+    local volume other
     given_cluster
     cluster_load_image "$SHOAL_CACHE/images/busybox-1.tar" m1
     apply_diary
     expect_soon 20 "the first pod" diary_says 1
     volume=$(machine_exec m1 shoal get pvc diary -o json | jq -r .spec.volumeName)
+    other="m4"; [[ $(diary_node) != m4 ]] || other="m3"
     machine_exec "$(diary_node)" sed -i s,/default/,/other/, "/var/lib/shoal/volumes/$volume/about"
     machine_exec m1 shoal delete pod --all
     expect_soon 20 "its successor is refused" _diary_is_refused
+    expect_match "a move" "data of another claim" "$(! machine_exec m1 shoal volume move diary "$other" 2>&1)"
     machine_exec m1 shoal delete deployment/diary pvc/diary
     expect_soon 10 "the volume goes with its claim" no_volumes
     expect_soon 10 "the other claim's data is kept" volume_is m1 "$volume" Orphaned
