@@ -13,6 +13,14 @@ static uint64_t largest_share(const struct store *store, enum share_kind kind)
     return (uint64_t)largest;
 }
 
+/* Copies are bounded in number and in size. Returns whichever is closer to its limit. */
+static struct limit_usage set_aside_usage(const struct set_aside *list)
+{
+    const struct limit_usage count = {list->count, STORE_SET_ASIDE_MAX};
+    const struct limit_usage bytes = {list->size_bytes, STORE_SET_ASIDE_BYTES_MAX};
+    return limit_percent(bytes) > limit_percent(count) ? bytes : count;
+}
+
 void store_measure_limits(const struct store *store, struct limits *limits)
 {
     const struct store_config *config = &store->config;
@@ -28,6 +36,6 @@ void store_measure_limits(const struct store *store, struct limits *limits)
     limits->of[LIMIT_ASSIGNMENTS] = (struct limit_usage){store->claims_count, config->claims_max};
     limits->of[LIMIT_DELETION_RANGES] =
         (struct limit_usage){store_serial_ranges_count(store), config->serial_ranges_max};
-    limits->of[LIMIT_SET_ASIDE] = (struct limit_usage){store->set_aside.count, STORE_SET_ASIDE_MAX};
+    limits->of[LIMIT_SET_ASIDE] = set_aside_usage(&store->set_aside);
     limits->of[LIMIT_NODES] = (struct limit_usage){store->nodes.used_count, config->nodes_max};
 }

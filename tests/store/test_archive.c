@@ -5,6 +5,7 @@
 
 #include "lib.h"
 #include "store/archive.h"
+#include "store/limits.h"
 
 #define TOMBSTONES_MAX 4 /* young ones, and old ones */
 
@@ -277,6 +278,28 @@ START_TEST(ranges_hold_exactly_the_serials_that_were_added)
 }
 END_TEST
 
+START_TEST(the_gauge_of_copies_counts_their_bytes)
+{
+    struct store *store = make_store_with((struct store_config){.node = 1});
+    struct limits limits = {.of = {{0}}};
+    static char body[1 << 20];
+    memset(body, 'x', sizeof(body) - 1);
+    for (uint64_t k = 0; k < STORE_SET_ASIDE_BYTES_MAX / sizeof(body); k++) {
+        char key[8];
+        (void)snprintf(key, sizeof(key), "%u", (unsigned)k);
+        struct wire_object object = make_object(key, 1, 2, 0, 1, body);
+        object.serial_epoch = 9;
+        object.serial_number = k;
+        ck_verdict(put_object(store, &object), STORE_NEW);
+    }
+    take_range(store, 9, 0, UINT64_MAX);
+    sweep(store);
+    store_measure_limits(store, &limits);
+    ck_assert_uint_ge(limit_percent(limits.of[LIMIT_SET_ASIDE]), LIMIT_WARNING_PERCENT);
+    finish(store);
+}
+END_TEST
+
 START_TEST(ranges_and_copies_are_bounded)
 {
     struct store *store = make_store_with((struct store_config){.serial_ranges_max = 3});
@@ -316,6 +339,7 @@ int main(void)
     tcase_add_test(tcase, a_burst_of_deletions_takes_bounded_space_and_blocks_nothing);
     tcase_add_test(tcase, a_large_archive_is_copied_in_pages);
     tcase_add_loop_test(tcase, ranges_hold_exactly_the_serials_that_were_added, 0, 10);
+    tcase_add_test(tcase, the_gauge_of_copies_counts_their_bytes);
     tcase_add_test(tcase, ranges_and_copies_are_bounded);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
