@@ -77,14 +77,13 @@ static void note_answer(struct deletion *deletion, enum spec_kind kind, const ch
 
 /* A pod is known by the uid it has before: one that is made again under the same name is another.
  */
-static void note_pod(struct deletion *deletion, const char *namespace_name, const char *name)
+static json_t *get_pod(struct deletion *deletion, const char *namespace_name, const char *name)
 {
     struct error error = ERROR_INIT;
     json_t *pod = NULL;
-    if (resource_get(deletion->client, spec_kind_info(SPEC_KIND_POD), namespace_name, name, &pod,
-                     &error) == 0)
-        note_gone(deletion, SPEC_KIND_POD, namespace_name, field_text(pod, "metadata.uid"));
-    json_decref(pod);
+    int result = resource_get(deletion->client, spec_kind_info(SPEC_KIND_POD), namespace_name, name,
+                              &pod, &error);
+    return result == 0 ? pod : NULL;
 }
 
 static void delete_one(struct deletion *deletion, const struct spec_kind_info *kind,
@@ -93,8 +92,7 @@ static void delete_one(struct deletion *deletion, const struct spec_kind_info *k
     struct error error = ERROR_INIT;
     struct client_response response;
     struct buf path = BUF_INIT;
-    if (kind->kind == SPEC_KIND_POD)
-        note_pod(deletion, namespace_name, name);
+    json_t *pod = kind->kind == SPEC_KIND_POD ? get_pod(deletion, namespace_name, name) : NULL;
     resource_path(kind, namespace_name, name, &path);
     buf_append_text(&path, buf_text(&deletion->query));
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
@@ -106,6 +104,9 @@ static void delete_one(struct deletion *deletion, const struct spec_kind_info *k
             note_answer(deletion, kind->kind, namespace_name, name, &response);
         client_response_fini(&response);
     }
+    if (result == 0 && pod != NULL)
+        note_gone(deletion, SPEC_KIND_POD, namespace_name, field_text(pod, "metadata.uid"));
+    json_decref(pod);
     if (result == 0)
         (void)fprintf(deletion->cli->io.out, "%s%s%s \"%s\" deleted\n", kind->singular,
                       kind->group[0] != '\0' ? "." : "", kind->group, name);

@@ -194,6 +194,23 @@ START_TEST(test_delete_does_not_wait_for_ever)
 }
 END_TEST
 
+START_TEST(test_delete_does_not_wait_for_a_pod_that_it_could_not_delete)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /api/v1/namespaces/default/pods/web-0",
+         .status = 200,
+         .body = RUNNING("web-0", "m1")},
+        {.request = "DELETE /api/v1/namespaces/default/pods/web-0",
+         .status = 403,
+         .body = "{\"kind\": \"Status\", \"message\": \"forbidden\"}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "delete", "pod/web-0");
+    ck_assert_int_eq(run.code, 1);
+    ck_assert_ptr_null(strstr(run.err, "deleted"));
+    fake_run_fini(&run);
+}
+END_TEST
+
 /* Answers take time, too. */
 START_TEST(test_delete_waits_no_longer_than_it_was_told)
 {
@@ -266,6 +283,7 @@ int main(void)
     tcase_add_test(tcase, test_apply_of_what_is_no_manifest);
     tcase_add_test(tcase, test_delete_waits_for_the_pods);
     tcase_add_test(tcase, test_delete_does_not_wait_for_ever);
+    tcase_add_test(tcase, test_delete_does_not_wait_for_a_pod_that_it_could_not_delete);
     tcase_add_test(tcase, test_delete_waits_no_longer_than_it_was_told);
     tcase_add_test(tcase, test_delete_what_is_not_there);
     tcase_add_test(tcase, test_delete_files);
