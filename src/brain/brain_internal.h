@@ -353,6 +353,11 @@ bool swim_address(const struct brain *brain, uint64_t node, struct address *ret_
 /* After its start, a member waits so long for those that it remembers and has not heard. */
 bool swim_start_hold_over(const struct brain *brain);
 bool swim_all_support(const struct brain *brain, uint16_t schema); /* see brain_all_support */
+/* Returns true if a member that has been alive for `alive_ms` has the name and the address of one
+ * that is down. The node then has a new identity, and the old one will not come back. O(members).
+ */
+bool swim_has_successor(const struct brain *brain, const struct member_view *down,
+                        uint64_t alive_ms);
 bool swim_may_heal(const struct brain *brain);
 
 /* ---- bootstrap.c */

@@ -22,7 +22,8 @@ static struct control_node find_node(void *context, uint64_t node)
     if (!member_find(brain->members, node, &view))
         return (struct control_node){.presence = CONTROL_NODE_FORGOTTEN};
     bool is_live = view.status == MEMBER_ALIVE || view.status == MEMBER_SUSPECT;
-    bool is_removed = view.status == MEMBER_LEFT || brain_is_banned(brain, node);
+    bool is_removed = view.status == MEMBER_LEFT || brain_is_banned(brain, node) ||
+                      (view.status == MEMBER_DEAD && swim_has_successor(brain, &view, 0));
     return (struct control_node){
         .presence = is_removed ? CONTROL_NODE_REMOVED
                     : is_live  ? CONTROL_NODE_PRESENT

@@ -74,24 +74,10 @@ static bool is_stable(const struct brain *brain, const struct member_view *view)
            brain->now.boot_ms - view->since_boot_ms >= VOTER_STABLE_MS;
 }
 
-/* Returns true if a stable member has the name and the address of this voter, which is down. The
- * node then has a new identity, and the old one will not come back. */
 static bool was_replaced(const struct brain *brain, const struct member_view *voter)
 {
-    const struct wire_member *old = voter->record;
-    if (old == NULL || !register_roster_is_voter(registers_roster(brain->registers), voter->node))
-        return false;
-    for (size_t i = 0; i < member_count(brain->members); i++) {
-        struct member_view view;
-        member_at(brain->members, i, &view);
-        const struct wire_member *other = view.record;
-        if (other != NULL && is_stable(brain, &view) && other->address.port == old->address.port &&
-            memcmp(other->address.ip, old->address.ip, sizeof(old->address.ip)) == 0 &&
-            other->name.size_bytes == old->name.size_bytes && old->name.size_bytes > 0 &&
-            memcmp(other->name.data, old->name.data, old->name.size_bytes) == 0)
-            return true;
-    }
-    return false;
+    return register_roster_is_voter(registers_roster(brain->registers), voter->node) &&
+           swim_has_successor(brain, voter, VOTER_STABLE_MS);
 }
 
 static const struct register_member *list_members(void *context, size_t *ret_count)

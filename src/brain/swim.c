@@ -135,6 +135,27 @@ void swim_refresh_candidate(struct brain *brain, const struct wire_node_status *
         set_allocated(&brain->candidates[low], status);
 }
 
+bool swim_has_successor(const struct brain *brain, const struct member_view *down,
+                        uint64_t alive_ms)
+{
+    const struct wire_member *old = down->record;
+    if (old == NULL || old->name.size_bytes == 0)
+        return false;
+    for (size_t i = 0; i < member_count(brain->members); i++) {
+        struct member_view view;
+        member_at(brain->members, i, &view);
+        const struct wire_member *other = view.record;
+        if (other != NULL && view.status == MEMBER_ALIVE &&
+            brain->now.boot_ms - view.since_boot_ms >= alive_ms &&
+            other->address.port == old->address.port &&
+            memcmp(other->address.ip, old->address.ip, sizeof(old->address.ip)) == 0 &&
+            other->name.size_bytes == old->name.size_bytes &&
+            memcmp(other->name.data, old->name.data, old->name.size_bytes) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool swim_start_hold_over(const struct brain *brain)
 {
     return brain->now.boot_ms >= brain->start_boot_ms + START_HOLD_MS;

@@ -172,7 +172,37 @@ START_TEST(banning_the_node_ends_the_wait)
 }
 END_TEST
 
+/* The node comes back with the same name and address, and a new identity. */
+static void reinstall(size_t peer)
+{
+    cluster_kill(&c, peer);
+    cluster_run(&c, 20000);
+    c.peers[peer].node += 1000;
+    cluster_start(&c, peer);
+    cluster_run(&c, 20000);
+}
+
+START_TEST(reinstalling_the_node_ends_the_wait)
+{
+    start(3, false);
+    apply_deployment("{operator: Exists}");
+    reinstall(runner());
+    ck_assert_uint_eq(starts(), 2);
+}
+END_TEST
+
 /* ---- run-once Pods */
+
+START_TEST(a_pod_fails_when_its_node_is_reinstalled)
+{
+    start(3, false);
+    apply_pod(0, "i");
+    size_t peer = runner();
+    reinstall(peer);
+    ck_assert_uint_eq(starts(), 1);
+    expect_status(peer, "Failed", "NodeLost");
+}
+END_TEST
 
 START_TEST(a_pod_fails_when_its_node_leaves)
 {
@@ -297,6 +327,8 @@ int main(void)
     tcase_add_loop_test(tcase, only_a_matching_toleration_delays_the_replacement, 0,
                         sizeof(matches) / sizeof(matches[0]));
     tcase_add_test(tcase, banning_the_node_ends_the_wait);
+    tcase_add_test(tcase, reinstalling_the_node_ends_the_wait);
+    tcase_add_test(tcase, a_pod_fails_when_its_node_is_reinstalled);
     tcase_add_test(tcase, a_pod_fails_when_its_node_leaves);
     tcase_add_test(tcase, a_pod_fails_when_its_node_is_banned);
     tcase_add_test(tcase, a_pending_pod_outlives_the_node_that_accepted_it);

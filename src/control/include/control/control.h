@@ -45,7 +45,7 @@ enum control_presence {
     CONTROL_NODE_FORGOTTEN, /* or never known */
     CONTROL_NODE_PRESENT,
     CONTROL_NODE_UNREACHABLE,
-    CONTROL_NODE_REMOVED, /* it left, or was banned */
+    CONTROL_NODE_REMOVED, /* it left, was banned, or was reinstalled */
 };
 struct control_node {
     enum control_presence presence;
