@@ -142,13 +142,16 @@ class Cluster:
         return self.votes_lost and not self._wrong_members(node) and not node.shoal('lease', 'list', timeout_s=15).ok
 
     def _handle_orphans(self, node, advice, obstructive):
-        """Adopts the orphaned volume on the node that last ran the database, or deletes copies that are in the way."""
-        listing = node.shoal('volume', 'list', '-A', '-o', 'json', timeout_s=10, quiet=True)
-        for orphan in json.loads(listing.output)['orphans'] if listing.ok else []:
+        """Adopts the database's current volume if that is orphaned, or deletes old copies that are in the way."""
+        result = node.shoal('volume', 'list', '-A', '-o', 'json', timeout_s=10, quiet=True)
+        listing = json.loads(result.output) if result.ok else {'claims': [], 'orphans': []}
+        # The node that last ran the database may also have older copies, under other names.
+        current = [(claim['volume'], self.client.node) for claim in listing['claims'] if claim['claim'] == 'data']
+        for orphan in listing['orphans']:
             volume = (orphan['volume'], '--node', orphan['machine'])
             if orphan['state'] != 'Orphaned':
                 continue
-            if self.client.down_for_s() > status.DETECTION_S and orphan['machine'] == self.client.node:
+            if self.client.down_for_s() > status.DETECTION_S and (orphan['volume'], orphan['machine']) in current:
                 journal.detail(f'Shoal advises:\n{advice}\n{orphan["reason"]}')
                 node.shoal('volume', 'adopt', *volume, 'data', '--replace')
             elif self.client.down_for_s() < 1 and obstructive:
