@@ -80,11 +80,16 @@ void keys_make(struct agent *agent, struct wire_ring_key *ret_key)
 
 /* ---- at the start */
 
-/* The ring into its file, at once; the rest into the batch. */
-static int put(struct agent *agent, struct disk_batch *batch, struct error *error)
+static void put_cluster_id(const struct agent *agent, struct disk_batch *batch)
 {
     disk_batch_put(batch, DISK_META, text_bytes("cluster-id"),
                    (struct bytes){agent->cluster.id, sizeof(agent->cluster.id)});
+}
+
+/* The ring into its file, at once; the rest into the batch. */
+static int put(struct agent *agent, struct disk_batch *batch, struct error *error)
+{
+    put_cluster_id(agent, batch);
     disk_batch_delete(batch, DISK_META, text_bytes("ring"));
     return ring_file_write(agent->options->data_dir, agent->cluster.id,
                            (struct bytes){agent->ring.data, agent->ring.size_bytes}, error);
@@ -144,6 +149,8 @@ static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_
         (void)error_prefix(error, "the cluster keys in %s", agent->options->data_dir);
     else if (restored)
         result = put(agent, batch, error);
+    else /* A state that replaces a lost one lacks the ID, and its backups need it. */
+        put_cluster_id(agent, batch);
     buf_fini(&ring);
     return result;
 }
