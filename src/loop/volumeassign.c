@@ -61,8 +61,8 @@ static void run(void *context)
     struct volume_inquiry inquiry = {.name = NULL};
     uv_mutex_lock(volumereview_lock(assigning->agent));
     if (check(assigning, &inquiry) == 0) {
-        struct volume_manifest manifest = {.retain = inquiry.manifest.retain && !wanted->discard,
-                                           .stale = true};
+        /* The volume may be orphaned because this node missed a change to Retain. */
+        struct volume_manifest manifest = {.retain = !wanted->discard, .stale = true};
         (void)snprintf(manifest.claim, sizeof(manifest.claim), "%s", wanted->claim);
         (void)spec_uid_format(wanted->claim_uid, manifest.uid);
         memcpy(manifest.size, inquiry.manifest.size, sizeof(manifest.size));
