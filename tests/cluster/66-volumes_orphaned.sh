@@ -64,6 +64,7 @@ case_an_orphaned_volume_is_adopted_and_missing_data_never_starts_empty() {
 
     apply_diary 's/^      terminationGrace/      nodeSelector: {kubernetes.io\/hostname: m2}\n&/'
     expect_soon 20 "a new PVC starts empty" diary_says 1
+    expect_soon 10 "its manifest" _diary_has_manifest m2
     said=$(! machine_exec m3 shoal volume adopt "$old" diary 2>&1)
     expect_match "the refusal" "already has a volume on m2. Use --replace" "$said"
     machine_exec m3 shoal volume adopt "$old" diary --replace
