@@ -8,6 +8,7 @@ is_retained() { [[ $(machine_exec m1 shoal get pv "$1" -o 'jsonpath={.spec.persi
 has_no_orphans() { [[ $(machine_exec m1 shoal volume list -A -o json | jq '.orphans | length') == 0 ]]; }
 in_trash() { [[ $(machine_exec m1 shoal volume list -A -o json | jq '.trash | length') == "$1" ]]; }
 _diary_has_manifest() { grep -q '"policyVersion":"0*[1-9a-f]' "$(data_of "$1")/volumes/$(diary_volume)/about"; }
+_no_manifest_is_stale() { ! grep -q '"stale":true' "$(data_of "$1")"/volumes/*/about; }
 
 given_a_diary_on_m2() {
     rm -f -- "$MACHINES_DIR/well" # these cases count the volumes of all nodes, and replace nodes
@@ -74,6 +75,8 @@ case_an_orphaned_volume_is_adopted_and_missing_data_never_starts_empty() {
     machine_exec m4 shoal volume adopt "$(diary_volume)-old-1" spare
     expect_match "the new PVC" "spare +Bound .* 10Mi" "$(machine_exec m1 shoal get pvc)"
     expect_soon 10 "nothing is orphaned" has_no_orphans
+    # A copy that is still marked stale from its adoption would be kept as an orphan after the move.
+    expect_soon 10 "the node has reviewed its volumes" _no_manifest_is_stale m2
     machine_exec m1 shoal volume move spare m3
     expect_soon 10 "the moved copy is in the trash" in_trash 1
 
