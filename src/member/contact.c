@@ -3,6 +3,8 @@
  * the disk), and the dead, who may only have been cut off. proto/gossip.md 5. A member heard of
  * indirectly counts as alive when it has answered us, not before: no ghosts (tarantool's lesson).
  */
+#include <string.h>
+
 #include "base/assert.h"
 #include "table.h"
 
@@ -33,6 +35,19 @@ void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher)
     inquiry_due(table, inquiry, table->now_ms + spread_ms);
 }
 
+/* A reinstalled node leaves a former identity behind, which every restarted peer loads from its
+ * disk again. Waiting for it would make its stale pods count as running. */
+static bool is_superseded(struct member_table *table, uint32_t slot)
+{
+    uint32_t other = roster_find_namesake(&table->roster, slot);
+    if (other == SLOT_NONE || roster_at(&table->roster, other)->status != MEMBER_ALIVE)
+        return false;
+    const struct wire_member *old = &roster_at(&table->roster, slot)->record->value;
+    const struct wire_member *live = &roster_at(&table->roster, other)->record->value;
+    return live->generation > old->generation && live->address.port == old->address.port &&
+           memcmp(live->address.ip, old->address.ip, sizeof(old->address.ip)) == 0;
+}
+
 static void contact_failed(struct member_table *table, struct inquiry *inquiry,
                            struct member_output *output)
 {
@@ -54,7 +69,8 @@ static void contact_failed(struct member_table *table, struct inquiry *inquiry,
         return;
     }
     inquiry->attempts_count++;
-    if (table->now_ms - inquiry->started_ms >= table->timing.unknown_max_ms) {
+    if (table->now_ms - inquiry->started_ms >= table->timing.unknown_max_ms ||
+        is_superseded(table, inquiry->slot)) {
         inquiry->evidence_ms = inquiry->started_ms;
         change_dead(table, inquiry->slot, MEMBER_CHANGE_NO_ANSWER, output);
         return;

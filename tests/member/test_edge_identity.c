@@ -253,6 +253,28 @@ START_TEST(test_same_address_new_id_replaces_the_old_quickly)
 }
 END_TEST
 
+/* Fails without: is_superseded (contact.c): the old id would stay unknown for 30 s. */
+START_TEST(test_a_restarted_member_does_not_wait_for_a_replaced_id)
+{
+    struct cluster *cluster = cluster_of_joined(3, 7);
+    uint64_t old_id = cluster->hosts[2].id;
+    cluster_kill_process(cluster, 2);
+    cluster_wipe_disk(cluster, 2);
+    cluster->hosts[2].id = old_id ^ 0x5555;
+    cluster_start(cluster, 2);
+    cluster_run(cluster, 10000);
+    /* No peer is left that remembers the death. */
+    for (size_t i = 0; i < 3; i++)
+        cluster_kill_process(cluster, i);
+    for (size_t i = 0; i < 3; i++)
+        cluster_start(cluster, i);
+    cluster_run(cluster, 5000);
+    for (size_t i = 0; i < 2; i++)
+        ck_assert(member_is_dead_or_left(cluster->hosts[i].table, old_id));
+    cluster_free(cluster);
+}
+END_TEST
+
 /* The machine moved: its disk and key come up at another address. Fails without: roster_replace's
  * new address. */
 START_TEST(test_same_id_new_address_is_followed)
@@ -547,6 +569,7 @@ int main(void)
     tcase_add_test(tcase, test_smaller_generation_after_a_lost_disk_rises_above_its_past);
     tcase_add_test(tcase, test_ping_for_an_old_identity_is_not_answered);
     tcase_add_test(tcase, test_same_address_new_id_replaces_the_old_quickly);
+    tcase_add_test(tcase, test_a_restarted_member_does_not_wait_for_a_replaced_id);
     tcase_add_test(tcase, test_same_id_new_address_is_followed);
     tcase_add_test(tcase, test_one_key_on_two_hosts_stops_the_older);
     tcase_add_test(tcase, test_lost_leave_ends_as_a_death);
