@@ -53,13 +53,23 @@ bool claim_choose(struct api_connection *connection, const struct resource_path 
     return true;
 }
 
+/* The binding has the name that the node had then. It may have been renamed since. */
+static const char *node_name_of(struct api *api, const struct spec_binding *binding,
+                                char text[static 256])
+{
+    struct brain_member member;
+    bool is_known = brain_member(brain_of(api), binding->node, &member) && member.record != NULL;
+    return is_known ? nodes_name(api, binding->node, text) : binding->node_name;
+}
+
 json_t *claim_status(struct api *api, const struct brain_object *object)
 {
     struct spec_binding binding;
+    char name[256];
     if (!find_binding(api, object, &binding))
         return json_pack("{s:s}", "phase", "Pending");
     json_t *json = present_body(api, object);
-    const char *node = binding.anywhere ? NULL : binding.node_name;
+    const char *node = binding.anywhere ? NULL : node_name_of(api, &binding, name);
     json_t *status =
         json_pack("{s:s, s:O*, s:{s:O*}, s:{s:s*}}", "phase", "Bound", "accessModes",
                   field_at(json, "spec.accessModes"), "capacity", "storage",

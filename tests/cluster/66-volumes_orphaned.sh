@@ -121,3 +121,14 @@ case_a_restored_state_does_not_start_a_deleted_volume_empty() {
     expect_soon 60 "the problem" status_says m2 "the data of PVC default/diary is missing"
     expect_equal "new volumes" "" "$(ls "$(data_of m2)/volumes")"
 }
+
+case_a_renamed_node_moves_its_volumes_when_it_leaves() {
+    given_a_diary_on_m2
+    machine_signal m2 agent TERM
+    expect_soon 10 "the agent has ended" eval '! machine_spawned m2 agent'
+    machine_spawn m2 agent shoal agent --name renamed
+    expect_soon 20 "the new name is known" machine_exec m1 shoal get node renamed
+    expect_soon 20 "the cluster is healthy" machine_exec m2 shoal status --check
+    machine_exec m2 shoal leave --move-volumes
+    expect_soon 20 "the pod follows its data" diary_says 2
+}
