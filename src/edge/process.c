@@ -168,9 +168,10 @@ int edge_main(void)
     static struct edge edge;
     struct error error = ERROR_INIT;
     size_t files_max = 0;
-    sigset_t none;
-    sigemptyset(&none);
-    (void)sigprocmask(SIG_SETMASK, &none, NULL);
+    sigset_t term; /* stays blocked until it has a handler (src/runtime/keeper/edge.c) */
+    sigemptyset(&term);
+    sigaddset(&term, SIGTERM);
+    (void)sigprocmask(SIG_SETMASK, &term, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)prctl(PR_SET_NAME, "shoal-edge", 0, 0, 0);
     if (sandbox_enter(&sandbox, &files_max, &error) < 0) {
@@ -179,6 +180,7 @@ int edge_main(void)
     }
     tls_memory_init();
     open_edge(&edge, files_max);
+    (void)sigprocmask(SIG_UNBLOCK, &term, NULL);
     (void)uv_run(&edge.loop, UV_RUN_DEFAULT);
     return 0;
 }

@@ -141,9 +141,16 @@ static void start(struct keeper *keeper)
     struct edge *edge = &keeper->edge;
     edge->started_ms = keeper_boot_ms();
     edge->restart_ms = UINT64_MAX;
+    /* The child inherits that SIGTERM is ignored. While it is also blocked, a dismissal stays
+     * pending until the child has its handler, and is not lost. */
+    sigset_t term, before;
+    sigemptyset(&term);
+    sigaddset(&term, SIGTERM);
+    (void)sigprocmask(SIG_BLOCK, &term, &before);
     pid_t pid = fork();
     if (pid == 0)
         become_edge(edge);
+    (void)sigprocmask(SIG_SETMASK, &before, NULL);
     if (pid < 0) {
         edge->restart_ms = edge->started_ms + PAUSE_MS_MAX;
         return;
