@@ -13,6 +13,7 @@ chaos_build_old() {
             die "commit $chaos_old_commit is not in this checkout: run 'git fetch --unshallow', or set SHOAL_BUILD_OLD"
         mv -- "$tree.partial" "$tree"
     fi
+    "$tree/scripts/deps" build >&2 || return # that version needs libraries that this one does not
     SHOAL_ROOT=$tree SHOAL_BUILD_RELEASE=$tree/build-release build_release >&2 || return
     printf '%s' "$tree/build-release"
 }
