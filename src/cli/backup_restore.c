@@ -15,7 +15,6 @@ struct restore {
     struct cli *cli;
     struct client *client;
     bool overwrite, dry_run;
-    json_t *skipped_claims; /* "NAMESPACE/NAME", each without its last dash and what follows */
 };
 
 static enum stage stage_of(const struct backup_object *object)
@@ -28,37 +27,42 @@ static enum stage stage_of(const struct backup_object *object)
     return kind->pod_keys != NULL || kind->jobs != NULL ? STAGE_WORKLOADS : STAGE_SETTINGS;
 }
 
-static void note_skipped_claim(const struct restore *restore, const struct spec_key *key)
+static bool claim_exists(const struct restore *restore, const char *namespace_name,
+                         const char *name)
 {
-    struct buf stem = BUF_INIT;
-    const char *dash = strrchr(key->name, '-');
-    if (key->kind != SPEC_KIND_PERSISTENTVOLUMECLAIM || dash == NULL)
-        return;
-    buf_printf(&stem, "%s/%.*s", key->namespace_name, (int)(dash - key->name), key->name);
-    (void)json_object_set_new(restore->skipped_claims, buf_text(&stem), json_true());
-    buf_fini(&stem);
+    struct error error = ERROR_INIT;
+    json_t *claim = NULL;
+    bool exists = resource_get(restore->client, &spec_kind_persistentvolumeclaim, namespace_name,
+                               name, &claim, &error) == 0;
+    json_decref(claim);
+    return exists;
 }
 
-static bool has_skipped_claim(const struct restore *restore, const struct backup_object *set)
+/* Returns true if the StatefulSet would have to create a PVC for one of its replicas. */
+static bool lacks_claim(const struct restore *restore, const struct backup_object *set)
 {
     const json_t *templates = field_at(set->json, "spec.volumeClaimTemplates");
-    struct buf stem = BUF_INIT;
-    bool found = false;
-    for (size_t i = 0; i < json_array_size(templates) && !found; i++) {
-        buf_clear(&stem);
-        buf_printf(&stem, "%s/%s-%s", set->key.namespace_name,
-                   field_text(json_array_get(templates, i), "metadata.name"), set->key.name);
-        found = json_object_get(restore->skipped_claims, buf_text(&stem)) != NULL;
-    }
-    buf_fini(&stem);
-    return found;
+    json_int_t first = json_integer_value(field_at(set->json, "spec.ordinals.start"));
+    json_int_t replicas = json_integer_value(field_at(set->json, "spec.replicas"));
+    struct buf name = BUF_INIT;
+    bool lacks = false;
+    for (size_t i = 0; i < json_array_size(templates); i++)
+        for (json_int_t replica = 0; replica < replicas && !lacks; replica++) {
+            buf_clear(&name);
+            buf_printf(&name, "%s-%s-%" JSON_INTEGER_FORMAT,
+                       field_text(json_array_get(templates, i), "metadata.name"), set->key.name,
+                       first + replica);
+            lacks = !claim_exists(restore, set->key.namespace_name, buf_text(&name));
+        }
+    buf_fini(&name);
+    return lacks;
 }
 
 /* Returns why a missing object is created only if the user names it, or NULL. */
 static const char *needs_name(const struct restore *restore, const struct backup_object *object)
 {
     enum spec_kind kind = object->key.kind;
-    if (kind == SPEC_KIND_STATEFULSET && has_skipped_claim(restore, object))
+    if (kind == SPEC_KIND_STATEFULSET && lacks_claim(restore, object))
         return "it would create its PVCs empty; adopt their volumes and run this again, or name "
                "it to start empty";
     if (kind == SPEC_KIND_PERSISTENTVOLUMECLAIM &&
@@ -162,7 +166,6 @@ static int create(const struct restore *restore, const struct backup_object *obj
     bool changed = false;
     const char *reason = object->is_named ? NULL : needs_name(restore, object);
     if (reason != NULL) {
-        note_skipped_claim(restore, &object->key);
         say(restore, object, "skipped", reason);
         return 0;
     }
@@ -264,10 +267,8 @@ int backup_objects_restore(struct cli *cli, const struct cli_arguments *argument
         return cli_fail(cli, &error);
     json_decref(version);
     int code = CLI_OK;
-    restore.skipped_claims = json_object();
     for (enum stage stage = 0; stage < STAGES_COUNT && code == CLI_OK; stage++)
         code = restore_stage(&restore, objects, stage);
-    json_decref(restore.skipped_claims);
     if (code == CLI_OK)
         return CLI_OK;
     (void)error_set(&error, ERROR_INVALID,

@@ -24,7 +24,8 @@ static const struct {
     {"replicasets.apps/shop/web-1", OWNED, true, false},
     {"persistentvolumeclaims/kube-public/data-db-0", "{\"metadata\":{}}", true, false},
     {"statefulsets.apps/kube-public/db",
-     "{\"metadata\":{},\"spec\":{\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"data\"}}]}}",
+     "{\"metadata\":{},\"spec\":{\"replicas\":1,\"volumeClaimTemplates\":[{\"metadata\":{\"name\":"
+     "\"data\"}}]}}",
      false, false},
     {"secrets/other/lost", "{\"metadata\":{}}", false, true},
 };
@@ -95,14 +96,14 @@ START_TEST(a_stateful_set_is_restored_only_with_its_claims)
 {
     const struct fake_exchange script[] = {
         {.request = "GET /version", .status = 200, .body = "{}"},
-        {.request = "GET /api/v1/namespaces/kube-public/persistentvolumeclaims/data-db-0",
-         .status = 404,
-         .body = "{}"},
         {.request = "GET /apis/apps/v1/namespaces/kube-public/statefulsets/db",
          .status = 404,
          .body = "{}"},
+        {.request = "GET /api/v1/namespaces/kube-public/persistentvolumeclaims/data-db-0",
+         .status = 404,
+         .body = "{}"},
     };
-    struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "kube-public");
+    struct fake_run run = FAKE_RUN(script, "restore", "file", "statefulsets", "-n", "kube-public");
     EXPECT_HAS(run.out, "statefulset.apps/db in kube-public skipped: it would create its PVCs");
     fake_run_fini(&run);
 }
