@@ -25,13 +25,16 @@ static int restore_state(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct buf unopened = BUF_INIT;
-    bool new_identity = cli_flag(arguments, "new-identity", false);
+    bool requested = cli_flag(arguments, "new-identity", false), new_identity = requested;
     if (cli->program->restore_of_stopped(
             cli_value(arguments, "data-dir"), cli_operand(arguments, 0),
-            cli_flag(arguments, "force", false), new_identity, &unopened, &error) < 0) {
+            cli_flag(arguments, "force", false), &new_identity, &unopened, &error) < 0) {
         buf_fini(&unopened);
         return cli_fail(cli, &error);
     }
+    if (new_identity && !requested)
+        cli_print(cli, "the volumes on this disk belong to another node, so the node key in the "
+                       "backup is not used");
     if (unopened.size_bytes > 0) {
         cli_print(cli, "these Secrets open only in a cluster that still has their key; else write "
                        "them anew:");

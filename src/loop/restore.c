@@ -7,6 +7,7 @@
 #include "api/vault.h"
 #include "loop/backup.h"
 #include "spec/stored.h"
+#include "volume/manifest.h"
 #include "volume/volume.h"
 
 static struct bytes text_bytes(const char *text)
@@ -171,13 +172,55 @@ static void note_sealed(void *context, const char *key, const uint8_t uid[static
         buf_printf(names, "%s%s", names->size_bytes > 0 ? ", " : "", strchr(key, '/') + 1);
 }
 
-int restore_of_stopped(const char *data_dir, const char *file, bool force, bool new_identity,
+struct owner_search {
+    uint64_t node;
+    bool found_node, found_other;
+};
+
+static bool note_owner(void *context, const char *name, struct bytes about)
+{
+    struct owner_search *search = context;
+    struct volume_manifest manifest;
+    (void)name;
+    volume_manifest_decode(about, &manifest);
+    search->found_node = volume_manifest_has_node(&manifest, search->node);
+    search->found_other |= manifest.nodes[0] != 0;
+    return !search->found_node;
+}
+
+/* Sets `*ret_foreign` if the backup has a node key, and the volumes on this disk belong to other
+ * nodes. Under that key, this node would serve its own, older copy of any volume of that node. */
+static int check_disk_owner(const char *data_dir, const char *file, bool *ret_foreign,
+                            struct error *error)
+{
+    struct disk *disk = NULL;
+    struct buf seed = BUF_INIT;
+    struct error missing = ERROR_INIT;
+    struct seal_identity identity;
+    int result = 0;
+    if (disk_open_backup(file, &disk, error) < 0)
+        return -1;
+    if (disk_get(disk, DISK_META, text_bytes("node-seed"), &seed, &missing) == 0 &&
+        seed.size_bytes == SEAL_SEED_BYTES && seal_identity_from_seed(seed.data, &identity)) {
+        struct owner_search search = {.node = identity.id};
+        result = volume_each(data_dir, note_owner, &search, error);
+        *ret_foreign = search.found_other && !search.found_node;
+    }
+    explicit_bzero(&identity, sizeof(identity));
+    buf_fini(&seed);
+    disk_close(disk);
+    return result;
+}
+
+int restore_of_stopped(const char *data_dir, const char *file, bool force, bool *new_identity,
                        struct buf *ret_unopened, struct error *error)
 {
     struct disk_restore restore = {.file = file, .force = force};
-    struct disk_batch *changes = disk_batch_new();
     const char *directory = data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT;
-    if (new_identity)
+    if (!*new_identity && check_disk_owner(directory, file, new_identity, error) < 0)
+        return -1;
+    struct disk_batch *changes = disk_batch_new();
+    if (*new_identity)
         restore.edit = leave_identity(changes);
     int result = volume_distrust_records(directory, error) < 0
                      ? -1

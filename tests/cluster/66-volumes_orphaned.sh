@@ -122,6 +122,25 @@ case_a_restored_state_does_not_start_a_deleted_volume_empty() {
     expect_equal "new volumes" "" "$(ls "$(data_of m2)/volumes")"
 }
 
+case_the_backup_of_one_node_on_the_disk_of_another_does_not_serve_an_old_copy() {
+    local volume
+    given_a_diary_on_m2
+    volume=$(diary_volume)
+    cp -a "$(data_of m2)/volumes" "$(data_of m6)/"
+    sed -i -E 's/("nodes":\[")[0-9a-f]+/\1000000000000000a/' "$(data_of m6)/volumes/$volume/about" # m6 had it earlier
+    machine_exec m1 shoal delete pod --all
+    expect_soon 20 "the second pod" diary_says 2
+    machine_exec m2 shoal backup /var/lib/shoal/saved --with-keys
+    machine_power_off m2
+    cp -- "$(data_of m2)/saved" "$(data_of m6)/"
+    expect_match "the restore" "belong to another node" "$(machine_exec m6 shoal restore /var/lib/shoal/saved)"
+    cluster_agent_start m6
+    expect_soon 20 "the old copy is orphaned" status_says m1 "1 orphaned volume"
+    machine_power_on m2
+    cluster_agent_start m2
+    expect_soon 60 "the pod has its newest data" diary_says 3
+}
+
 case_a_renamed_node_moves_its_volumes_when_it_leaves() {
     given_a_diary_on_m2
     machine_signal m2 agent TERM

@@ -37,8 +37,8 @@ struct cli_program {
     int (*backup_of_stopped)(const char *data_dir, const char *file, bool with_keys,
                              struct error *error);
     /* `shoal restore`; see loop/backup.h. */
-    int (*restore_of_stopped)(const char *data_dir, const char *file, bool force, bool new_identity,
-                              struct buf *ret_unopened, struct error *error);
+    int (*restore_of_stopped)(const char *data_dir, const char *file, bool force,
+                              bool *new_identity, struct buf *ret_unopened, struct error *error);
     int (*backup_each_object)(const char *file, const char *data_dir,
                               void (*visit)(void *context, const char *key,
                                             const uint8_t uid[static 16], wall_ms_t written_wall_ms,

@@ -18,7 +18,7 @@ int backup_of_stopped(const char *data_dir, const char *file, bool with_keys, st
  * and kept beside. `new_identity`: as another node of the same cluster, with a new key and without
  * what the old one ran and promised. Appends to `ret_unopened` the Secrets that the keys on this
  * machine do not open, with commas between them. */
-int restore_of_stopped(const char *data_dir, const char *file, bool force, bool new_identity,
+int restore_of_stopped(const char *data_dir, const char *file, bool force, bool *new_identity,
                        struct buf *ret_unopened, struct error *error);
 
 /* `object` is borrowed. `is_sealed`: it is a Secret whose values could not be opened. */
