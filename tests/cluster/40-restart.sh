@@ -79,7 +79,7 @@ case_a_single_node_starts_its_pods_right_after_a_power_cut() {
     machine_agent_start m6
     cluster_await_agent m6
     await_ready m6 10
-    expect_no_match "its events" 'is here already' "$(machine_exec m6 shoal get events)"
+    expect_no_match "its events" 'already exists' "$(machine_exec m6 shoal get events)"
 }
 
 case_a_power_cut_of_all_machines_loses_no_object() {

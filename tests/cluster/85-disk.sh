@@ -57,7 +57,7 @@ spec:
 YAML
     expect_soon 30 "the pod is evicted" eval '[[ $(_pod m6 fill .status.reason) == Evicted ]]'
     expect_match "why" 'The node was low on resource: ephemeral-storage' "$(_pod m6 fill .status.message)"
-    expect_match "status" 'node m6: takes no new pods: its disk is full' "$(machine_exec m6 shoal status)"
+    expect_match "status" 'node m6: takes no new pods: disk is almost full' "$(machine_exec m6 shoal status)"
     expect_equal "the other pod" "Running 0" "$(_pod m6 calm '"\(.status.phase) \(.status.containerStatuses[0].restartCount)"')"
     # Now by something that is no pod's: a restart and deletions need no room.
     machine_exec m6 sh -c 'dd if=/dev/zero of=/var/lib/shoal/ballast bs=1M || true' 2>/dev/null

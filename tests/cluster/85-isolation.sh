@@ -74,8 +74,8 @@ spec:
   - {name: main, image: 'shoal.example/busybox:1', command: [/bin/sh, -c, 'mkdir /new; exec sleep 1000']}
 YAML
     expect_soon 20 "it says what it waits for" eval \
-        'machine_exec m2 shoal describe pod confined | grep "profile profiles/no-folders.json: this node has no such file in /var/lib/shoal/seccomp"'
-    expect_match "why" "no such file" "$(machine_exec m4 shoal why pod/confined)"
+        'machine_exec m2 shoal describe pod confined | grep "profile profiles/no-folders.json: not found in /var/lib/shoal/seccomp"'
+    expect_match "why" "not found in" "$(machine_exec m4 shoal why pod/confined)"
     machine_exec m3 sh -c 'mkdir -p /var/lib/shoal/seccomp/profiles && cat >/var/lib/shoal/seccomp/profiles/no-folders.json' <<'JSON'
 {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO", "errnoRet": 95}]}
 JSON

@@ -124,7 +124,7 @@ START_TEST(a_container_waits_for_its_profile)
     struct rig_spec spec;
     make_spec(&spec, 1, "late.json", "echo here");
     rig_start(&rig, &spec);
-    expect_waiting("seccomp profile late.json: this node has no such file in");
+    expect_waiting("seccomp profile late.json: not found in");
     write_profile("late.json", "{\n\"defaultAction\": \"SCMP_ACT_ALOW\"}");
     expect_waiting("seccomp profile late.json: the profile: defaultAction");
     write_profile("late.json", OPEN);
@@ -143,7 +143,7 @@ START_TEST(a_profile_is_a_file_of_the_folder)
     ck_assert_int_eq(symlink(outside, path), 0);
     make_spec(&spec, 1, _i == 0 ? "link.json" : "folder", "true");
     rig_start(&rig, &spec);
-    expect_waiting(_i == 0 ? "no such file" : "no file that can be read");
+    expect_waiting(_i == 0 ? "not found in" : "not a readable regular file");
 }
 END_TEST
 

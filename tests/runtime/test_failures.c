@@ -174,15 +174,15 @@ static const struct {
     const char *message; /* a part of it */
 } steps[] = {
     {"missing_layer", missing_layer,
-     "mount root filesystem: layer /nonexistent/layer: No such file or directory"},
+     "mount root filesystem: cannot open layer /nonexistent/layer: No such file or directory"},
     {"linked_proc", linked_proc, "mount /proc: the image has a symbolic link at /proc"},
     {"linked_sys", linked_sys, "mount /sys: the image has a symbolic link at /sys"},
-    {"linked_dev", linked_dev, "make /dev: the image has a symbolic link at /dev"},
-    {"mount_over_proc", mount_over_proc, "nothing may cover /proc"},
+    {"linked_dev", linked_dev, "create /dev: the image has a symbolic link at /dev"},
+    {"mount_over_proc", mount_over_proc, "must not cover /proc"},
     {"mount_on_a_file", mount_on_a_file, "mount point /etc/passwd: Not a directory"},
     {"unknown_user", unknown_user, "no user \"nobody-knows\" in the image's /etc/passwd"},
     {"root_forbidden", root_forbidden, "runAsNonRoot is set, but the user is root"},
-    {"huge_passwd", huge_passwd, "/etc/passwd of the image is larger than"},
+    {"huge_passwd", huge_passwd, "/etc/passwd in the image is larger than"},
     {"directory_is_a_file", directory_is_a_file,
      "working directory \"/etc/passwd/below\": Not a directory"},
     {"no_program", no_program, "exec \"/bin/foo\": no such file or directory in the image"},
@@ -190,9 +190,9 @@ static const struct {
     {"no_program_in_path", no_program_in_path,
      "exec \"foo\": no such file or directory in the image"},
     {"not_executable", not_executable, "exec \"/data\": permission denied"},
-    {"not_a_program", not_a_program, "exec \"/text\": not a program for this machine"},
+    {"not_a_program", not_a_program, "exec \"/text\": not an executable for this architecture"},
     {"no_interpreter", no_interpreter,
-     "exec \"/script\": it is there, but its interpreter or loader is not"},
+     "exec \"/script\": the file exists, but its interpreter or loader is not"},
     {"a_directory", a_directory, "exec \"/etc\": permission denied"},
     {"tiny_memory", tiny_memory, "is the memory limit too small?"},
 };
@@ -450,11 +450,11 @@ static const struct {
     {only_init, ERROR_INVALID, "only init containers"},
     {unknown_volume, ERROR_INVALID, "no volume named none"},
     {climbing_sub_path, ERROR_INVALID, "without \"..\""},
-    {bad_capability, ERROR_INVALID, "no capability named \"SUPERPOWERS\""},
-    {variable_with_equals, ERROR_INVALID, "no usable name"},
+    {bad_capability, ERROR_INVALID, "unknown capability \"SUPERPOWERS\""},
+    {variable_with_equals, ERROR_INVALID, "environment variable 0 is invalid"},
     {huge_tag, ERROR_LIMIT, "tag larger than"},
     {header_with_newline, ERROR_INVALID, "malformed header"},
-    {sleeping_probe, ERROR_INVALID, "cannot sleep"},
+    {sleeping_probe, ERROR_INVALID, "sleep is not valid in probes"},
 };
 
 START_TEST(a_bad_description_is_refused)

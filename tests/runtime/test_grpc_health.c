@@ -27,13 +27,13 @@ static const struct {
     {ANSWER("\x00\x00\x09\x00\x08\x00\x00\x00\x01\x01\x00\x00\x00\x00\x02\x08\x01\x00"),
      GRPC_HEALTH_SERVING, "SERVING"},
     /* Only trailers: an unknown service or method. */
-    {ANSWER(SETTINGS HEADERS("\x05")), GRPC_HEALTH_FAILED, "refuses"},
-    {ANSWER("\x00\x00\x08\x07\x00\x00\x00\x00\x00"), GRPC_HEALTH_FAILED, "refuses"},
+    {ANSWER(SETTINGS HEADERS("\x05")), GRPC_HEALTH_FAILED, "rejected"},
+    {ANSWER("\x00\x00\x08\x07\x00\x00\x00\x00\x00"), GRPC_HEALTH_FAILED, "rejected"},
     {ANSWER("HTTP/1.1 400 Bad Request\r\n"), GRPC_HEALTH_FAILED, "not HTTP/2"},
     {ANSWER("\x00\x00\x07\x00\x00\x00\x00\x00\x01\x01\x00\x00\x00\x02\x08\x01"), GRPC_HEALTH_FAILED,
-     "none of grpc.health"},
+     "invalid grpc.health"},
     {ANSWER("\x00\x00\x07\x00\x00\x00\x00\x00\x01\x00\xff\x00\x00\x02\x08\x01"), GRPC_HEALTH_FAILED,
-     "none of grpc.health"},
+     "invalid grpc.health"},
     {ANSWER(SETTINGS), GRPC_HEALTH_MORE, ""},
 };
 

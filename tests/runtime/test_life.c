@@ -564,7 +564,7 @@ START_TEST(a_damaged_description_is_put_aside)
     rig_open(&rig);
     ck_assert(!rig_pod(&rig, 1)->adopted);
     ck_assert_uint_eq(rig.problems_count, 1);
-    ck_assert_ptr_nonnull(strstr(rig.problem, "damaged"));
+    ck_assert_ptr_nonnull(strstr(rig.problem, "is corrupt"));
     snprintf(path, sizeof(path), "%s/corrupt/%s.0/pod", rig.data_dir, rig_id(1));
     ck_assert_int_eq(access(path, R_OK), 0);
     while (rig_has_processes(&rig))

@@ -192,15 +192,15 @@ START_TEST(what_cannot_be_read)
         const char *message;
     } cases[] = {
         {"ffffffffffffffffffffffffffffffff", {.tail_lines = -1}, ERROR_NOT_FOUND, "no pod"},
-        {NULL, {.tail_lines = -1, .container = "other"}, ERROR_NOT_FOUND, "there is: one, two"},
+        {NULL, {.tail_lines = -1, .container = "other"}, ERROR_NOT_FOUND, "choose one of: one, two"},
         {NULL,
          {.tail_lines = -1},
          ERROR_INVALID,
-         "name one of the containers of pod pod: one, two"},
+         "must be specified for pod pod; choose one of: one, two"},
         {NULL,
          {.tail_lines = -1, .container = "one", .previous = true},
          ERROR_NOT_FOUND,
-         "was not restarted"},
+         "has not been restarted"},
         {NULL, {.tail_lines = -1, .container = "two"}, ERROR_UNAVAILABLE, "has not started yet"},
     };
     static const char *const missing[] = {"/nonexistent"};

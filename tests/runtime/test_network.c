@@ -245,7 +245,7 @@ START_TEST(readiness_follows_the_probe)
         uv_run(&rig.loop, UV_RUN_ONCE);
     ck_assert_uint_eq(rig_pod(&rig, 1)->containers[0].restart_count, 0);
     ck_assert_str_eq(rig_pod(&rig, 1)->containers[0].message,
-                     "readiness probe failed: command ended with 1");
+                     "readiness probe failed: command exited with code 1");
 }
 END_TEST
 
@@ -294,7 +294,7 @@ START_TEST(a_failed_liveness_probe_restarts)
     rig_start(&rig, &spec);
     rig_wait_restarts(&rig, 1, 1);
     ck_assert_ptr_nonnull(strstr(rig_pod(&rig, 1)->containers[0].last.message,
-                                 "liveness probe failed: command ended with 3: not well"));
+                                 "liveness probe failed: command exited with code 3: not well"));
 }
 END_TEST
 
@@ -361,8 +361,8 @@ static const struct {
     {"/", RUNTIME_ACTION_HTTP, 9999, "connection refused", false},
     {NULL, RUNTIME_ACTION_TCP, 9999, "connection refused", false},
     {NULL, RUNTIME_ACTION_HTTP, 7777, "not HTTP", false},
-    {NULL, RUNTIME_ACTION_HTTP, 7778, "no answer within 300 ms", false},
-    {NULL, RUNTIME_ACTION_HTTP, 7777, "not TLS", true},
+    {NULL, RUNTIME_ACTION_HTTP, 7778, "no response within 300 ms", false},
+    {NULL, RUNTIME_ACTION_HTTP, 7777, "TLS handshake failed", true},
 };
 
 START_TEST(why_a_probe_failed)

@@ -99,7 +99,7 @@ soon 30 "and may not write" logged reader read-only
 shoal delete pod reader || fail "delete"
 server_off || fail "the server does not stop"
 sed 's/name: reader/name: late/' /run/reader.yaml | shoal apply -f - || fail "apply"
-soon 30 "a new pod says that the server does not answer" described late 'NFS server 127.0.0.1 (127.0.0.1) does not answer'
+soon 30 "a new pod says that the server does not answer" described late 'cannot connect to NFS server 127.0.0.1 (127.0.0.1)'
 shoal delete pod writer late || fail "delete"
 soon 60 "the pods end without the server" no_pods
 # What they have written last is still on its way there.

@@ -1,4 +1,4 @@
-/* The group of a container: its limits, and the devices that it may use. */
+/* Creates a container's cgroup with its resource limits and device filter. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -31,7 +31,7 @@ void groups_try_device_filter(struct groups *groups)
     groups->filters_devices = device_filter_try(path, &groups->no_device_filter) == 0;
 }
 
-/* A value for a file that this kernel does not have is left out. */
+/* Returns false for an optional setting that this kernel does not support. */
 static bool is_offered(const struct groups *groups, const char *pod_id,
                        const struct limit_value *value)
 {
@@ -46,7 +46,7 @@ static bool is_offered(const struct groups *groups, const char *pod_id,
     return access(path, F_OK) == 0;
 }
 
-/* Without a filter nothing is kept from a privileged container, nor where there can be none. */
+/* Attaches the device filter, unless the container is privileged or filtering is unavailable. */
 static int filter_devices(const struct groups *groups, const char *name,
                           const struct runtime_container *container, struct error *error)
 {
@@ -72,9 +72,10 @@ int groups_make_container(const struct groups *groups, const char *pod_id, const
             bool v2;
             if (!has_controller(groups, candidates[i].controller)) {
                 if (candidates[i].is_limit)
-                    return error_set(error, ERROR_UNSUPPORTED,
-                                     "container %s has a limit, but this node has no %s controller",
-                                     container->name, candidates[i].controller);
+                    return error_set(
+                        error, ERROR_UNSUPPORTED,
+                        "container %s has a limit, but this node has no %s cgroup controller",
+                        container->name, candidates[i].controller);
                 continue;
             }
             groups_directory(groups, candidates[i].controller, pod_id, leaf, path, sizeof(path),

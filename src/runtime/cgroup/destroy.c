@@ -1,4 +1,4 @@
-/* How a group ends: everything in it is killed, then it is removed from the leaves up. */
+/* Destroys cgroups by killing their processes and removing them from the leaves up. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include "groups_internal.h"
 #include "kill.h"
 
-/* Every process of ours is in every hierarchy that we use, so one is enough. */
+/* Returns one hierarchy in use. Each of them contains all of our processes. */
 static const char *any_mount(const struct groups *groups)
 {
     if (groups->unified[0] != 0)
@@ -51,7 +51,8 @@ static void remove_child(void *user, const char *name)
     walk->name[length] = 0;
 }
 
-/* libcgroup 2.0.2 says success, too, when EMPTY_ONLY met a group with processes: look. */
+/* Checks the result on disk, because libcgroup 2.0.2 reports success even when EMPTY_ONLY skips a
+ * populated cgroup. */
 static bool remove_by_library(const struct group_hierarchy *hierarchy, const char *name)
 {
     char path[GROUPS_PATH_BYTES];
@@ -83,7 +84,7 @@ static void remove_below(struct remove_walk *walk)
         walk->busy = true;
 }
 
-/* True when nothing of the group is left in any hierarchy. */
+/* Returns true if the cgroup no longer exists in any hierarchy. */
 static bool remove_group(const struct groups *groups, const char *name)
 {
     bool busy = false;
@@ -112,7 +113,7 @@ int groups_close_down(struct groups *groups)
     groups_keeper_name(groups, name);
     if (!remove_group(groups, name))
         return 1;
-    /* Upwards while empty: a parent that others use stays, because it is not. */
+    /* Remove empty ancestors. A parent that is shared with others is not empty and stays. */
     snprintf(name, sizeof(name), "%s", groups->pods);
     for (;;) {
         for (unsigned i = 0; i < groups->hierarchies_count; i++)
@@ -124,7 +125,7 @@ int groups_close_down(struct groups *groups)
     }
 }
 
-/* The number after a word at the beginning of a line; 0 when there is none. */
+/* Returns the number on the line that starts with `word`, or 0 if there is none. */
 static uint64_t counter_of(const char *text, const char *word)
 {
     size_t length = strlen(word);
@@ -202,7 +203,7 @@ static void pass_pod(void *user, const char *name)
         walk->each(walk->user, name);
 }
 
-/* Looks in every hierarchy: a crash may have left a group in some of them. */
+/* Scans every hierarchy, because a crash may have left a cgroup in only some of them. */
 void groups_each_pod(const struct groups *groups, void (*each)(void *user, const char *pod_id),
                      void *user)
 {

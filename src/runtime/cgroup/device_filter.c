@@ -24,8 +24,8 @@ static int load(const struct bpf_insn *program, size_t count)
     return call_bpf(BPF_PROG_LOAD, &attributes);
 }
 
-/* Before Linux 5.11 programs count as locked memory, of which a service may have 64 KiB. The limit
- * is raised for the call only, because the keeper and its containers inherit it. */
+/* Before Linux 5.11, programs count as locked memory, which may be limited to 64 KiB for a service.
+ * The limit is raised only for this call, because the shim and its containers would inherit it. */
 static int load_at_any_size(const struct bpf_insn *program, size_t count)
 {
     const struct rlimit unlimited = {RLIM_INFINITY, RLIM_INFINITY};
@@ -59,9 +59,9 @@ static int attach(const char *directory, const struct device_rule *rules, size_t
     int result = -1;
     int program_fd = load_at_any_size(program, device_rules_compile(rules, count, program));
     if (program_fd < 0) {
-        /* EINVAL: a program type that this kernel does not know. */
+        /* EINVAL means that the kernel does not know this program type. */
         bool unknown = errno == EINVAL || errno == ENOSYS;
-        error_set_errno(error, errno, "load a BPF program for devices");
+        error_set_errno(error, errno, "cannot load the BPF device filter");
         error->code = unknown ? ERROR_UNSUPPORTED : error->code;
         return -1;
     }
@@ -69,7 +69,7 @@ static int attach(const char *directory, const struct device_rule *rules, size_t
     if (group_fd >= 0)
         result = change(BPF_PROG_ATTACH, group_fd, program_fd);
     if (result < 0)
-        error_set_errno(error, errno, "limit devices by cgroup %s", directory);
+        error_set_errno(error, errno, "cannot attach the device filter to cgroup %s", directory);
     else if (!keep)
         result = change(BPF_PROG_DETACH, group_fd, program_fd);
     if (group_fd >= 0)

@@ -1,19 +1,17 @@
-/*
- * Keeps a cgroup v2 from using devices: a BPF program that stays with the group until that is
- * removed, whatever becomes of the agent or of systemd's own programs (BPF_F_ALLOW_MULTI: all of
- * them must agree).
- */
+/* Restricts device access in cgroup v2 with a BPF program. The program stays attached until the
+ * cgroup is removed, regardless of the agent or of systemd's programs (with BPF_F_ALLOW_MULTI,
+ * every program must allow an access). */
 #ifndef SHOAL_RUNTIME_DEVICE_FILTER_H
 #define SHOAL_RUNTIME_DEVICE_FILTER_H
 
 #include "base/error.h"
 #include "device_rules.h"
 
-/* Only the rules' devices can be used in the group with this directory and below.
- * ERROR_UNSUPPORTED: this kernel has no such programs; ERROR_DENIED, ERROR_IO. */
+/* Limits the cgroup at `directory` and its descendants to the devices in `rules`. Fails with
+ * ERROR_UNSUPPORTED (no kernel support), ERROR_DENIED or ERROR_IO. */
 int device_filter_attach(const char *directory, const struct device_rule *rules, size_t count,
                          struct error *error);
-/* Whether it would work there; leaves nothing. */
+/* Tests whether a filter can be attached to `directory`, and detaches it again. */
 int device_filter_try(const char *directory, struct error *error);
 
 #endif

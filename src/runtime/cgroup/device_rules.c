@@ -6,7 +6,8 @@
 
 #define ALL (BPF_DEVCG_ACC_MKNOD | BPF_DEVCG_ACC_READ | BPF_DEVCG_ACC_WRITE)
 
-/* Docker's list: make any node, but only use the harmless ones, terminals, and /dev/ptmx. */
+/* Docker's defaults: allow mknod for any device, but access only to harmless devices and
+ * terminals. */
 static const struct device_rule common[] = {
     {false, DEVICE_ANY, DEVICE_ANY, BPF_DEVCG_ACC_MKNOD},
     {true, DEVICE_ANY, DEVICE_ANY, BPF_DEVCG_ACC_MKNOD},
@@ -54,9 +55,9 @@ void device_rule_text(const struct device_rule *rule, char text[static DEVICE_RU
                    (rule->access & BPF_DEVCG_ACC_MKNOD) ? "m" : "");
 }
 
-/* ---- the program */
+/* ---- BPF code generation */
 
-/* What the program keeps in which register: BPF_REG_1 is the context at first, then free. */
+/* Register assignments. BPF_REG_1 holds the context at first and is then a scratch register. */
 enum { TYPE = BPF_REG_2, ACCESS = BPF_REG_3, MAJOR = BPF_REG_4, MINOR = BPF_REG_5 };
 
 struct program {
@@ -83,7 +84,7 @@ static void answer(struct program *program, int32_t value)
     add(program, BPF_JMP | BPF_EXIT, 0, 0, 0, 0);
 }
 
-/* Each comparison that fails jumps to the next rule, which `end` is only known for afterwards. */
+/* A failed comparison jumps to the next rule. The jump offsets are patched in at the end. */
 static void add_rule(struct program *program, const struct device_rule *rule)
 {
     const uint8_t differs = BPF_JMP32 | BPF_JNE;

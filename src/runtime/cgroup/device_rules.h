@@ -1,7 +1,5 @@
-/*
- * Which devices a container may use: one list, which the v1 `devices` controller takes as text and
- * v2 as a BPF program (device_filter.h). A privileged container has none. Pure.
- */
+/* Builds a container's device allowlist, as text for the cgroup v1 `devices` controller or as a BPF
+ * program for v2 (device_filter.h). Privileged containers have no allowlist. Performs no I/O. */
 #ifndef SHOAL_RUNTIME_DEVICE_RULES_H
 #define SHOAL_RUNTIME_DEVICE_RULES_H
 
@@ -16,22 +14,22 @@
 #define DEVICE_ANY             UINT32_MAX
 #define DEVICE_RULES_MAX       (16 + RUNTIME_DEVICES_MAX)
 #define DEVICE_RULE_TEXT_BYTES 40
-/* Of a program: eight for each rule, and those around them. */
+/* Eight instructions per rule, plus the prologue and epilogue. */
 #define DEVICE_PROGRAM_MAX (8 * DEVICE_RULES_MAX + 8)
 
-/* What is allowed; whatever no rule allows as a whole is not. */
+/* An access is denied unless a single rule allows all of it. */
 struct device_rule {
     bool block;
-    uint32_t major, minor; /* or DEVICE_ANY */
-    uint32_t access;       /* BPF_DEVCG_ACC_... */
+    uint32_t major, minor; /* May be DEVICE_ANY. */
+    uint32_t access;       /* BPF_DEVCG_ACC_* flags. */
 };
 
-/* Returns their number, at most DEVICE_RULES_MAX. */
+/* Returns the number of rules, at most DEVICE_RULES_MAX. */
 size_t device_rules_of(const struct runtime_container *container, struct device_rule *ret_rules);
-/* "c 1:3 rwm" (cgroup-v1/devices.rst). */
+/* Formats a rule such as "c 1:3 rwm" (cgroup-v1/devices.rst). */
 void device_rule_text(const struct device_rule *rule, char text[static DEVICE_RULE_TEXT_BYTES]);
-/* A program for struct bpf_cgroup_dev_ctx that returns 1 for what is allowed, else 0. Returns the
- * number of its instructions, at most DEVICE_PROGRAM_MAX. */
+/* Compiles a program that takes a `struct bpf_cgroup_dev_ctx` and returns 1 to allow or 0 to deny.
+ * Returns the instruction count, at most DEVICE_PROGRAM_MAX. */
 size_t device_rules_compile(const struct device_rule *rules, size_t count,
                             struct bpf_insn *ret_program);
 

@@ -1,4 +1,4 @@
-/* Which hierarchies are mounted, and which of them pods get groups in. */
+/* Discovers the mounted cgroup hierarchies and selects the ones that pods use. */
 #include <limits.h>
 #include <mntent.h>
 #include <stdio.h>
@@ -11,7 +11,8 @@
 
 #include "groups_internal.h"
 
-/* What a pod gets groups in. The others are the keeper's alone; pods stay in its groups there. */
+/* Controllers in which pods get their own cgroups. In the others, pods stay in the shim's
+ * cgroup. */
 static const char *const controllers_used[] = {"cpu",  "cpuacct", "cpuset", "memory",
                                                "pids", "devices", "freezer"};
 
@@ -41,8 +42,8 @@ static void add_by_hand(struct groups *groups, const struct mntent *entry, bool 
     snprintf(hierarchy->mount, sizeof(hierarchy->mount), "%s", entry->mnt_dir);
 }
 
-/* What libcgroup leaves out: a v2 hierarchy without controllers, and systemd's. The keeper must
- * have its own place there too, or it would end with the service that the agent is. */
+/* Adds the hierarchies that libcgroup omits: v2 without controllers, and systemd's. The shim needs
+ * its own cgroup there too, or it would be killed with the agent's service. */
 static void find_unlisted(struct groups *groups)
 {
     struct mntent entry;
@@ -65,7 +66,7 @@ static void find_unlisted(struct groups *groups)
 static void add_hierarchy(struct groups *groups, const struct cgroup_mount_point *info)
 {
     struct statfs status;
-    /* v2 offers more than is needed; each enabled controller costs every group above. */
+    /* Skip unneeded v2 controllers, because each enabled one adds overhead to every ancestor. */
     bool v2 = statfs(info->path, &status) == 0 && status.f_type == CGROUP2_SUPER_MAGIC;
     bool needed = strcmp(info->name, "cpu") == 0 || strcmp(info->name, "memory") == 0 ||
                   strcmp(info->name, "pids") == 0;

@@ -22,11 +22,11 @@ int groups_library_error(struct error *error, int code, const char *name)
     snprintf(error->message + used, sizeof(error->message) - used, ": %s",
              errnum ? strerror(errnum) : cgroup_strerror(code));
     error->errnum = errnum;
-    /* cgroups(7), "no internal processes". */
+    /* See "no internal processes" in cgroups(7). */
     if (errnum == EBUSY) {
         used = strlen(error->message);
         snprintf(error->message + used, sizeof(error->message) - used,
-                 " (processes are in a cgroup above it, which cgroup v2 forbids)");
+                 " (an ancestor cgroup contains processes, which cgroup v2 forbids)");
     }
     return -1;
 }
@@ -84,8 +84,8 @@ int groups_make(const struct groups *groups, const char *name, bool everywhere,
     return make_by_hand(groups, name, everywhere, error);
 }
 
-/* v1 cpusets start out empty, and nothing runs in an empty one: copy down from the group above,
- * then let the kernel do it for the groups below (cgroup-v1/cpusets.rst, clone_children). */
+/* A new v1 cpuset is empty and cannot run processes. Copies each level's settings from its parent,
+ * then enables clone_children for the descendants (cgroup-v1/cpusets.rst). */
 static int fill_cpuset(const char *mount, const char *name, struct error *error)
 {
     static const char *const names[] = {"cpuset.cpus", "cpuset.mems"};
@@ -114,7 +114,7 @@ static int fill_cpuset(const char *mount, const char *name, struct error *error)
     return 0;
 }
 
-/* One controller for the groups below a directory. Nothing is written when it is on already. */
+/* Enables `controller` for the children of `directory`, unless it is already enabled. */
 static int enable_below(const char *directory, const char *controller, struct error *error)
 {
     char path[GROUPS_NAME_BYTES_MAX + 600];
@@ -132,14 +132,14 @@ static int enable_below(const char *directory, const char *controller, struct er
     snprintf(word, sizeof(word), "+%s", controller);
     if (fs_put_text(path, word) == 0)
         return 0;
-    error_set_errno(error, errno, "switch the %s controller on in %s", controller, directory);
+    error_set_errno(error, errno, "cannot enable the %s controller in %s", controller, directory);
     if (error->errnum == EBUSY)
-        error_prefix(error, "processes are in that cgroup, which cgroup v2 forbids");
+        error_prefix(error, "the cgroup contains processes, which cgroup v2 forbids");
     return -1;
 }
 
-/* v2 hands controllers down level by level (cgroup-v2.rst, "Top-down Constraint"). libcgroup 2.0.2
- * begins one level below the root, where it is not allowed to unless the root has done it. */
+/* Enables the v2 controllers at each level (cgroup-v2.rst, "Top-down Constraint"). libcgroup 2.0.2
+ * starts one level below the root, which fails unless the root has already enabled them. */
 static int enable_controllers(const struct groups *groups, struct error *error)
 {
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
@@ -222,10 +222,10 @@ static int limit_pods(const struct groups *groups, const char *controller, const
         snprintf(path, sizeof(path), "%s/%s/%s", hierarchy->mount, groups->pods,
                  hierarchy->v2 ? v2_file : v1_file);
         snprintf(text, sizeof(text), "%llu", (unsigned long long)value);
-        /* EBUSY: v1 cannot get below what is used already; that pods use it is no reason to have
-         * none. */
+        /* v1 returns EBUSY if usage already exceeds the limit. That must not prevent pods from
+         * running. */
         if (fs_put_text(path, text) < 0 && errno != EBUSY)
-            return error_set_errno(error, errno, "limit all pods by %s", path);
+            return error_set_errno(error, errno, "cannot set the limit for all pods in %s", path);
     }
     return 0;
 }
@@ -275,7 +275,7 @@ int groups_make_pod(const struct groups *groups, const char *pod_id, struct erro
     char name[GROUPS_NAME_BYTES_MAX];
     if (!groups->is_open)
         return error_set(error, ERROR_UNAVAILABLE,
-                         "its cgroups are not made yet; it is tried again");
+                         "the node's cgroups are not ready yet; retrying");
     groups_name(groups, pod_id, "_pause", name);
     return groups_make(groups, name, false, NULL, 0, error);
 }
@@ -308,7 +308,7 @@ static void collect_paths(const struct groups *groups, struct arena *arena, cons
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
         bool seen = hierarchy->v2 || (!everywhere && !hierarchy->used);
-        /* Controllers that are mounted together are one directory. */
+        /* Co-mounted controllers share one directory. */
         for (unsigned j = 0; !seen && j < i; j++)
             seen = strcmp(groups->hierarchies[j].mount, hierarchy->mount) == 0 &&
                    (everywhere || groups->hierarchies[j].used);
@@ -329,8 +329,8 @@ void groups_paths(const struct groups *groups, struct arena *arena, const char *
     collect_paths(groups, arena, name, false, ret_cgroups);
 }
 
-/* The hierarchy of a process's own group. On v1 one where groups below cost the container nothing.
- */
+/* Returns the hierarchy for an exec's own cgroup. On v1, picks one in which child cgroups add no
+ * overhead. */
 static const char *exec_hierarchy(const struct groups *groups)
 {
     static const char *const names[] = {"freezer", "pids", "devices"};
@@ -390,7 +390,7 @@ size_t groups_mounts(const struct groups *groups, struct arena *arena,
     size_t count = 0;
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
-        /* What programs look at to size themselves. */
+        /* Programs read these controllers to size their heaps and thread pools. */
         bool wanted = strcmp(hierarchy->controller, "memory") == 0 ||
                       strcmp(hierarchy->controller, "cpu") == 0 ||
                       strcmp(hierarchy->controller, "cpuset") == 0 ||

@@ -1,13 +1,10 @@
-/*
- * Control groups of this node's pods, below one parent group, in v1 hierarchies, in v2, or both
- * (hybrid). Discovery, creation, settings and removal go through libcgroup, which reads the mounts
- * once and wants one thread: all functions here belong to the runtime's worker thread. What
- * libcgroup has no word for (cgroup.kill, the v2 leaf beside v1 hierarchies, OOM counters) is done
- * on the files.
+/* Manages the cgroups of this node's pods under one parent, on v1, v2 or hybrid hosts. Discovery,
+ * creation, settings and removal use libcgroup, which reads the mounts once and is not thread-safe,
+ * so call these functions only on the runtime's worker thread. Features that libcgroup lacks
+ * (cgroup.kill, the v2 leaf on hybrid hosts, OOM counters) use the files directly.
  *
- * Names: PARENT/pods/<pod id>/<container>.<attempt>, PARENT/pods/<pod id>/_pause, PARENT/keeper.
- * PARENT/pods limits all pods together, so that the rest of the machine has something left.
- */
+ * Layout: PARENT/pods/<pod id>/<container>.<attempt>, PARENT/pods/<pod id>/_pause and
+ * PARENT/keeper. Limits on PARENT/pods reserve capacity for the host. */
 #ifndef SHOAL_RUNTIME_GROUPS_H
 #define SHOAL_RUNTIME_GROUPS_H
 
@@ -23,88 +20,88 @@
 #define GROUPS_NAME_BYTES_MAX  1024
 
 struct group_hierarchy {
-    char controller[64]; /* as libcgroup names it: "memory", "name=systemd" */
+    char controller[64]; /* libcgroup's name, such as "memory" or "name=systemd". */
     char mount[512];
     bool v2;
-    bool used;    /* pods get a group here; the keeper gets one everywhere */
-    bool by_hand; /* libcgroup does not show it: named hierarchies (systemd's), v2 without
-                     controllers */
+    bool used;    /* Pods get cgroups here. The shim gets one in every hierarchy. */
+    bool by_hand; /* Not managed by libcgroup: a named hierarchy, or v2 without controllers. */
 };
 
-/* Of all pods together; 0: none. */
+/* Limits for all pods together; 0 for no limit. */
 struct groups_limits {
     uint64_t memory_bytes;
     uint64_t pids_count;
 };
 
-/* Immutable after groups_open but for its memory; before it, there are no groups. */
+/* Immutable after groups_open(). No cgroups exist before that call. */
 struct groups {
     bool is_open;
     char parent[GROUPS_NAME_BYTES_MAX];
     char pods[GROUPS_NAME_BYTES_MAX]; /* PARENT/pods */
     struct groups_limits limits;
-    char unified[512]; /* mount of the v2 hierarchy; "" when there is none */
-    bool unified_only; /* there are no v1 hierarchies */
-    /* Without the v1 `devices` controller BPF programs keep containers from devices; with a code:
-     * why they cannot, which is no reason to start none. */
+    char unified[512]; /* The v2 mount point, or "" if there is none. */
+    bool unified_only; /* There are no v1 hierarchies. */
+    /* Without the v1 `devices` controller, BPF programs restrict device access. If that fails,
+     * `no_device_filter` holds the reason and containers start anyway. */
     bool filters_devices;
     struct error no_device_filter;
     struct group_hierarchy hierarchies[GROUPS_HIERARCHIES_MAX];
     unsigned hierarchies_count;
 };
 
-/* Takes the name of the parent, and touches nothing. ERROR_INVALID: a bad one. */
+/* Records the parent's name without touching the system. Fails with ERROR_INVALID for a bad
+ * name. */
 int groups_init(struct groups *groups, const char *parent, const struct groups_limits *limits,
                 struct error *error);
-/* Whether PARENT may be there already, from an agent before this one; looked for where cgroups are
- * mounted by custom. Without libcgroup, whose tables are most of a megabyte. */
+/* Returns true if a previous agent left PARENT under /sys/fs/cgroup. Avoids libcgroup, whose tables
+ * take almost a megabyte. */
 bool groups_are_left(const struct groups *groups);
-/* Finds the hierarchies and makes PARENT, PARENT/pods with its limits, and PARENT/keeper. Nothing
- * to do when that was done. ERROR_UNSUPPORTED: no cgroups mounted. */
+/* Discovers the hierarchies and creates PARENT, PARENT/pods with its limits, and PARENT/keeper.
+ * Idempotent. Fails with ERROR_UNSUPPORTED if no cgroups are mounted. */
 int groups_open(struct groups *groups, struct error *error);
-/* Removes PARENT/keeper and, as far as they are empty, PARENT/pods, PARENT and the groups above it.
- * 1: the keeper is still there. */
+/* Removes PARENT/keeper, then PARENT/pods and its ancestors while they are empty. Returns 1 if the
+ * shim is still running. */
 int groups_close_down(struct groups *groups);
 
-/* The group of a pod and the leaf of its pause process. Fine when they exist. */
+/* Creates the cgroups of a pod and its pause process, unless they exist. */
 int groups_make_pod(const struct groups *groups, const char *pod_id, struct error *error);
-/* A fresh leaf with limits and the devices it may use. ERROR_UNSUPPORTED: a limit whose controller
- * this node does not have. */
+/* Creates a container's cgroup with its limits and device allowlist. Fails with ERROR_UNSUPPORTED
+ * if a limit needs a missing controller. */
 int groups_make_container(const struct groups *groups, const char *pod_id, const char *leaf,
                           const struct runtime_container *container, struct error *error);
 
-/* "<container>.<attempt>" */
+/* Formats "<container>.<attempt>". */
 void groups_leaf_name(char *text, size_t size_bytes, const char *container, uint32_t attempt);
 
-/* Directories to join, in the arena. `leaf` NULL: the pod's own group (not for joining in v2). */
+/* Returns the cgroup directories to join, allocated in `arena`. A NULL `leaf` selects the pod's
+ * cgroup, which cannot be joined in v2. */
 void groups_paths(const struct groups *groups, struct arena *arena, const char *pod_id,
                   const char *leaf, struct launch_cgroups *ret_cgroups);
-/* The same for a process that is run in a container: a group below the container's, so that all
- * that it starts can be killed with it. Made if it is not there; `what` names it. `ret_own` is its
+/* Like groups_paths(), but for an exec. Creates a child of the container's cgroup, named after
+ * `what`, so that the exec can be killed with its descendants. `ret_own` receives that
  * directory. */
 int groups_make_exec(const struct groups *groups, struct arena *arena, const char *pod_id,
                      const char *leaf, const char *what, struct launch_cgroups *ret_cgroups,
                      const char **ret_own, struct error *error);
 void groups_keeper_paths(const struct groups *groups, struct arena *arena,
                          struct launch_cgroups *ret_cgroups);
-/* What a container sees below /sys/fs/cgroup on v1. */
+/* Lists the v1 hierarchies to mount under /sys/fs/cgroup in a container. */
 size_t groups_mounts(const struct groups *groups, struct arena *arena,
                      const struct launch_cgroup_mount **ret_mounts);
 
-/* Kills all that is in the group or below and removes it. 0: gone; 1: something is still ending,
- * try again soon. */
+/* Kills all processes in the cgroup tree and removes it. Returns 0 when done, or 1 if processes are
+ * still exiting and the caller should retry. */
 int groups_destroy(const struct groups *groups, const char *pod_id, const char *leaf);
-/* How often the OOM killer struck in the group since it was made. */
+/* Returns the cgroup's OOM kill count. */
 uint64_t groups_oom_kills(const struct groups *groups, const char *pod_id, const char *leaf);
-/* Whether any process is in the group or below. */
+/* Returns true if the pod's cgroup tree contains any process. */
 bool groups_populated(const struct groups *groups, const char *pod_id);
 
-/* Calls `each` with the name of every pod group (32 hex digits) below PARENT/pods. */
+/* Calls `each` with the ID of every pod cgroup under PARENT/pods. */
 void groups_each_pod(const struct groups *groups, void (*each)(void *user, const char *pod_id),
                      void *user);
 
-/* The directory of a group for a controller: for reading counters. False when the controller is not
- * here. */
+/* Formats a cgroup's directory for `controller`. Returns false if the controller is not mounted. */
 bool groups_directory(const struct groups *groups, const char *controller, const char *pod_id,
                       const char *leaf, char *path, size_t size_bytes, bool *ret_v2);
 

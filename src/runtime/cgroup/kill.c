@@ -1,4 +1,3 @@
-/* Killing a group, without libcgroup: the keeper does it too. */
 #include "kill.h"
 
 #include <dirent.h>
@@ -27,8 +26,8 @@ void groups_each_child(const char *path, void (*each)(void *user, const char *na
     closedir(dir);
 }
 
-/* A pid read from a list may have been taken by another process meanwhile: only kill through a
- * pidfd, after looking again that the group has it. */
+/* Guards against PID reuse. The caller opens a pidfd first, then rechecks that the process is in
+ * the cgroup. */
 static bool still_member(pid_t pid, const char *name)
 {
     char path[64];
@@ -48,7 +47,7 @@ static void kill_member(pid_t pid, const char *name)
 }
 
 struct kill_walk {
-    const char *name; /* of the group where the walk began */
+    const char *name; /* The cgroup at the root of the walk. */
     char path[GROUPS_PATH_BYTES];
     int depth;
     unsigned found;
@@ -90,7 +89,7 @@ void groups_kill(const char *path, const char *name)
     snprintf(walk.path, sizeof(walk.path), "%s/cgroup.kill", path);
     if (fs_put_text(walk.path, "1") == 0)
         return;
-    /* v1, or before Linux 5.14 */
+    /* Fall back for cgroup v1 and for kernels before 5.14. */
     snprintf(walk.path, sizeof(walk.path), "%s", path);
     kill_below(&walk);
 }

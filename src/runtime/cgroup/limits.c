@@ -8,8 +8,8 @@
 #include "base/assert.h"
 #include "device_rules.h"
 
-#define PERIOD_US      100000 /* the kernel's default cpu period */
-#define QUOTA_US_MIN   1000   /* the kernel refuses less */
+#define PERIOD_US      100000 /* The kernel's default CPU period. */
+#define QUOTA_US_MIN   1000   /* The kernel's minimum. */
 #define SHARES_PER_CPU 1024
 #define SHARES_MIN     2
 #define SHARES_MAX     262144
@@ -81,7 +81,8 @@ size_t limits_v1(const struct runtime_container *container, struct limit_value *
     if (resources->memory_limit_bytes > 0) {
         unsigned long long bytes = resources->memory_limit_bytes;
         add(&list, "memory", "memory.limit_in_bytes", "%llu", bytes)->is_limit = true;
-        /* Memory and swap together: so no swap. Only there with swap accounting. */
+        /* Limiting memory plus swap to the same value disables swap. The file requires swap
+         * accounting. */
         add(&list, "memory", "memory.memsw.limit_in_bytes", "%llu", bytes)->is_optional = true;
     }
     add(&list, "pids", "pids.max", "%u", pids_of(resources));
@@ -96,8 +97,8 @@ size_t limits_v2(const struct runtime_container *container, struct limit_value *
 {
     const struct runtime_resources *resources = &container->resources;
     struct list list = {ret_values, 0};
-    /* The mapping of shares to weights that runc and systemd use, so that ratios stay what they are
-     * elsewhere. */
+    /* Convert shares to a weight with the formula of runc and systemd, so that ratios match
+     * theirs. */
     unsigned long long weight = 1 + (shares_of(resources) - 2) * 9999 / 262142;
     add(&list, "cpu", "cpu.weight", "%llu", weight);
     if (resources->cpu_limit_milli > 0)
@@ -108,7 +109,7 @@ size_t limits_v2(const struct runtime_container *container, struct limit_value *
             (unsigned long long)resources->memory_limit_bytes)
             ->is_limit = true;
         add(&list, "memory", "memory.swap.max", "0")->is_optional = true;
-        /* All of a container or nothing, as Kubernetes does: half a program is of no use. */
+        /* Kill the whole container on OOM, as Kubernetes does. */
         add(&list, "memory", "memory.oom.group", "1")->is_optional = true;
     }
     add(&list, "pids", "pids.max", "%u", pids_of(resources));

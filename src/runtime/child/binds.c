@@ -1,4 +1,4 @@
-/* Volumes and files that get a place in a container. */
+/* Bind-mounts volumes and files into a container. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -15,7 +15,7 @@
 #include "tree.h"
 #include "users.h"
 
-/* A descriptor of what is to be mounted, in the pod's mount namespace. */
+/* Opens the source of a bind mount in the current mount namespace. */
 static int open_source(const struct launch_bind *bind, struct step_failure *failure)
 {
     int fd = open(bind->source, O_PATH | O_CLOEXEC);
@@ -23,18 +23,17 @@ static int open_source(const struct launch_bind *bind, struct step_failure *fail
         return step_fail(failure, STEP_VOLUME, errno, "%s", bind->source);
     if (bind->sub_path == NULL)
         return fd;
-    /* A symbolic link that the application put into its volume leads nowhere outside
-     * (CVE-2021-25741). */
+    /* A symbolic link in the volume must not escape it (CVE-2021-25741). */
     int sub_fd = root_open(fd, bind->sub_path, false);
     struct stat volume;
-    /* Whoever may write to the volume may write there (Kubernetes, subPath). */
+    /* Create a missing subPath with the volume's mode, as Kubernetes does. */
     if (sub_fd < 0 && errno == ENOENT && fstat(fd, &volume) == 0)
         sub_fd = root_make_dir(fd, bind->sub_path, volume.st_mode & 07777);
     if (sub_fd < 0 && errno == EROFS)
-        errno = ENOENT; /* an image has what it has */
+        errno = ENOENT; /* The path is missing from a read-only image volume. */
     if (sub_fd < 0)
-        return step_fail(failure, STEP_VOLUME, errno, "subPath %s of %s", bind->sub_path,
-                         bind->source);
+        return step_fail(failure, STEP_VOLUME, errno, "cannot open subPath %s of %s",
+                         bind->sub_path, bind->source);
     close(fd);
     return sub_fd;
 }
@@ -47,12 +46,10 @@ static bool shares_any(const struct launch_container *launch)
     return false;
 }
 
-/*
- * The kernel passes nothing on to copies of mounts that have no place yet: what somebody mounts
- * below a volume meanwhile would never show up in them. So the mount of a folder that may have
- * others below it is copied last of all. With users of its own a pod sees no later mounts with the
- * right ids in any case, and its copies have to be mapped before they get a place.
- */
+/* Returns true if the source should be cloned just before it is attached. Mount events do not
+ * propagate to detached clones, so an early clone of a directory would miss submounts created in
+ * between. Pods with a user namespace clone early, because the clone must be ID-mapped while
+ * detached and later submounts would have the wrong IDs anyway. */
 static bool is_copied_late(const struct launch_container *launch, const struct launch_bind *bind,
                            int fd)
 {
@@ -61,19 +58,19 @@ static bool is_copied_late(const struct launch_container *launch, const struct l
            S_ISDIR(status.st_mode);
 }
 
-/* Takes over `fd`, of the source. */
+/* Clones and ID-maps the mount at `fd`. Takes ownership of `fd`. */
 static int copy_early(const struct launch_bind *bind, int users_fd, int fd,
                       struct step_failure *failure)
 {
     int tree_fd = tree_copy(fd, bind->recursive ? TREE_RECURSIVE : 0);
     if (tree_fd < 0)
-        return step_fail(failure, STEP_VOLUME, errno, "copy the mount of %s", bind->source);
+        return step_fail(failure, STEP_VOLUME, errno, "cannot clone the mount of %s", bind->source);
     if (users_fd >= 0 && !bind->has_node_ids &&
         users_map_tree(tree_fd, users_fd, bind->recursive) < 0)
-        return step_fail(failure, STEP_VOLUME, errno,
-                         "show %s to the pod's users (hostUsers: false), which its file system "
-                         "may not offer",
-                         bind->source);
+        return step_fail(
+            failure, STEP_VOLUME, errno,
+            "cannot ID-map %s for hostUsers: false (its file system may not support it)",
+            bind->source);
     close(fd);
     return tree_fd;
 }
@@ -95,7 +92,7 @@ int setup_open_binds(const struct launch_container *launch, enum runtime_sharing
                              "mountPropagation of %s is Bidirectional, but %s", bind->source,
                              sharing == RUNTIME_SHARING_NODE
                                  ? "its mount on the node is not shared (mount --make-rshared /)"
-                                 : "the pod did not begin with a container that has it so");
+                                 : "the pod was not started with a Bidirectional mount");
         binds->fds[i] =
             is_copied_late(launch, bind, fd) ? fd : copy_early(bind, users_fd, fd, failure);
         if (binds->fds[i] < 0)
@@ -104,15 +101,15 @@ int setup_open_binds(const struct launch_container *launch, enum runtime_sharing
     return 0;
 }
 
-/* Nothing may cover the kernel's own view of things (CVE-2023-27561 and kin). */
+/* Detects /proc, which no volume may cover (CVE-2023-27561 and related issues). */
 static bool is_proc(int fd)
 {
     struct statfs status;
     return fstatfs(fd, &status) == 0 && status.f_type == PROC_SUPER_MAGIC;
 }
 
-/* A copy that has a place at once, from where it is moved. Nobody looks for the container's working
- * directory of overlayfs by its path any more. */
+/* Bind-mounts the source on the overlayfs work directory, from where it is moved into place.
+ * Nothing opens that directory by path at this point. */
 static int copy_here(const struct launch_container *launch, int source_fd)
 {
     char path[FD_PATH_BYTES_MAX];
@@ -121,7 +118,8 @@ static int copy_here(const struct launch_container *launch, int source_fd)
     return open(launch->work_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 }
 
-/* One that shares what is mounted below it with its source can only be made where that is. */
+/* Clones a shared mount in its source's mount namespace, the only place where the clone joins the
+ * peer group. */
 static int copy_there(const struct setup_binds *binds, enum runtime_sharing sharing, int source_fd)
 {
     if (setns(binds->namespace_fds[sharing], CLONE_NEWNS) < 0)
@@ -153,7 +151,7 @@ static int attach(const struct launch_container *launch, const struct setup_bind
     return result;
 }
 
-/* Copies of mounts from now on leave out the container's root, which a volume may enclose. */
+/* Excludes the container's root from later recursive clones, because a volume may contain it. */
 static int hide_root(int root_fd, bool is_hidden)
 {
     char path[FD_PATH_BYTES_MAX];
@@ -164,7 +162,7 @@ int setup_attach_binds(const struct launch_container *launch, int root_fd,
                        const struct setup_binds *binds, struct step_failure *failure)
 {
     if (hide_root(root_fd, true) < 0)
-        return step_fail(failure, STEP_MOUNT, errno, "hide the root");
+        return step_fail(failure, STEP_MOUNT, errno, "cannot make the root unbindable");
     const bool shares = shares_any(launch);
     for (size_t i = 0; i < launch->binds_count; i++) {
         const struct launch_bind *bind = &launch->binds[i];
@@ -174,17 +172,19 @@ int setup_attach_binds(const struct launch_container *launch, int root_fd,
         int target_fd = S_ISDIR(status.st_mode) ? root_open_dir(root_fd, bind->target, false)
                                                 : root_open_file(root_fd, bind->target);
         if (target_fd < 0)
-            return step_fail(failure, STEP_MOUNT, errno, "mount point %s", bind->target);
-        if (is_proc(target_fd))
-            return step_fail(failure, STEP_MOUNT, 0, "mount point %s: nothing may cover /proc",
+            return step_fail(failure, STEP_MOUNT, errno, "cannot create mount point %s",
                              bind->target);
+        if (is_proc(target_fd))
+            return step_fail(failure, STEP_MOUNT, 0,
+                             "cannot mount on %s: volumes must not cover /proc", bind->target);
         struct sharing_pause pause = SHARING_PAUSE_INIT;
         if ((shares && sharing_pause(target_fd, &pause) < 0) ||
             attach(launch, binds, i, target_fd) < 0 || sharing_resume(&pause) < 0)
-            return step_fail(failure, STEP_MOUNT, errno, "%s on %s", bind->source, bind->target);
+            return step_fail(failure, STEP_MOUNT, errno, "cannot mount %s on %s", bind->source,
+                             bind->target);
         close(target_fd);
     }
     if (hide_root(root_fd, false) < 0)
-        return step_fail(failure, STEP_MOUNT, errno, "show the root");
+        return step_fail(failure, STEP_MOUNT, errno, "cannot make the root private");
     return 0;
 }

@@ -25,7 +25,7 @@ static _Noreturn void give_up(int error_fd, const struct step_failure *failure)
     _exit(128);
 }
 
-/* The common beginning. */
+/* Performs the first setup steps, which all children share. */
 static int begin(const struct launch_cgroups *cgroups, const struct child_fds *fds,
                  struct step_failure *failure)
 {
@@ -37,7 +37,7 @@ static int begin(const struct launch_cgroups *cgroups, const struct child_fds *f
     return setup_cgroups(cgroups, failure);
 }
 
-/* Only after the pivot: the node's own /dev/null must not be in a container's hands. */
+/* Call after pivot_root(), so that the container never holds the host's /dev/null. */
 static int set_stdio(const struct child_fds *fds, struct step_failure *failure)
 {
     int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC | O_NOCTTY);
@@ -45,12 +45,12 @@ static int set_stdio(const struct child_fds *fds, struct step_failure *failure)
         return step_fail(failure, STEP_EXEC, errno, "/dev/null");
     if (dup2(null_fd, STDIN_FILENO) < 0 || dup2(fds->stdout_fd, STDOUT_FILENO) < 0 ||
         dup2(fds->stderr_fd, STDERR_FILENO) < 0)
-        return step_fail(failure, STEP_EXEC, errno, "standard output");
+        return step_fail(failure, STEP_EXEC, errno, "cannot redirect the standard streams");
     return 0;
 }
 
-/* Of a container to which people can attach. The first process of it is the leader of its session
- * already, unless one of ours is (child/pause.c). */
+/* Sets up the streams of an attachable container. Its process is already the session leader, unless
+ * it runs under our init (child/pause.c). */
 static int set_streams(const struct runtime_container *container, const struct child_fds *fds,
                        struct step_failure *failure)
 {
@@ -58,45 +58,47 @@ static int set_streams(const struct runtime_container *container, const struct c
     if (setup_streams(fds->channel_fd, &streams, failure) < 0)
         return -1;
     if (container->terminal && !container->init_process && ioctl(STDIN_FILENO, TIOCSCTTY, 0) < 0)
-        return step_fail(failure, STEP_EXEC, errno, "take the terminal");
+        return step_fail(failure, STEP_EXEC, errno, "cannot set the controlling terminal");
     return 0;
 }
 
-/* Programs open the terminal again by its name, and their log as /dev/stdout. `uid`: on the node.
- */
+/* Gives the streams to host user `uid`, because programs reopen the terminal by name and their log
+ * as /dev/stdout. */
 static int own_streams(uint32_t uid, struct step_failure *failure)
 {
     if (isatty(STDIN_FILENO) && fchown(STDIN_FILENO, uid, (gid_t)-1) < 0)
-        return step_fail(failure, STEP_USER, errno, "give the terminal to user %u", uid);
+        return step_fail(failure, STEP_USER, errno, "cannot change the terminal's owner to user %u",
+                         uid);
     (void)!fchown(STDOUT_FILENO, uid, (gid_t)-1);
     (void)!fchown(STDERR_FILENO, uid, (gid_t)-1);
     return 0;
 }
 
-/* What a process is confined by, beside what its container says. */
+/* Confinement settings that are not part of the container spec. */
 struct bounds {
     const char *pod_id;
     uint32_t users_base;
-    bool makes_mounts; /* the container's first process, whose mounts they are */
+    bool makes_mounts; /* True for the container's first process. */
     uint64_t caps_mask;
     const uint8_t *bpf;
     size_t bpf_bytes;
-    bool bpf_last; /* by setup_exec */
+    bool bpf_last; /* The filter is installed later, by setup_exec(). */
 };
 
-/* From here on the process is one of the pod's users, root at first. The container's mounts are to
- * belong to them, too: root may change them by CAP_SYS_ADMIN, but for those of before, which are
- * locked (mount_namespaces(7)). */
+/* Enters the pod's user namespace as root. A new mount namespace lets that root change the
+ * container's mounts with CAP_SYS_ADMIN, except inherited ones, which are locked
+ * (mount_namespaces(7)). */
 static int enter_users(const struct bounds *bounds, int users_fd, struct step_failure *failure)
 {
     if (users_fd < 0)
         return 0;
     if (setns(users_fd, CLONE_NEWUSER) < 0 || (bounds->makes_mounts && unshare(CLONE_NEWNS) < 0))
-        return step_fail(failure, STEP_IDENTITY, errno, "enter the pod's users");
+        return step_fail(failure, STEP_IDENTITY, errno, "cannot enter the pod's user namespace");
     return 0;
 }
 
-/* The common end: from "inside the container's mounts" to what its programs may do. */
+/* Performs the last setup steps, inside the container's mounts: user, limits, seccomp and
+ * capabilities. */
 static int confine(const struct runtime_container *container, const struct bounds *bounds,
                    const struct child_fds *fds, struct passwd_identity *ret_identity,
                    struct step_failure *failure)
@@ -107,8 +109,8 @@ static int confine(const struct runtime_container *container, const struct bound
         setup_keyring(bounds->pod_id, failure) < 0 || setup_cwd(container->cwd, failure) < 0 ||
         enter_users(bounds, fds->users_fd, failure) < 0)
         return -1;
-    /* Needs CAP_SYS_ADMIN unless no_new_privs is set, so it comes before the capabilities go; the
-     * calls that follow are on the profile's list. */
+    /* Install seccomp before dropping capabilities, because it needs CAP_SYS_ADMIN unless
+     * no_new_privs is set. The profile allows the remaining system calls. */
     if ((!bounds->bpf_last && setup_seccomp(bounds->bpf, bounds->bpf_bytes, failure) < 0) ||
         setup_identity(&identity, bounds->caps_mask, container->no_new_privs, failure) < 0)
         return -1;
@@ -118,7 +120,7 @@ static int confine(const struct runtime_container *container, const struct bound
     return 0;
 }
 
-/* Only returns on failure. */
+/* Returns only on failure. */
 static void run_program(const struct runtime_container *container, const struct bounds *bounds,
                         struct setup_program *how, const struct child_fds *fds,
                         struct step_failure *failure)
@@ -136,15 +138,16 @@ static int enter_pod(const struct launch_container *launch, int pidfd, struct se
     if (setup_open_binds(launch, RUNTIME_SHARING_NODE, -1, binds, failure) < 0)
         return -1;
     if (setns(pidfd, CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET) < 0)
-        return step_fail(failure, STEP_NAMESPACES, errno, "enter the pod's namespaces");
+        return step_fail(failure, STEP_NAMESPACES, errno, "cannot enter the pod's namespaces");
     if (setup_open_binds(launch, RUNTIME_SHARING_POD, -1, binds, failure) < 0)
         return -1;
     if (unshare(CLONE_NEWNS | CLONE_NEWCGROUP) < 0)
-        return step_fail(failure, STEP_NAMESPACES, errno, "new mount and cgroup namespaces");
-    /* What is unmounted on the node goes away here too; from here on nothing reaches the node but
-     * by the volumes that are open already. */
+        return step_fail(failure, STEP_NAMESPACES, errno,
+                         "cannot create mount and cgroup namespaces");
+    /* Receive unmounts from the host, but propagate nothing back except through volumes that are
+     * already open. */
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
-        return step_fail(failure, STEP_NAMESPACES, errno, "mount propagation");
+        return step_fail(failure, STEP_NAMESPACES, errno, "cannot set mount propagation");
     return 0;
 }
 
@@ -155,9 +158,10 @@ static int make_root(const struct launch_container *launch, int users_fd, struct
     if (setup_open_binds(launch, RUNTIME_SHARING_NONE, users_fd, binds, failure) < 0 ||
         setup_rootfs(launch, users_fd, &root_fd, failure) < 0)
         return -1;
-    /* All that is made in the root from here on. */
+    /* Files created in the root from here on belong to the pod's root user. */
     if (users_make_files_of(launch->users_base) < 0)
-        return step_fail(failure, STEP_IDENTITY, errno, "files of the pod's users");
+        return step_fail(failure, STEP_IDENTITY, errno,
+                         "cannot set the file system user and group IDs");
     if (setup_proc(root_fd, failure) < 0 || setup_sys(launch, root_fd, failure) < 0 ||
         setup_dev(launch, root_fd, failure) < 0 ||
         setup_attach_binds(launch, root_fd, binds, failure) < 0)
@@ -167,12 +171,12 @@ static int make_root(const struct launch_container *launch, int users_fd, struct
     return launch->container.privileged ? 0 : setup_masks(failure);
 }
 
-/* Last of all mounts: now that every mount point has been made. */
+/* Must be the last mount step, after all mount points have been created. */
 static int freeze_root(bool read_only, struct step_failure *failure)
 {
     unsigned long flags = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NODEV;
     if (read_only && mount(NULL, "/", NULL, flags, NULL) < 0)
-        return step_fail(failure, STEP_ROOTFS, errno, "make the root read-only");
+        return step_fail(failure, STEP_ROOTFS, errno, "cannot make the root read-only");
     return 0;
 }
 
@@ -215,18 +219,18 @@ void child_exec(const struct launch_exec *launch, const struct child_fds *fds)
                                   .bpf_bytes = launch->bpf_bytes,
                                   .bpf_last = launch->bpf_last};
     struct passwd_identity identity;
-    /* The pid namespace becomes that of children only (setns(2)). */
+    /* The PID namespace applies only to children (setns(2)). */
     const int namespaces =
         CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET | CLONE_NEWCGROUP | CLONE_NEWPID;
     if (begin(&launch->cgroups, fds, &failure) < 0 ||
         setup_oom_score(launch->container.oom_score_adj, &failure) < 0)
         give_up(fds->error_fd, &failure);
     if (setns(fds->target_pidfd, namespaces) < 0) {
-        step_fail(&failure, STEP_NAMESPACES, errno, "enter the container");
+        step_fail(&failure, STEP_NAMESPACES, errno, "cannot enter the container's namespaces");
         give_up(fds->error_fd, &failure);
     }
     if (users_make_files_of(launch->users_base) < 0) {
-        step_fail(&failure, STEP_IDENTITY, errno, "files of the pod's users");
+        step_fail(&failure, STEP_IDENTITY, errno, "cannot set the file system user and group IDs");
         give_up(fds->error_fd, &failure);
     }
     if ((launch->streams.wanted ? setup_streams(fds->channel_fd, &launch->streams, &failure)

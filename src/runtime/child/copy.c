@@ -1,6 +1,6 @@
-/* Copies files out of a container or into it. This process stays outside of the container's
- * processes, as any exec's first does (child.h), and has its user, root, limits and seccomp filter.
- */
+/* Copies files into or out of a container. Like any exec's parent process (child.h), it stays
+ * outside the container's PID namespace but has the container's user, root, limits and seccomp
+ * filter. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

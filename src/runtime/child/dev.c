@@ -1,9 +1,6 @@
-/*
- * /dev of a container. The nodes are made in a first tmpfs and bind-mounted one by one into a
- * second one that is mounted without devices: so nothing else that a container with CAP_MKNOD may
- * make can be opened, with or without a device cgroup, and the node's own device files are out of
- * its reach.
- */
+/* Builds a container's /dev. Device nodes are created in one tmpfs and bind-mounted individually
+ * into a second tmpfs that is mounted nodev. A container with CAP_MKNOD therefore cannot open nodes
+ * that it creates, even without a device cgroup, and cannot reach the host's device files. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -19,12 +16,12 @@
 #include "setup.h"
 #include "tree.h"
 
-#define DEV_NODES_MAX 4096 /* of a privileged container */
+#define DEV_NODES_MAX 4096 /* For a privileged container. */
 #define DEV_DEPTH_MAX 3
-/* "tty", by convention everywhere. */
+/* The conventional GID of group "tty". */
 #define TERMINALS_GROUP 5
 
-/* What every container has. */
+/* Devices that every container gets. */
 static const struct runtime_device common[] = {
     {.path = "/dev/null", .major = 1, .minor = 3, .mode = 0666},
     {.path = "/dev/zero", .major = 1, .minor = 5, .mode = 0666},
@@ -50,7 +47,7 @@ static const struct {
     {"stdout", "/proc/self/fd/1"}, {"stderr", "/proc/self/fd/2"},
 };
 
-/* A fresh tmpfs on /dev; returns a descriptor of its root. */
+/* Mounts a new tmpfs on /dev and returns a descriptor for its root. */
 static int mount_dev(int root_fd, unsigned long flags, struct step_failure *failure)
 {
     char text[FD_PATH_BYTES_MAX];
@@ -62,7 +59,7 @@ static int mount_dev(int root_fd, unsigned long flags, struct step_failure *fail
     }
     if (mount("tmpfs", fd_path(fd, text), "tmpfs", MS_NOSUID | MS_NOEXEC | MS_STRICTATIME | flags,
               "mode=755,size=64m") < 0)
-        return step_fail(failure, STEP_DEV, errno, "mount tmpfs on /dev");
+        return step_fail(failure, STEP_DEV, errno, "cannot mount tmpfs on /dev");
     close(fd);
     return root_open(root_fd, "/dev", true);
 }
@@ -76,7 +73,8 @@ static void list_nodes(const struct runtime_container *container, struct nodes *
         ret_nodes->items[ret_nodes->count++] = &container->devices[i];
 }
 
-/* Within /dev; the folders above it are made: "dri/card0". */
+/* Returns the device's path relative to /dev, such as "dri/card0", and creates its parent
+ * directories. */
 static const char *name_in(int dev_fd, const struct runtime_device *node)
 {
     const char *name = node->path + strlen("/dev/");
@@ -98,12 +96,12 @@ static int make_nodes(int dev_fd, const struct nodes *nodes, uint32_t users_base
                     makedev(node->major, node->minor)) < 0 ||
             fchownat(dev_fd, name, users_base + node->uid, users_base + node->gid,
                      AT_SYMLINK_NOFOLLOW) < 0)
-            return step_fail(failure, STEP_DEV, errno, "mknod %s", node->path);
+            return step_fail(failure, STEP_DEV, errno, "cannot create device %s", node->path);
     }
     return 0;
 }
 
-/* Copies of the nodes' mounts survive the tmpfs they were made in. */
+/* Clones a mount of each device node. The clones outlive the first tmpfs. */
 static int copy_nodes(int dev_fd, struct nodes *nodes, struct step_failure *failure)
 {
     for (size_t i = 0; i < nodes->count; i++) {
@@ -111,7 +109,7 @@ static int copy_nodes(int dev_fd, struct nodes *nodes, struct step_failure *fail
         int fd = openat(dev_fd, path + strlen("/dev/"), O_PATH | O_CLOEXEC | O_NOFOLLOW);
         nodes->tree_fds[i] = fd < 0 ? -1 : tree_copy(fd, 0);
         if (nodes->tree_fds[i] < 0)
-            return step_fail(failure, STEP_DEV, errno, "copy %s", path);
+            return step_fail(failure, STEP_DEV, errno, "cannot clone the mount of %s", path);
         close(fd);
     }
     return 0;
@@ -125,7 +123,7 @@ static int attach_nodes(int dev_fd, const struct nodes *nodes, struct step_failu
             return step_fail(failure, STEP_DEV, errno, "%s", nodes->items[i]->path);
         int fd = openat(dev_fd, name, O_PATH | O_CLOEXEC | O_NOFOLLOW);
         if (fd < 0 || tree_attach(nodes->tree_fds[i], fd, 0) < 0)
-            return step_fail(failure, STEP_DEV, errno, "mount %s", nodes->items[i]->path);
+            return step_fail(failure, STEP_DEV, errno, "cannot mount %s", nodes->items[i]->path);
         close(fd);
         close(nodes->tree_fds[i]);
     }
@@ -143,14 +141,14 @@ static int make_safe_nodes(const struct launch_container *launch, int root_fd, i
         copy_nodes(first_fd, &nodes, failure) < 0)
         return -1;
     if (umount2(fd_path(first_fd, text), MNT_DETACH) < 0)
-        return step_fail(failure, STEP_DEV, errno, "detach the first /dev");
+        return step_fail(failure, STEP_DEV, errno, "cannot unmount the temporary /dev");
     close(first_fd);
     *ret_dev_fd = mount_dev(root_fd, MS_NODEV, failure);
     return *ret_dev_fd < 0 ? -1 : attach_nodes(*ret_dev_fd, &nodes, failure);
 }
 
-/* Every device of the node, for a privileged container. Directories that get mounts of their own
- * are skipped. */
+/* Recreates all host devices for a privileged container. Skips directories that get their own
+ * mounts. */
 static int copy_host_devices(int from_fd, int to_fd, int depth, unsigned *count,
                              struct step_failure *failure)
 {
@@ -168,7 +166,7 @@ static int copy_host_devices(int from_fd, int to_fd, int depth, unsigned *count,
         if (S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode)) {
             if (++*count > DEV_NODES_MAX)
                 break;
-            /* They belong to the node's root, which that of a pod with users of its own is not. */
+            /* The devices belong to the host's root, even in a pod with a user namespace. */
             int made = mknodat(to_fd, entry->d_name, status.st_mode, status.st_rdev);
             if (made < 0 ? errno != EEXIST
                          : fchownat(to_fd, entry->d_name, 0, 0, AT_SYMLINK_NOFOLLOW) < 0)
@@ -198,11 +196,12 @@ static int make_all_nodes(const struct launch_container *launch, int root_fd, in
     *ret_dev_fd = dev_fd;
     int host_fd = open("/dev", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (host_fd < 0)
-        return step_fail(failure, STEP_DEV, errno, "/dev of the node");
+        return step_fail(failure, STEP_DEV, errno, "cannot open the host's /dev");
     return copy_host_devices(host_fd, dev_fd, 0, &count, failure);
 }
 
-/* pts, mqueue; shm is one of the binds, because the pod's containers share it. */
+/* Mounts /dev/pts or /dev/mqueue. /dev/shm is a bind mount instead, because the pod's containers
+ * share it. */
 static int mount_below(int dev_fd, const char *name, const char *type, unsigned long flags,
                        const char *options, struct step_failure *failure)
 {
@@ -211,7 +210,7 @@ static int mount_below(int dev_fd, const char *name, const char *type, unsigned 
         return step_fail(failure, STEP_DEV, errno, "/dev/%s", name);
     int fd = openat(dev_fd, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0 || mount(type, fd_path(fd, text), type, flags, options) < 0)
-        return step_fail(failure, STEP_DEV, errno, "mount %s on /dev/%s", type, name);
+        return step_fail(failure, STEP_DEV, errno, "cannot mount %s on /dev/%s", type, name);
     close(fd);
     return 0;
 }

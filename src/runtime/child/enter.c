@@ -25,7 +25,7 @@ int setup_cgroups(const struct launch_cgroups *cgroups, struct step_failure *fai
         char path[PATH_MAX];
         snprintf(path, sizeof(path), "%s/cgroup.procs", cgroups->v1[i]);
         if (write_file(path, "0") < 0)
-            return step_fail(failure, STEP_CGROUP, errno, "join %s", cgroups->v1[i]);
+            return step_fail(failure, STEP_CGROUP, errno, "cannot join cgroup %s", cgroups->v1[i]);
     }
     return 0;
 }
@@ -34,10 +34,11 @@ int setup_oom_score(int32_t oom_score_adj, struct step_failure *failure)
 {
     char text[16];
     snprintf(text, sizeof(text), "%d", oom_score_adj);
-    /* Going below the keeper's own value takes CAP_SYS_RESOURCE, which a nested node may lack: no
-     * reason to fail. */
+    /* Going below the shim's score requires CAP_SYS_RESOURCE, which a nested node may lack. Ignore
+     * that failure. */
     if (write_file("/proc/self/oom_score_adj", text) < 0 && errno != EACCES && errno != EPERM)
-        return step_fail(failure, STEP_LIMITS, errno, "oom_score_adj %d", oom_score_adj);
+        return step_fail(failure, STEP_LIMITS, errno, "cannot set oom_score_adj to %d",
+                         oom_score_adj);
     return 0;
 }
 
@@ -47,7 +48,7 @@ void setup_close_others(const struct child_fds *fds)
                   fds->pause_image_fd, fds->channel_fd, fds->users_fd,  fds->node_net_fd};
     unsigned next = 3;
     for (;;) {
-        /* The smallest kept descriptor that is not below `next`. */
+        /* Find the lowest descriptor to keep that is at least `next`. */
         int lowest = INT_MAX;
         for (size_t i = 0; i < sizeof(keep) / sizeof(keep[0]); i++)
             if (keep[i] >= (int)next && keep[i] < lowest)

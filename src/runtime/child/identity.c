@@ -19,13 +19,13 @@
 #include "setup.h"
 #include "sys.h"
 
-/* Old programs choke on a high soft limit (select(2)), new ones raise it themselves; the values are
- * systemd's. */
+/* systemd's defaults. A high soft limit breaks programs that use select(2), and others raise it
+ * themselves. */
 #define OPEN_FILES_SOFT 1024
 #define OPEN_FILES_HARD 524288
 
-/* Contents of a file of the image; absent and unreadable are the same: NULL. Larger than allowed is
- * a failure. */
+/* Reads a file from the image. Returns NULL data if the file is missing or unreadable, and fails if
+ * it is too large. */
 static int read_image_file(int root_fd, const char *path, char **ret_data, size_t *ret_size_bytes,
                            struct step_failure *failure)
 {
@@ -42,7 +42,7 @@ static int read_image_file(int root_fd, const char *path, char **ret_data, size_
     }
     if ((size_t)status.st_size > PASSWD_FILE_BYTES_MAX) {
         close(fd);
-        return step_fail(failure, STEP_USER, 0, "%s of the image is larger than %zu bytes", path,
+        return step_fail(failure, STEP_USER, 0, "%s in the image is larger than %zu bytes", path,
                          PASSWD_FILE_BYTES_MAX);
     }
     char *data = mem_alloc(1, PASSWD_FILE_BYTES_MAX + 1);
@@ -89,7 +89,7 @@ int setup_limits(struct step_failure *failure)
         files.rlim_max = OPEN_FILES_HARD;
     files.rlim_cur = files.rlim_max < OPEN_FILES_SOFT ? files.rlim_max : OPEN_FILES_SOFT;
     if (setrlimit(RLIMIT_NOFILE, &files) < 0)
-        return step_fail(failure, STEP_LIMITS, errno, "open files");
+        return step_fail(failure, STEP_LIMITS, errno, "cannot set the open file limit");
     return 0;
 }
 
@@ -110,12 +110,12 @@ int setup_cwd(const char *cwd, struct step_failure *failure)
     int root_fd = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
     int fd = root_fd < 0 ? -1 : root_open_dir(root_fd, cwd, false);
     if (fd < 0 && errno == EROFS)
-        errno = ENOENT; /* it is missing, and the root is read-only */
+        errno = ENOENT; /* The directory is missing and the root is read-only. */
     if (fd < 0 || fchdir(fd) < 0)
-        return step_fail(failure, STEP_CWD, errno, "working directory \"%s\"", cwd);
+        return step_fail(failure, STEP_CWD, errno, "cannot enter working directory \"%s\"", cwd);
     close(fd);
     close(root_fd);
-    /* A directory outside the root shows as "(unreachable)/..." (getcwd(2)): CVE-2024-21626. */
+    /* getcwd(2) reports a directory outside the root as "(unreachable)/..." (CVE-2024-21626). */
     if (getcwd(real, sizeof(real)) == NULL || real[0] != '/')
         return step_fail(failure, STEP_CWD, 0, "working directory \"%s\" is outside the container",
                          cwd);
@@ -130,7 +130,8 @@ int setup_seccomp(const uint8_t *bpf, size_t bpf_bytes, struct step_failure *fai
     struct sock_fprog program = {.len = (unsigned short)(bpf_bytes / sizeof(*filter)),
                                  .filter = filter};
     if (syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &program) < 0)
-        return step_fail(failure, STEP_SECCOMP, errno, "filter of %u instructions", program.len);
+        return step_fail(failure, STEP_SECCOMP, errno, "cannot install a filter of %u instructions",
+                         program.len);
     mem_free(filter);
     return 0;
 }
@@ -145,7 +146,7 @@ static int get_permitted(uint64_t *ret_mask)
     return 0;
 }
 
-/* Inheritable stays empty (CVE-2022-29162). */
+/* Leaves the inheritable set empty (CVE-2022-29162). */
 static int set_capabilities(uint64_t mask)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
@@ -161,7 +162,7 @@ static int drop_bounding(uint64_t mask)
     for (int cap = 0; cap < 64; cap++) {
         int held = prctl(PR_CAPBSET_READ, cap, 0, 0, 0);
         if (held < 0)
-            break; /* above this kernel's last */
+            break; /* Past the last capability that this kernel knows. */
         if (held == 1 && (mask & (UINT64_C(1) << cap)) == 0 &&
             prctl(PR_CAPBSET_DROP, cap, 0, 0, 0) < 0)
             return -1;
@@ -185,17 +186,17 @@ int setup_identity(const struct passwd_identity *identity, uint64_t caps_mask, b
                    struct step_failure *failure)
 {
     uint64_t permitted;
-    /* What the node itself lacks it cannot give. */
+    /* A container cannot get capabilities that the shim lacks. */
     if (get_permitted(&permitted) < 0)
         return step_fail(failure, STEP_IDENTITY, errno, "capget");
     if (drop_bounding(caps_mask) < 0)
-        return step_fail(failure, STEP_IDENTITY, errno, "capability bounding set");
+        return step_fail(failure, STEP_IDENTITY, errno, "cannot set the capability bounding set");
     if (prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0) < 0)
-        return step_fail(failure, STEP_IDENTITY, errno, "ambient capabilities");
+        return step_fail(failure, STEP_IDENTITY, errno, "cannot clear ambient capabilities");
     if (set_ids(identity) < 0)
-        return step_fail(failure, STEP_IDENTITY, errno, "user %u group %u", identity->uid,
-                         identity->gid);
-    /* For a user other than root the kernel has cleared them with setresuid (capabilities(7)). */
+        return step_fail(failure, STEP_IDENTITY, errno, "cannot switch to user %u, group %u",
+                         identity->uid, identity->gid);
+    /* For non-root users, setresuid() has already cleared the capabilities (capabilities(7)). */
     if (set_capabilities(identity->uid == 0 ? caps_mask & permitted : 0) < 0)
         return step_fail(failure, STEP_IDENTITY, errno, "capset");
     if (no_new_privs && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)

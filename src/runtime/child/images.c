@@ -1,5 +1,5 @@
-/* Volumes with the files of images: mounted in the pod's mount namespace, so that they go with its
- * last process. */
+/* Mounts image volumes in the pod's mount namespace, so that they disappear with its last
+ * process. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/mount.h>
@@ -11,13 +11,12 @@
 #include "runtime/root.h"
 #include "setup.h"
 
-#define OPTIONS_BYTES 4095 /* one page, mount(2) */
+#define OPTIONS_BYTES 4095 /* mount(2) accepts one page. */
 
-/* Programs in there can run, as in Kubernetes (KEP 4639), but give nobody the rights of others. */
+/* As in Kubernetes (KEP 4639), programs in the volume are executable but setuid is ignored. */
 #define FLAGS (MS_RDONLY | MS_NOSUID | MS_NODEV)
 
-/* `empty_fd`: a directory below a single layer, because overlayfs wants two where nothing can be
- * written. */
+/* `empty_fd` is added below a single layer, because a read-only overlay needs at least two. */
 static int mount_layers(const struct launch_image *image, const struct layers *layers, int empty_fd,
                         struct step_failure *failure)
 {
@@ -29,10 +28,12 @@ static int mount_layers(const struct launch_image *image, const struct layers *l
         buf_printf(&options, ":%s", fd_path(empty_fd, path));
     int result = 0;
     if (options.overflowed)
-        result = step_fail(failure, STEP_VOLUME, E2BIG, "image of %zu layers", layers->count);
+        result = step_fail(failure, STEP_VOLUME, E2BIG, "cannot mount an image with %zu layers",
+                           layers->count);
     else if (mount("overlay", image->target, "overlay", FLAGS, buf_text(&options)) < 0)
-        result = step_fail(failure, STEP_VOLUME, errno, "image of %zu layers at %s", layers->count,
-                           image->target);
+        result =
+            step_fail(failure, STEP_VOLUME, errno, "cannot mount an image with %zu layers at %s",
+                      layers->count, image->target);
     buf_fini(&options);
     return result;
 }
@@ -41,8 +42,8 @@ static int mount_image(const struct launch_image *image, int empty_fd, int users
                        struct step_failure *failure)
 {
     struct layers layers;
-    /* Made here, so that a keeper of an earlier version, which knows no such volumes, finds nothing
-     * to give to containers instead. */
+    /* Create the target here, so that under an older shim without image volumes the container fails
+     * instead of getting an empty directory. */
     if (mkdir(image->target, 0755) < 0 && errno != EEXIST)
         return step_fail(failure, STEP_VOLUME, errno, "%s", image->target);
     int place_fd = open(image->target, O_PATH | O_DIRECTORY | O_CLOEXEC);

@@ -1,4 +1,4 @@
-/* What the kernel shows of itself: /proc, /sys, /sys/fs/cgroup. */
+/* Mounts /proc, /sys and /sys/fs/cgroup in a container. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@
 
 #define KERNEL_FS_FLAGS (MS_NOSUID | MS_NODEV | MS_NOEXEC)
 
-/* Mounts on a directory of the root that must not be reached through a link (CVE-2019-19921). */
+/* Mounts on `path` in the root without following symbolic links (CVE-2019-19921). */
 static int mount_on(int root_fd, const char *path, const char *type, unsigned long flags,
                     const char *options, enum step step, struct step_failure *failure)
 {
@@ -27,7 +27,7 @@ static int mount_on(int root_fd, const char *path, const char *type, unsigned lo
     }
     int result = mount(type, fd_path(fd, text), type, flags, options);
     if (result < 0)
-        step_fail(failure, step, errno, "mount %s on %s", type, path);
+        step_fail(failure, step, errno, "cannot mount %s on %s", type, path);
     close(fd);
     return result;
 }
@@ -37,8 +37,7 @@ int setup_proc(int root_fd, struct step_failure *failure)
     return mount_on(root_fd, "/proc", "proc", KERNEL_FS_FLAGS, NULL, STEP_PROC, failure);
 }
 
-/* One v1 hierarchy, as the container's cgroup namespace shows it, and links for its single
- * controllers. */
+/* Mounts one v1 hierarchy and adds a symbolic link for each co-mounted controller. */
 static int mount_hierarchy(int root_fd, const struct launch_cgroup_mount *hierarchy,
                            unsigned long flags, struct step_failure *failure)
 {
@@ -78,7 +77,7 @@ static int setup_cgroup_v1(const struct launch_container *launch, int root_fd, u
     int fd = root_open(root_fd, "/sys/fs/cgroup", true);
     int result = fd < 0 ? -1 : tree_restrict(fd, launch->container.privileged ? 0 : TREE_READ_ONLY);
     if (result < 0)
-        step_fail(failure, STEP_SYS, errno, "make /sys/fs/cgroup read-only");
+        step_fail(failure, STEP_SYS, errno, "cannot make /sys/fs/cgroup read-only");
     close(fd);
     return result;
 }

@@ -9,7 +9,7 @@
 #include "tree.h"
 #include "users.h"
 
-/* The layer with the ids of the pod's users. */
+/* Returns an ID-mapped mount of the layer. */
 static int map_layer(int layer_fd, int users_fd, int place_fd)
 {
     int tree_fd = tree_copy(layer_fd, 0);
@@ -35,8 +35,8 @@ int layers_open(struct layers *ret_layers, const char *const *paths, size_t coun
         if (fd >= 0 && users_fd >= 0)
             fd = map_layer(fd, users_fd, place_fd);
         if (fd < 0) {
-            step_fail(failure, STEP_ROOTFS, errno, "layer %s%s", paths[i],
-                      users_fd >= 0 ? " with the pod's users" : "");
+            step_fail(failure, STEP_ROOTFS, errno, "cannot open layer %s%s", paths[i],
+                      users_fd >= 0 ? " with ID mapping" : "");
             layers_close(ret_layers);
             return -1;
         }

@@ -1,5 +1,5 @@
-/* The layers of an image as overlayfs takes them: by descriptor, so that there is no limit of
- * option length, no escaping of ':' and ',', and no race after the check. */
+/* Passes image layers to overlayfs by descriptor. This keeps the options short, needs no escaping
+ * of ':' and ',', and avoids races after the paths are checked. */
 #ifndef SHOAL_RUNTIME_LAYERS_H
 #define SHOAL_RUNTIME_LAYERS_H
 
@@ -12,12 +12,12 @@ struct layers {
     size_t count;
 };
 
-/* Opens `paths`, topmost first. `users_fd`: the user namespace whose ids they are to show; -1: the
- * node's. Then each gets a mount at the directory `place_fd`, because overlayfs takes none that
- * have no place (Linux 5.14); what is mounted there next covers them. 0, or -1 with `failure`. */
+/* Opens `paths`, topmost first. Unless `users_fd` is -1, each layer is ID-mapped to that user
+ * namespace and attached at `place_fd`, because overlayfs rejects detached mounts (Linux 5.14). The
+ * next mount there hides them. Returns 0, or -1 and sets `failure`. */
 int layers_open(struct layers *ret_layers, const char *const *paths, size_t count, int users_fd,
                 int place_fd, struct step_failure *failure);
-/* Appends "lowerdir=...", for as long as they are open. */
+/* Appends the "lowerdir=..." option, which is valid while the layers are open. */
 void layers_name(const struct layers *layers, struct buf *options);
 void layers_close(struct layers *layers);
 

@@ -10,7 +10,7 @@
 #include "setup.h"
 #include "tree.h"
 
-/* The lists of Docker and the OCI runtimes (moby oci/defaults.go). */
+/* The masked and read-only paths of Docker and the OCI runtimes (moby oci/defaults.go). */
 static const char *const masked[] = {
     "/proc/acpi",
     "/proc/asound",
@@ -30,7 +30,7 @@ static const char *const read_only[] = {
     "/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger",
 };
 
-/* The real null device or nothing: a replaced one would be mounted over the secrets
+/* Opens /dev/null and verifies it, because a substitute would be mounted over the masked paths
  * (CVE-2025-31133). */
 static int open_null(int root_fd, struct step_failure *failure)
 {
@@ -52,17 +52,17 @@ static int cover(int target_fd, const char *path, int null_fd, struct step_failu
         char text[FD_PATH_BYTES_MAX];
         if (mount("tmpfs", fd_path(target_fd, text), "tmpfs",
                   MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, "size=4k,nr_inodes=1") < 0)
-            return step_fail(failure, STEP_MASK, errno, "cover %s", path);
+            return step_fail(failure, STEP_MASK, errno, "cannot mask %s", path);
         return 0;
     }
     int tree_fd = tree_copy(null_fd, 0);
     if (tree_fd < 0 || tree_attach(tree_fd, target_fd, TREE_READ_ONLY) < 0)
-        return step_fail(failure, STEP_MASK, errno, "cover %s", path);
+        return step_fail(failure, STEP_MASK, errno, "cannot mask %s", path);
     close(tree_fd);
     return 0;
 }
 
-/* 1: there; 0: this kernel has no such file; -1: failure. */
+/* Returns 1 if the path was opened, 0 if this kernel does not have it, or -1 on failure. */
 static int open_kernel_path(int root_fd, const char *path, int *ret_fd,
                             struct step_failure *failure)
 {
@@ -79,7 +79,7 @@ static int freeze(int target_fd, const char *path, struct step_failure *failure)
 {
     int tree_fd = tree_copy(target_fd, TREE_RECURSIVE);
     if (tree_fd < 0 || tree_attach(tree_fd, target_fd, TREE_READ_ONLY | TREE_RECURSIVE) < 0)
-        return step_fail(failure, STEP_MASK, errno, "make %s read-only", path);
+        return step_fail(failure, STEP_MASK, errno, "cannot make %s read-only", path);
     close(tree_fd);
     return 0;
 }

@@ -1,8 +1,6 @@
-/*
- * NFS volumes: mounted in the pod's mount namespace, so that they go with its last process, and
- * over the network of the machine, which is what servers let in. mount(2) may wait for a server for
- * ever; so a process of its own calls it, and is killed when that takes too long.
- */
+/* Mounts NFS volumes in the pod's mount namespace, so that they disappear with its last process.
+ * The mounts use the host network, because servers authorize the host's address. mount(2) can block
+ * forever, so it runs in a separate process that is killed on timeout. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -23,12 +21,12 @@
 #include "setup.h"
 
 #define NFS_PORT 2049
-/* Of a server that is there, and of all volumes of the pod together. */
+/* Timeouts for connecting to one server and for mounting all of a pod's volumes. */
 #define CONNECT_MS_MAX 5000
 #define MOUNT_MS_MAX   30000
-#define OPTIONS_BYTES  4095 /* one page, mount(2) */
+#define OPTIONS_BYTES  4095 /* mount(2) accepts one page. */
 
-/* ---- options (nfs(5)): flags of mount(2) are no part of its text */
+/* ---- Mount options (nfs(5)), split into mount(2) flags and the data string */
 
 struct options {
     unsigned long flags;
@@ -69,7 +67,7 @@ static void read_options(const char *text, struct options *options)
     }
 }
 
-/* ---- the server */
+/* ---- Server reachability */
 
 union endpoint {
     struct sockaddr any;
@@ -104,8 +102,8 @@ static int finish_connect(int fd)
     return errnum == 0 ? 0 : -1;
 }
 
-/* Whether somebody listens there: the kernel itself would try that for minutes. `ret_own`: this
- * machine's address on the way, at which the server reaches it (clientaddr). */
+/* Checks that the server accepts connections, since the kernel would retry for minutes. `ret_own`
+ * receives the local address, for the clientaddr option. */
 static int reach(const char *address, uint16_t port, char ret_own[static INET6_ADDRSTRLEN])
 {
     union endpoint endpoint, own;
@@ -132,19 +130,19 @@ static int reach(const char *address, uint16_t port, char ret_own[static INET6_A
     return result;
 }
 
-/* ---- mounting */
+/* ---- Mounting */
 
 static const char *hint_for(int errnum)
 {
-    return errnum == ENODEV            ? "this machine's kernel cannot mount NFS (module nfsv4)"
-           : errnum == EACCES          ? "the server does not let this machine in"
-           : errnum == EPERM           ? "the server does not let this machine in"
-           : errnum == ENOENT          ? "the server has no such folder"
-           : errnum == EPROTONOSUPPORT ? "the server does not speak this version of NFS 4"
+    return errnum == ENODEV            ? "this node's kernel cannot mount NFS (module nfsv4)"
+           : errnum == EACCES          ? "the server denied access to this node"
+           : errnum == EPERM           ? "the server denied access to this node"
+           : errnum == ENOENT          ? "the server has no such directory"
+           : errnum == EPROTONOSUPPORT ? "the server does not support this version of NFS 4"
                                        : "mount";
 }
 
-/* As mount.nfs4 does: the newest version that both sides have. */
+/* Mounts with the newest version that both sides support, like mount.nfs4. */
 static int mount_newest(const struct launch_nfs *nfs, const char *source, const char *own,
                         const struct options *options)
 {
@@ -153,7 +151,7 @@ static int mount_newest(const struct launch_nfs *nfs, const char *source, const 
     unsigned long flags = options->flags | MS_NOSUID | MS_NODEV;
     for (size_t i = 0; i < count; i++) {
         char text[OPTIONS_BYTES + 1];
-        /* nosharecache: what is done to this mount in need (supervise/nfs.c) concerns no other. */
+        /* nosharecache keeps a forced unmount (supervise/nfs.c) from affecting other mounts. */
         int length = snprintf(text, sizeof(text), "%saddr=%s,clientaddr=%s,nosharecache%s",
                               options->has_version ? "" : versions[i], nfs->nfs.address, own,
                               options->text.size_bytes > 0 ? (const char *)options->text.data : "");
@@ -178,15 +176,15 @@ static int mount_one(const struct launch_nfs *nfs, struct step_failure *failure)
     buf_init(&options.text, OPTIONS_BYTES);
     read_options(nfs->nfs.options, &options);
     if (reach(nfs->nfs.address, options.port, own) < 0)
-        return step_fail(failure, STEP_VOLUME, errno, "NFS server %s (%s) does not answer",
+        return step_fail(failure, STEP_VOLUME, errno, "cannot connect to NFS server %s (%s)",
                          nfs->nfs.server, nfs->nfs.address);
-    /* Made here, so that a keeper of an earlier version, which knows no such volumes, finds nothing
-     * to give to containers instead. */
+    /* Create the target here, so that under an older shim without NFS volumes the container fails
+     * instead of getting an empty directory. */
     if (mkdir(nfs->target, 0700) < 0 && errno != EEXIST)
         return step_fail(failure, STEP_VOLUME, errno, "%s", nfs->target);
     if (mount_newest(nfs, buf_text(&source), own, &options) < 0)
-        return step_fail(failure, STEP_VOLUME, errno, "NFS volume %s: %s", buf_text(&source),
-                         hint_for(errno));
+        return step_fail(failure, STEP_VOLUME, errno, "cannot mount NFS volume %s: %s",
+                         buf_text(&source), hint_for(errno));
     buf_fini(&source);
     buf_fini(&options.text);
     return 0;
@@ -196,7 +194,7 @@ static void mount_all(const struct launch_pod *launch, int node_net_fd,
                       struct step_failure *failure)
 {
     if (node_net_fd >= 0 && setns(node_net_fd, CLONE_NEWNET) < 0) {
-        (void)step_fail(failure, STEP_NAMESPACES, errno, "enter the machine's network");
+        (void)step_fail(failure, STEP_NAMESPACES, errno, "cannot enter the host network namespace");
         return;
     }
     for (size_t i = 0; i < launch->nfs_count; i++)
@@ -204,15 +202,16 @@ static void mount_all(const struct launch_pod *launch, int node_net_fd,
             return;
 }
 
-/* STEP_NONE: all are mounted. */
+/* Waits for the mount process. `failure` has STEP_NONE if all volumes were mounted. */
 static void wait_for(pid_t pid, int fd, struct step_failure *failure)
 {
     struct pollfd polled = {.fd = fd, .events = POLLIN};
     if (poll(&polled, 1, MOUNT_MS_MAX) == 0) {
-        (void)kill(pid, SIGKILL); /* it ends with the pod's processes, when the kernel lets it */
+        /* The process is reaped with the pod once the kernel releases it. */
+        (void)kill(pid, SIGKILL);
         (void)step_fail(failure, STEP_VOLUME, 0,
-                        "the pod's NFS volumes are not mounted after %d s: its server takes "
-                        "connections, but does not answer",
+                        "timed out after %d s mounting NFS volumes: the server accepts connections "
+                        "but does not respond",
                         MOUNT_MS_MAX / 1000);
         return;
     }
@@ -221,8 +220,8 @@ static void wait_for(pid_t pid, int fd, struct step_failure *failure)
     (void)waitpid(pid, NULL, 0);
 }
 
-/* The pause process keeps them open: then MNT_FORCE interrupts what waits for the server, and the
- * mount stays to do so again (supervise/nfs.c). */
+/* Keeps each mount open in the pause process. MNT_FORCE then interrupts pending requests but leaves
+ * the mount in place, so it can be repeated (supervise/nfs.c). */
 static int hold_all(const struct launch_pod *launch, struct step_failure *failure)
 {
     for (size_t i = 0; i < launch->nfs_count; i++)

@@ -1,19 +1,16 @@
-/*
- * The smallest process there can be. It is built without libc into a static image of a few
- * kilobytes that is embedded in the executable, so that a pod costs two pages of memory and no file
- * on the node. By its arguments it is one of these:
+/* A minimal helper program, built without libc into a static image of a few kilobytes and embedded
+ * in the executable. A pod thus costs two pages of memory and no file on the host. The arguments
+ * select one of three modes:
  *
- * - pause: PID 1 of a pod. Holds its namespaces, reaps what is orphaned into them, ends on SIGTERM.
- * - exec FD FILTER COUNT PATH... ARGUMENT...: executes the first of COUNT paths that can be, with
- * the arguments; a failure is reported to FD (child/child.h). FILTER, unless it is 0, is the
- * descriptor of a seccomp program, which is installed last of all: it need not allow what a start
- * takes.
- * - init FD FILTER COUNT PATH... ARGUMENT...: the same in a child. Itself reaps, passes every
- * signal on to the child, and ends as it does.
+ * - pause: PID 1 of a pod. Holds its namespaces, reaps orphans and exits on SIGTERM.
+ * - exec FD FILTER COUNT PATH... ARGUMENT...: runs the first executable one of COUNT paths and
+ *   reports failure to FD (child/child.h). A nonzero FILTER is the descriptor of a seccomp program.
+ *   It is installed last, so it need not allow the system calls used during setup.
+ * - init FD FILTER COUNT PATH... ARGUMENT...: like exec, but in a child. The parent reaps, forwards
+ *   all signals and exits with the child's status.
  *
- * Every program of a container is started through `exec` or `init`, so that the memory of the
- * process holds nothing of the node any more when others may be able to read it.
- */
+ * Every container process starts through `exec` or `init`, so that its memory holds no host data by
+ * the time other processes can read it. */
 #include <stddef.h>
 
 #include "step.h"
@@ -30,12 +27,12 @@
 #define CLOSE_ON_EXEC  1
 #define SET_TERMINAL   0x540e /* TIOCSCTTY */
 #define CURRENT_DIR    (-100) /* AT_FDCWD */
-#define NO_ENTRY       2      /* errno(3) */
+#define NO_ENTRY       2      /* ENOENT */
 #define NO_DIRECTORY   20
 #define BAD_LIBRARY    80
 #define FILTER_MODE    1     /* SECCOMP_SET_MODE_FILTER */
-#define FILTER_BYTES   32768 /* the most that the kernel takes */
-#define STEP_BYTES     8     /* of a filter's program */
+#define FILTER_BYTES   32768 /* The kernel's maximum. */
+#define STEP_BYTES     8     /* Size of one BPF instruction. */
 
 #if defined(__x86_64__)
 enum {
@@ -106,10 +103,10 @@ __asm__(".globl _start\n_start:\n mov x0,sp\n bl pause_main\n");
 #error "pause: no system call convention for this architecture"
 #endif
 
-/* The kernel's layout at process start: argc, argv pointers, NULL, environment pointers, NULL. */
+/* `stack` has the kernel's initial layout: argc, argv, NULL, environment, NULL. */
 __attribute__((noreturn, used)) void pause_main(const long *stack);
 
-/* A filter may forbid even that. */
+/* Exits, or traps if the seccomp filter forbids exiting. */
 static _Noreturn void leave(long code)
 {
     call4(CALL_EXIT, code, 0, 0, 0);
@@ -121,7 +118,7 @@ static void set_signals(unsigned long blocked)
     call4(CALL_SIGPROCMASK, SET_MASK, (long)&blocked, 0, sizeof(blocked));
 }
 
-/* Reaps all there is to reap; ends with `main_pid`, when that is one of them. */
+/* Reaps all exited children. If `main_pid` is one of them, exits with its status. */
 static void reap(long main_pid)
 {
     for (;;) {
@@ -134,7 +131,7 @@ static void reap(long main_pid)
     }
 }
 
-/* `main_pid` 0: the pause process. */
+/* Handles signals forever. `main_pid` is 0 in the pause process. */
 static _Noreturn void serve(long main_pid)
 {
     unsigned long all = SIGNAL_SET_ALL;
@@ -157,7 +154,7 @@ static long number_of(const char *digit)
     return number;
 }
 
-/* The beginning of a struct step_failure; what does not come is zero. */
+/* Writes a truncated `struct step_failure` and exits. The reader treats missing bytes as zero. */
 static _Noreturn void fail(long error_fd, uint32_t step, int errnum, const char *text)
 {
     struct {
@@ -173,7 +170,8 @@ static _Noreturn void fail(long error_fd, uint32_t step, int errnum, const char 
     leave(128);
 }
 
-/* The filter's program is read into memory that no other process of ours ever touches. */
+/* Installs the seccomp filter. Other modes never touch the static buffer, so it costs them no
+ * memory. */
 static void confine(long error_fd, long filter_fd)
 {
     static char steps[FILTER_BYTES];
@@ -188,10 +186,10 @@ static void confine(long error_fd, long filter_fd)
     } program = {(unsigned short)(size_bytes / STEP_BYTES), steps}; /* struct sock_fprog */
     long result = call4(CALL_SECCOMP, FILTER_MODE, 0, (long)&program, 0);
     if (result < 0)
-        fail(error_fd, STEP_SECCOMP, (int)-result, "the kernel does not take it");
+        fail(error_fd, STEP_SECCOMP, (int)-result, "the kernel rejected the seccomp filter");
 }
 
-/* Tells a file that is missing from one whose interpreter is. */
+/* Distinguishes a missing file from a missing interpreter. */
 static int explain(const char *path, int errnum)
 {
     if (errnum == NO_ENTRY && call4(CALL_FACCESSAT, CURRENT_DIR, (long)path, 0, 0) == 0)
@@ -199,7 +197,7 @@ static int explain(const char *path, int errnum)
     return errnum;
 }
 
-/* As execvp(3) goes along PATH: what says most is reported. */
+/* Tries each path like execvp(3) and reports the most informative error. */
 static _Noreturn void execute(long error_fd, long count, char *const *paths, char *const *arguments,
                               char *const *environment)
 {
@@ -231,7 +229,8 @@ static _Noreturn void start(char *const *argv, char *const *environment, int wit
     if (pid == 0) {
         if (with_child) {
             call4(CALL_SETSID, 0, 0, 0, 0);
-            call4(CALL_IOCTL, 0, SET_TERMINAL, 0, 0); /* nothing, if its input is none */
+            /* Has no effect unless stdin is a terminal. */
+            call4(CALL_IOCTL, 0, SET_TERMINAL, 0, 0);
             set_signals(0);
         }
         if (filter_fd != 0)
@@ -240,7 +239,7 @@ static _Noreturn void start(char *const *argv, char *const *environment, int wit
     }
     static const char name[] = "init";
     call4(CALL_PRCTL, PR_NAME, (long)name, 0, 0);
-    call4(CALL_PRCTL, PR_DUMPABLE, 1, 0, 0); /* programs write to /proc/1/fd/1 */
+    call4(CALL_PRCTL, PR_DUMPABLE, 1, 0, 0); /* Programs write to /proc/1/fd/1. */
     call4(CALL_CLOSE, error_fd, 0, 0, 0);
     if (filter_fd != 0)
         call4(CALL_CLOSE, filter_fd, 0, 0, 0);
@@ -250,8 +249,8 @@ static _Noreturn void start(char *const *argv, char *const *environment, int wit
 void pause_main(const long *stack)
 {
     char *const *argv = (char *const *)(stack + 1);
-    /* Until exec, no other container's business. In a pod's PID 1 also after it: its root and
-     * namespaces are the node's. */
+    /* Keep other containers from inspecting this process until execve(). The pause process stays
+     * undumpable, because its root and namespaces are the host's. */
     call4(CALL_PRCTL, PR_DUMPABLE, 0, 0, 0);
     if (argv[0][0] != 'p')
         start(argv, argv + stack[0] + 1, argv[0][0] == 'i');

@@ -1,4 +1,5 @@
-/* The pause process of a pod: makes what its containers share, then becomes the embedded image. */
+/* Sets up a pod's sandbox (the namespaces and mounts that its containers share), then executes the
+ * embedded pause program. */
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -35,8 +36,7 @@ static int raise_loopback(struct step_failure *failure)
     return 0;
 }
 
-/* As Docker and containerd set for a pod's own network: any user may bind port 80 and send ICMP
- * echo. */
+/* Lets any user bind low ports and send ICMP echo requests, as Docker and containerd do. */
 static void relax_network(void)
 {
     static const struct {
@@ -49,15 +49,14 @@ static void relax_network(void)
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         int fd = open(settings[i].path, O_WRONLY | O_CLOEXEC);
         if (fd < 0)
-            continue; /* a kernel without: programs there expect the old rule */
+            continue; /* Older kernels lack the setting. */
         ssize_t ignored = write(fd, settings[i].value, strlen(settings[i].value));
         (void)ignored;
         close(fd);
     }
 }
 
-/* "net.ipv4.tcp_rmem" is the file /proc/sys/net/ipv4/tcp_rmem of whoever opens it: of the pod's own
- * namespaces. */
+/* Applies the pod's sysctls. /proc/sys refers to the namespaces of the process that opens it. */
 static int set_sysctls(const struct launch_pod *launch, struct step_failure *failure)
 {
     for (size_t i = 0; i < launch->sysctls_count; i++) {
@@ -68,8 +67,8 @@ static int set_sysctls(const struct launch_pod *launch, struct step_failure *fai
             *c = *c == '.' ? '/' : *c;
         int fd = open(path, O_WRONLY | O_CLOEXEC);
         if (fd < 0 || write(fd, sysctl->value, strlen(sysctl->value)) < 0)
-            return step_fail(failure, STEP_NAMESPACES, errno, "sysctl %s = %s", sysctl->name,
-                             sysctl->value);
+            return step_fail(failure, STEP_NAMESPACES, errno, "cannot set sysctl %s = %s",
+                             sysctl->name, sysctl->value);
         close(fd);
     }
     return 0;
@@ -78,7 +77,7 @@ static int set_sysctls(const struct launch_pod *launch, struct step_failure *fai
 static int mount_shared(const struct launch_pod *launch, struct step_failure *failure)
 {
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
-        return step_fail(failure, STEP_NAMESPACES, errno, "mount propagation");
+        return step_fail(failure, STEP_NAMESPACES, errno, "cannot set mount propagation");
     for (size_t i = 0; i < launch->tmpfs_count; i++) {
         const struct launch_tmpfs *tmpfs = &launch->tmpfs[i];
         char options[64];
@@ -94,29 +93,30 @@ static int mount_shared(const struct launch_pod *launch, struct step_failure *fa
     return 0;
 }
 
-/* Each becomes a mount of the pod's own: what containers mount below it reaches the others, and
- * goes with the pod. */
+/* Turns each volume into a shared mount in the pod's namespace. Submounts then propagate between
+ * containers and disappear with the pod. */
 static int share_volumes(const struct launch_pod *launch, struct step_failure *failure)
 {
     for (size_t i = 0; i < launch->shared_count; i++) {
         const char *path = launch->shared[i];
         if (mount(path, path, NULL, MS_BIND | MS_REC, NULL) < 0 ||
             mount(NULL, path, NULL, MS_SHARED | MS_REC, NULL) < 0)
-            return step_fail(failure, STEP_VOLUME, errno, "share %s in the pod", path);
+            return step_fail(failure, STEP_VOLUME, errno, "cannot share mount %s within the pod",
+                             path);
     }
     return 0;
 }
 
-/* Its own root is empty and it is nobody; what it holds are namespaces. */
+/* Drops all privileges by switching to an empty root and to user nobody. */
 static int drop_everything(const char *empty_dir, int users_fd, struct step_failure *failure)
 {
     if (chdir(empty_dir) < 0 || chroot(".") < 0)
         return step_fail(failure, STEP_PIVOT, errno, "%s", empty_dir);
     if (users_fd >= 0 && setns(users_fd, CLONE_NEWUSER) < 0)
-        return step_fail(failure, STEP_IDENTITY, errno, "enter the pod's users");
+        return step_fail(failure, STEP_IDENTITY, errno, "cannot enter the pod's user namespace");
     if (setgroups(0, NULL) < 0 || setresgid(NOBODY, NOBODY, NOBODY) < 0 ||
         setresuid(NOBODY, NOBODY, NOBODY) < 0 || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)
-        return step_fail(failure, STEP_IDENTITY, errno, "become nobody");
+        return step_fail(failure, STEP_IDENTITY, errno, "cannot switch to user nobody");
     return 0;
 }
 
@@ -127,15 +127,14 @@ static int run_pause(const struct launch_pod *launch, const struct child_fds *fd
     setup_close_others(fds);
     if (setsid() < 0)
         return step_fail(failure, STEP_NAMESPACES, errno, "setsid");
-    /* The kernel's OOM killer shall take anything before what holds the pod together (Kubernetes:
-     * -998). */
+    /* The OOM killer should pick the pause process last. Kubernetes also uses -998. */
     if (setup_cgroups(&launch->cgroups, failure) < 0 || setup_oom_score(-998, failure) < 0)
         return -1;
     int users_fd = -1;
     if (launch->users_base != 0) {
         users_fd = users_make(launch->users_base, CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS);
         if (users_fd < 0)
-            return step_fail(failure, STEP_NAMESPACES, errno, "users of its own");
+            return step_fail(failure, STEP_NAMESPACES, errno, "cannot create a user namespace");
     }
     if (sethostname(launch->hostname, strlen(launch->hostname)) < 0)
         return step_fail(failure, STEP_HOSTNAME, errno, "%s", launch->hostname);
@@ -159,7 +158,7 @@ static int run_pause(const struct launch_pod *launch, const struct child_fds *fd
     char *argv[] = {name, NULL};
     char *environment[] = {NULL};
     sys_execveat(fds->pause_image_fd, argv, environment, AT_EMPTY_PATH);
-    return step_fail(failure, STEP_EXEC, errno, "pause process");
+    return step_fail(failure, STEP_EXEC, errno, "cannot execute the pause process");
 }
 
 void child_pod(const struct launch_pod *launch, const struct child_fds *fds)

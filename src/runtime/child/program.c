@@ -1,4 +1,4 @@
-/* What a container runs: its environment, and the last step before its program. */
+/* Builds a container's environment and executes its command. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -15,7 +15,7 @@
 #include "sys.h"
 
 #define PATH_DEFAULT "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-#define PATHS_MAX    256 /* directories of $PATH that are looked in */
+#define PATHS_MAX    256 /* Maximum number of $PATH entries to search. */
 
 static char *joined(const char *name, const char *value)
 {
@@ -85,12 +85,12 @@ static void reset_signals(void)
     sigset_t none;
     struct sigaction action = {.sa_handler = SIG_DFL};
     for (int number = 1; number < NSIG; number++)
-        (void)sigaction(number, &action, NULL); /* SIGKILL, SIGSTOP and libc's own refuse */
+        (void)sigaction(number, &action, NULL); /* Fails for SIGKILL, SIGSTOP and libc's signals. */
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-/* Where execvp(3) would look. Returns how many there are. */
+/* Lists the paths that execvp(3) would try and returns their number. */
 static size_t list_paths(const struct runtime_container *container, char *paths[static PATHS_MAX])
 {
     const char *program = container->argv[0];
@@ -123,11 +123,11 @@ void program_explain(struct step_failure *failure)
     if (errnum == ENOENT)
         text = "no such file or directory in the image";
     else if (errnum == ELIBBAD)
-        text = "it is there, but its interpreter or loader is not in the image";
+        text = "the file exists, but its interpreter or loader is not in the image";
     else if (errnum == EACCES)
         text = "permission denied: not an executable file for this user";
     else if (errnum == ENOEXEC)
-        text = "not a program for this machine, nor a script that begins with #!";
+        text = "not an executable for this architecture or a script that starts with #!";
     else if (errnum == E2BIG)
         text = "arguments and environment are too long";
     else
@@ -136,7 +136,7 @@ void program_explain(struct step_failure *failure)
     failure->errnum = errnum == ELIBBAD ? ENOENT : errnum;
 }
 
-/* For pause.c, which reads it. 0: there is none. */
+/* Returns a memfd with the filter for pause.c, or 0 if there is no filter. */
 static int write_filter(const struct setup_program *how)
 {
     if (how->bpf == NULL)
@@ -159,7 +159,7 @@ int setup_exec(const struct runtime_container *container, const struct setup_pro
     size_t at = 0;
     int filter_fd = write_filter(how);
     if (filter_fd < 0)
-        return step_fail(failure, STEP_SECCOMP, errno, "pass on the filter");
+        return step_fail(failure, STEP_SECCOMP, errno, "cannot pass the seccomp filter");
     snprintf(filter, sizeof(filter), "%d", filter_fd);
     snprintf(error_fd, sizeof(error_fd), "%d", fds->error_fd);
     snprintf(paths_count, sizeof(paths_count), "%zu", count);
@@ -172,7 +172,7 @@ int setup_exec(const struct runtime_container *container, const struct setup_pro
     for (size_t i = 0; i < container->argv_count; i++)
         argv[at++] = mem_strdup(container->argv[i]);
     reset_signals();
-    (void)fcntl(fds->error_fd, F_SETFD, 0); /* it needs this one, and closes it with its exec */
+    (void)fcntl(fds->error_fd, F_SETFD, 0); /* The helper inherits this descriptor. */
     sys_execveat(fds->pause_image_fd, argv, environment, AT_EMPTY_PATH);
     int errnum = errno;
     step_fail(failure, STEP_PROGRAM, 0, "%s", container->argv[0]);

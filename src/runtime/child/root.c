@@ -11,7 +11,7 @@
 
 #include "sys.h"
 
-#define LINKS_MAX 40 /* as the kernel's own (path_resolution(7)) */
+#define LINKS_MAX 40 /* The kernel's limit (path_resolution(7)). */
 
 static uint64_t resolve_flags(bool no_links)
 {
@@ -28,12 +28,12 @@ static int open_dir(int root_fd, const char *path, bool no_links)
     return sys_openat2(root_fd, path, O_PATH | O_DIRECTORY | O_CLOEXEC, 0, resolve_flags(no_links));
 }
 
-/* A path on its way through the root. A symbolic link whose target is missing is replaced by its
- * target, and the way begins again: the kernel only follows links to what is there. */
+/* A path being resolved inside the root. The kernel does not follow dangling symbolic links, so the
+ * walk substitutes the link's target and starts over. */
 struct way {
     char path[PATH_MAX];
     unsigned links_count;
-    mode_t mode; /* of directories that are missing */
+    mode_t mode; /* Mode of created directories. */
 };
 
 static int way_init(struct way *way, const char *path)
@@ -49,8 +49,8 @@ static int way_init(struct way *way, const char *path)
     return 0;
 }
 
-/* The component [start, end) is a link in `parent_fd`: puts its target in its place. An absolute
- * target begins at the root. ENOENT: it is no link. */
+/* Replaces the component [start, end), a symbolic link in `parent_fd`, with its target. An absolute
+ * target restarts at the root. Fails with ENOENT if the component is not a link. */
 static int way_follow(struct way *way, int parent_fd, size_t start, size_t end)
 {
     char name[NAME_MAX + 1];
@@ -101,8 +101,8 @@ static int make_dir(int parent_fd, const char *name, mode_t mode)
     return result;
 }
 
-/* Opens the way up to byte `end`, making its last component when missing. `parent_fd` is the
- * directory before it. ENOENT: a link to nowhere is in its place. */
+/* Opens the path up to byte `end` and creates its last component in `parent_fd` if needed. Fails
+ * with ENOENT if that component is a dangling link. */
 static int step_into(int root_fd, int parent_fd, struct way *way, size_t start, size_t end,
                      bool no_links)
 {
@@ -110,7 +110,8 @@ static int step_into(int root_fd, int parent_fd, struct way *way, size_t start, 
     char saved = path[end];
     path[end] = 0;
     int fd = open_dir(root_fd, path, no_links);
-    /* EEXIST: a link, or another container of the pod was faster in a common volume. */
+    /* EEXIST means a link, or that another container created the directory in a shared volume
+     * first. */
     if (fd < 0 && errno == ENOENT &&
         (make_dir(parent_fd, path + start, way->mode) == 0 || errno == EEXIST))
         fd = open_dir(root_fd, path, no_links);
@@ -118,7 +119,8 @@ static int step_into(int root_fd, int parent_fd, struct way *way, size_t start, 
     return fd;
 }
 
-/* Along the way from the root; `way` is what it has become then. */
+/* Opens the path from the root, creating directories. Rewrites the path when it follows dangling
+ * links. */
 static int walk(int root_fd, struct way *way, bool no_links)
 {
     int fd = open_dir(root_fd, "/", no_links);
@@ -154,7 +156,7 @@ int root_make_dir(int root_fd, const char *path, mode_t mode)
     return walk(root_fd, &way, false);
 }
 
-/* The directory of the way's last component, which begins at byte `*ret_start`. */
+/* Opens the parent of the last path component, which starts at byte `*ret_start`. */
 static int open_parent(int root_fd, struct way *way, size_t *ret_start)
 {
     struct way parent = {.links_count = way->links_count, .mode = way->mode};
@@ -181,7 +183,7 @@ int root_open_file(int root_fd, const char *path)
         int parent_fd = open_parent(root_fd, &way, &start);
         if (parent_fd < 0)
             return -1;
-        /* O_CREAT also makes the target of a link, but not the directories above it. */
+        /* O_CREAT creates the target of a dangling link, but not its parent directories. */
         int file_fd = sys_openat2(root_fd, way.path, flags, 0644, resolve_flags(false));
         if (file_fd >= 0) {
             close(file_fd);

@@ -11,7 +11,7 @@
 #include "setup.h"
 #include "sys.h"
 
-/* Until the program begins, its process alone sees what is mounted for them. */
+/* Appends the lowerdir option. Only this process sees the layer mounts. */
 static int append_layers(const struct launch_container *launch, int users_fd, struct buf *options,
                          struct step_failure *failure)
 {
@@ -34,7 +34,8 @@ static int append_writable(const struct launch_container *launch, struct buf *op
     int upper_fd = open(launch->upper_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int work_fd = open(launch->work_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (upper_fd < 0 || work_fd < 0)
-        return step_fail(failure, STEP_ROOTFS, errno, "writable layer %s", launch->upper_dir);
+        return step_fail(failure, STEP_ROOTFS, errno, "cannot open writable layer %s",
+                         launch->upper_dir);
     buf_printf(options, ",upperdir=%s", fd_path(upper_fd, path));
     buf_printf(options, ",workdir=%s", fd_path(work_fd, path));
     return 0;
@@ -44,23 +45,24 @@ static int mount_overlay(const struct launch_container *launch, int users_fd,
                          struct step_failure *failure)
 {
     struct buf options;
-    buf_init(&options, 4095); /* one page, mount(2) */
+    buf_init(&options, 4095); /* mount(2) accepts one page. */
     if (append_layers(launch, users_fd, &options, failure) < 0 ||
         append_writable(launch, &options, failure) < 0)
         return -1;
     size_t size_bytes = options.size_bytes;
-    /* The writable layer dies with the container: "volatile" (Linux 5.10) saves its syncs. */
+    /* The writable layer is discarded with the container, so skip syncs with "volatile" (Linux
+     * 5.10). */
     buf_append_text(&options, ",volatile");
     if (options.overflowed)
-        return step_fail(failure, STEP_ROOTFS, E2BIG, "overlay of %zu layers",
+        return step_fail(failure, STEP_ROOTFS, E2BIG, "cannot mount an overlay of %zu layers",
                          launch->container.layers_count);
-    /* Devices in images and made in the root later are not to be opened; /dev has its own. */
+    /* Device files in the root filesystem must not be usable. /dev is a separate mount. */
     unsigned long flags = launch->container.privileged ? 0 : MS_NODEV;
     if (mount("overlay", launch->root_dir, "overlay", flags, buf_text(&options)) < 0) {
         options.data[size_bytes] = 0;
         if (errno != EINVAL ||
             mount("overlay", launch->root_dir, "overlay", flags, buf_text(&options)) < 0)
-            return step_fail(failure, STEP_ROOTFS, errno, "overlay of %zu layers",
+            return step_fail(failure, STEP_ROOTFS, errno, "cannot mount an overlay of %zu layers",
                              launch->container.layers_count);
     }
     buf_fini(&options);
@@ -82,17 +84,18 @@ int setup_rootfs(const struct launch_container *launch, int users_fd, int *ret_r
 int setup_pivot(int root_fd, struct step_failure *failure)
 {
     if (fchdir(root_fd) < 0)
-        return step_fail(failure, STEP_PIVOT, errno, "enter the new root");
-    /* Old root on top of the new one, then away with it: pivot_root(2), "pivot_root(".", ".")". */
+        return step_fail(failure, STEP_PIVOT, errno, "cannot enter the new root");
+    /* Stack the old root on the new one, then detach it. See pivot_root(".", ".") in
+     * pivot_root(2). */
     if (sys_pivot_root(".", ".") == 0) {
         if (umount2(".", MNT_DETACH) < 0)
-            return step_fail(failure, STEP_PIVOT, errno, "detach the old root");
+            return step_fail(failure, STEP_PIVOT, errno, "cannot detach the old root");
     } else if (errno == EINVAL) {
-        /* The node runs from its initramfs, which cannot be pivoted away: cover it instead. From
-         * inside there is no way back, because ".." at the top of the covering mount stays there
+        /* The host runs from its initramfs, which cannot be pivoted, so mount over it instead. The
+         * container cannot escape, because ".." stops at the top of the covering mount
          * (path_resolution(7)). */
         if (mount(".", "/", NULL, MS_MOVE, NULL) < 0 || chroot(".") < 0)
-            return step_fail(failure, STEP_PIVOT, errno, "move the new root over the old");
+            return step_fail(failure, STEP_PIVOT, errno, "cannot move the new root into place");
     } else {
         return step_fail(failure, STEP_PIVOT, errno, "pivot_root");
     }

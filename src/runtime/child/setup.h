@@ -1,4 +1,4 @@
-/* The steps of a starting process, each in its room. All return 0, or -1 with `failure` filled. */
+/* The setup steps of a child process, grouped by file. Each returns 0, or -1 and sets `failure`. */
 #ifndef SHOAL_RUNTIME_SETUP_H
 #define SHOAL_RUNTIME_SETUP_H
 
@@ -10,38 +10,38 @@
 /* child/enter.c */
 int setup_cgroups(const struct launch_cgroups *cgroups, struct step_failure *failure);
 int setup_oom_score(int32_t oom_score_adj, struct step_failure *failure);
-/* Closes every descriptor from 3 up but those of `fds`. */
+/* Closes all descriptors above 2 except those in `fds`. */
 void setup_close_others(const struct child_fds *fds);
 
-/* child/rootfs.c: overlay, /proc, /sys, volumes; `ret_root_fd` is the new root. `users_fd`: the
- * user namespace whose ids its files have; -1: the node's. */
+/* child/rootfs.c: mounts the overlay and returns the new root in `ret_root_fd`. `users_fd` is the
+ * user namespace to ID-map the layers to, or -1. */
 int setup_rootfs(const struct launch_container *launch, int users_fd, int *ret_root_fd,
                  struct step_failure *failure);
 int setup_pivot(int root_fd, struct step_failure *failure);
-/* child/binds.c: sources, opened while they are still in sight, and then put in place. Each call
- * opens those of one kind: from the node's mounts, from the pod's, and from this process's copies
- * of these, which pass nothing back. */
+/* child/binds.c: bind sources are opened while they are still visible, and attached later. Each
+ * setup_open_binds() call handles one propagation mode, in the host's, the pod's or the container's
+ * mount namespace. */
 struct setup_binds {
-    int fds[LAUNCH_BINDS_MAX];                   /* of a copy of the mount, or of a folder */
-    int namespace_fds[RUNTIME_SHARING_NODE + 1]; /* where these were; -1: of no use */
+    int fds[LAUNCH_BINDS_MAX]; /* A cloned mount, or a directory to clone later. */
+    int namespace_fds[RUNTIME_SHARING_NODE + 1]; /* Mount namespace per mode; -1 if unneeded. */
 };
 int setup_open_binds(const struct launch_container *launch, enum runtime_sharing sharing,
                      int users_fd, struct setup_binds *binds, struct step_failure *failure);
 int setup_attach_binds(const struct launch_container *launch, int root_fd,
                        const struct setup_binds *binds, struct step_failure *failure);
-/* child/nfs.c: `node_net_fd` -1: this is the machine's network already. */
+/* child/nfs.c: `node_net_fd` is -1 if the process is already in the host network. */
 int setup_nfs(const struct launch_pod *launch, int node_net_fd, struct step_failure *failure);
-/* child/images.c: `users_fd` as for setup_rootfs. */
+/* child/images.c: `users_fd` is as for setup_rootfs(). */
 int setup_images(const struct launch_pod *launch, int users_fd, struct step_failure *failure);
 /* child/kernel_fs.c */
 int setup_proc(int root_fd, struct step_failure *failure);
 int setup_sys(const struct launch_container *launch, int root_fd, struct step_failure *failure);
 /* child/dev.c */
 int setup_dev(const struct launch_container *launch, int root_fd, struct step_failure *failure);
-/* child/mask.c: after the pivot */
+/* child/mask.c: call after setup_pivot(). */
 int setup_masks(struct step_failure *failure);
 
-/* child/identity.c: after the pivot */
+/* child/identity.c: call after setup_pivot(). */
 int setup_user(const struct runtime_container *container, struct passwd_identity *ret_identity,
                struct step_failure *failure);
 int setup_limits(struct step_failure *failure);
@@ -55,17 +55,17 @@ int setup_identity(const struct passwd_identity *identity, uint64_t caps_mask, b
 int setup_streams(int channel_fd, const struct launch_streams *streams,
                   struct step_failure *failure);
 
-/* child/copy.c: ends with 0, or with 1 and the reason on the standard error */
+/* child/copy.c: exits with 0, or prints an error to stderr and exits with 1. */
 _Noreturn void child_copy(const struct launch_exec *launch);
 
 struct setup_program {
     const char *hostname, *home;
-    bool with_init; /* it becomes a child of a process that reaps and passes signals on */
-    /* A seccomp filter that only the program itself gets; NULL: none. */
+    bool with_init; /* Run under an init process that reaps and forwards signals. */
+    /* A seccomp filter to install just before the command starts; may be NULL. */
     const uint8_t *bpf;
     size_t bpf_bytes;
 };
-/* child/program.c: only returns on failure. */
+/* child/program.c: returns only on failure. */
 int setup_exec(const struct runtime_container *container, const struct setup_program *how,
                const struct child_fds *fds, struct step_failure *failure);
 

@@ -13,7 +13,7 @@
 #include "runtime/root.h"
 #include "tree.h"
 
-/* As in /proc/self/mountinfo; -1: unknown. */
+/* Returns the mount ID used in /proc/self/mountinfo, or -1 if it is unknown. */
 static int mount_id(int fd)
 {
     char path[64], line[128];
@@ -27,7 +27,7 @@ static int mount_id(int fd)
     return id;
 }
 
-/* "36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 shared:2 - ext3 /dev/root rw" (proc(5)). */
+/* Parses lines like "36 35 98:0 /mnt1 /mnt2 rw master:1 shared:2 - ext3 /dev/root rw" (proc(5)). */
 bool sharing_is_on(int fd)
 {
     char *line = NULL;
@@ -48,7 +48,7 @@ bool sharing_is_on(int fd)
     return is_shared;
 }
 
-/* A descriptor of the root of the mount that `fd` lies in. */
+/* Opens the root of the mount that contains `fd`. */
 static int open_mount_root(int fd)
 {
     char link[FD_PATH_BYTES_MAX], path[PATH_MAX];

@@ -19,7 +19,7 @@ const char *step_name(uint32_t step)
         [STEP_ROOTFS] = "mount root filesystem",
         [STEP_PROC] = "mount /proc",
         [STEP_SYS] = "mount /sys",
-        [STEP_DEV] = "make /dev",
+        [STEP_DEV] = "create /dev",
         [STEP_MOUNT] = "mount volume",
         [STEP_PIVOT] = "change root",
         [STEP_MASK] = "mask paths",

@@ -1,5 +1,4 @@
-/* Where on its way from clone3 to exec a process failed. Crosses a pipe between two processes of
- * one build. */
+/* Describes which setup step a child failed in. The child sends this to the shim over a pipe. */
 #ifndef SHOAL_RUNTIME_STEP_H
 #define SHOAL_RUNTIME_STEP_H
 
@@ -7,7 +6,7 @@
 
 #define STEP_TEXT_BYTES_MAX 448
 
-/* Numbers go to the agent, which may be of another build: append only. */
+/* Append only, because the agent that receives these numbers may be a different build. */
 enum step {
     STEP_NONE = 0,
     STEP_FORK,
@@ -32,22 +31,22 @@ enum step {
     STEP_IDENTITY,
     STEP_EXEC,
     STEP_LOG,
-    /* Only between pause.c and the keeper, which makes STEP_EXEC of it (program_explain): the text
-     * is the program's name alone. */
+    /* Sent only from pause.c to the shim, with the program name as the text. program_explain()
+     * converts it to STEP_EXEC. */
     STEP_PROGRAM,
     STEP_COUNT,
 };
 
-/* "overlay root filesystem", ...; "unknown step" for numbers of another build. */
+/* Returns a name such as "mount root filesystem", or "unknown step" for an unknown number. */
 const char *step_name(uint32_t step);
 
 struct step_failure {
-    uint32_t step; /* enum step */
+    uint32_t step; /* An `enum step`. */
     int32_t errnum;
-    char text[STEP_TEXT_BYTES_MAX]; /* the whole sentence, for people */
+    char text[STEP_TEXT_BYTES_MAX]; /* The complete error message. */
 };
 
-/* Fills the failure; text gets ": <strerror>" unless errnum is 0. Returns -1. */
+/* Fills in `failure` and appends ": <strerror>" unless `errnum` is 0. Returns -1. */
 int step_fail(struct step_failure *failure, enum step step, int errnum, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 

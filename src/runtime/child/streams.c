@@ -1,5 +1,5 @@
-/* The standard streams of a program that somebody talks to. Made here, inside of the container, so
- * that a terminal is one of the container's own; their other ends go to the agent. */
+/* Creates the standard streams of an interactive process and sends their other ends to the agent.
+ * Runs inside the container, so that a terminal belongs to the container's devpts. */
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -24,7 +24,7 @@ static int make_pipes(int channel_fd)
         unix_socket_pass(channel_fd, (const int[]){in[1], out[0], err[0]}, 3) < 0 ||
         take((const int[]){in[0], out[1], err[1]}) < 0)
         return -1;
-    /* The program's end of its input must be the only one that it has. */
+    /* The process must not hold the write end of its own stdin. */
     close(in[1]);
     close(out[0]);
     close(err[0]);
@@ -53,5 +53,6 @@ int setup_streams(int channel_fd, const struct launch_streams *streams,
     int result = streams->terminal ? make_terminal(channel_fd, streams) : make_pipes(channel_fd);
     return result == 0 ? 0
                        : step_fail(failure, STEP_EXEC, errno,
-                                   streams->terminal ? "a terminal" : "standard streams");
+                                   streams->terminal ? "cannot create a terminal"
+                                                     : "cannot create the standard streams");
 }

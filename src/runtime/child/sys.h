@@ -12,10 +12,11 @@
 #include <sys/syscall.h>
 #include <sys/types.h>
 
-#define OPENAT2_ATTEMPTS_MAX 4096 /* 256 in a row have been seen to fail beside a busy renamer */
+/* 256 consecutive failures have been observed under heavy renaming. */
+#define OPENAT2_ATTEMPTS_MAX 4096
 
-/* EAGAIN: something was renamed or mounted anywhere while a ".." was resolved (openat2(2)). It does
- * not last, but on a busy machine it is not rare. */
+/* Retries on EAGAIN, which openat2(2) returns if any rename or mount races with resolving "..". The
+ * error is transient but common on a busy host. */
 static inline int sys_openat2(int dir_fd, const char *path, uint64_t flags, uint64_t mode,
                               uint64_t resolve)
 {

@@ -15,8 +15,8 @@ int tree_copy(int fd, int flags)
     return open_tree(fd, "", how | ((flags & TREE_RECURSIVE) ? AT_RECURSIVE : 0u));
 }
 
-/* Before Linux 5.12 there is no mount_setattr(2); the old way needs the mount in place and forgets
- * submounts. */
+/* Fallback for kernels before 5.12, which lack mount_setattr(2). Requires an attached mount and
+ * does not affect submounts. */
 static int restrict_by_remount(int fd, int flags)
 {
     char path[FD_PATH_BYTES_MAX];
@@ -48,7 +48,7 @@ int tree_attach(int tree_fd, int target_fd, int flags)
     if (move_mount(tree_fd, "", target_fd, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) <
         0)
         return -1;
-    /* After the move the descriptor still is the mount's root. Nothing runs in this namespace yet.
-     */
+    /* The descriptor still refers to the mount's root. Restricting it after the move is safe,
+     * because nothing runs in this namespace yet. */
     return tree_restrict(tree_fd, flags);
 }

@@ -1,4 +1,4 @@
-/* Detached copies of mounts (open_tree(2)) and how they get their place. */
+/* Clones mounts (open_tree(2)) and attaches the clones. */
 #ifndef SHOAL_RUNTIME_TREE_H
 #define SHOAL_RUNTIME_TREE_H
 
@@ -10,11 +10,12 @@ enum tree_flag {
     TREE_RECURSIVE = 4,
 };
 
-/* A copy of the mount at `fd` (its subtree with TREE_RECURSIVE). -1 with errno. */
+/* Clones the mount at `fd`, including submounts with TREE_RECURSIVE. Returns -1 and sets errno on
+ * failure. */
 int tree_copy(int fd, int flags);
-/* Puts the copy on `target_fd`. -1 with errno. */
+/* Attaches a clone at `target_fd`. Returns -1 and sets errno on failure. */
 int tree_attach(int tree_fd, int target_fd, int flags);
-/* Applies flags to the mount that `fd` (its root) lies in. */
+/* Applies `flags` to the mount whose root is `fd`. */
 int tree_restrict(int fd, int flags);
 
 #endif

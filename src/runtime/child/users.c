@@ -17,8 +17,8 @@
 #include "runtime/pod.h"
 #include "sys.h"
 
-/* A namespace needs a process in it until somebody has it open. This one says by which number the
- * node knows it: the /proc that it sees is still the node's. */
+/* Keeps the new namespace alive until the parent has opened it. Reports its host PID, which it
+ * reads from the host's /proc. */
 static _Noreturn void hold(int out_fd)
 {
     char number[16];
@@ -81,8 +81,8 @@ int users_make(uint32_t base, uint64_t namespaces)
     return users_fd;
 }
 
-/* Without fsuid 0 the kernel takes the capabilities for files out of the effective set only
- * (capabilities(7)). */
+/* A nonzero fsuid clears the file capabilities from the effective set only (capabilities(7)), so
+ * they can be raised again. */
 int users_make_files_of(uint32_t base)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};

@@ -1,22 +1,19 @@
-/*
- * User namespaces: a pod that has one sees the ids from 0 on, which are other ids on the node
- * (user_namespaces(7)). Mounts show its files with the ids that it sees (mount_setattr(2),
- * MOUNT_ATTR_IDMAP). All return -1 with errno.
- */
+/* User namespaces (user_namespaces(7)) and ID-mapped mounts (mount_setattr(2), MOUNT_ATTR_IDMAP)
+ * for pods with hostUsers: false. All functions return -1 and set errno on failure. */
 #ifndef SHOAL_RUNTIME_USERS_H
 #define SHOAL_RUNTIME_USERS_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A descriptor of a new user namespace, whose ids 0 to RUNTIME_USERS_COUNT - 1 are those from
- * `base` on. This process enters `namespaces` (CLONE_NEWNET, ...), new ones that belong to it. */
+/* Creates a user namespace that maps RUNTIME_USERS_COUNT IDs from 0 to host IDs from `base`, and
+ * returns its descriptor. The caller enters new `namespaces` (such as CLONE_NEWNET) owned by it. */
 int users_make(uint32_t base, uint64_t namespaces);
-/* What this process makes from now on belongs to the root of the pod whose ids begin at `base`; it
- * keeps all that it may. Nothing happens for 0. */
+/* Makes new files belong to host ID `base`, the pod's root, while keeping all capabilities. Does
+ * nothing if `base` is 0. */
 int users_make_files_of(uint32_t base);
-/* Shows a detached copy of a mount, not yet seen by anybody, with the namespace's ids. EINVAL: its
- * file system, or one mounted below it, cannot do that. */
+/* ID-maps a detached mount to the user namespace. Fails with EINVAL if its file system or a
+ * submount does not support ID mapping. */
 int users_map_tree(int tree_fd, int users_fd, bool recursive);
 
 #endif

@@ -1,4 +1,4 @@
-/* Shorthands over base/arena.h. */
+/* Convenience wrappers for base/arena.h. */
 #ifndef SHOAL_RUNTIME_ARENA_H
 #define SHOAL_RUNTIME_ARENA_H
 
@@ -8,7 +8,7 @@
 
 #define ARENA_NEW_ARRAY(arena, type, n) ((type *)arena_alloc((arena), (n), sizeof(type)))
 
-/* A C string of its own; NULL stays NULL. */
+/* Copies a C string into the arena. Returns NULL for NULL. */
 static inline const char *arena_text(struct arena *arena, const char *text)
 {
     return text == NULL ? NULL : (const char *)arena_copy(arena, text, strlen(text)).data;

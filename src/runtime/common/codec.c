@@ -22,7 +22,8 @@ void encoder_init(struct encoder *encoder, struct buf *out)
     *encoder = (struct encoder){.out = out};
 }
 
-/* map32/array32 with a count that encode_end fills in (msgpack spec, "map format family"). */
+/* Writes a map32 or array32 header whose count encode_end() fills in (msgpack spec, "map format
+ * family"). */
 static void begin(struct encoder *encoder, bool is_array)
 {
     ASSERT(encoder->depth < CODEC_DEPTH_MAX);
@@ -161,7 +162,7 @@ void encode_raw(struct encoder *encoder, uint32_t key, const struct buf *value)
     buf_append(encoder->out, value->data, value->size_bytes);
 }
 
-/* Big-endian number of `width` bytes. */
+/* Reads a big-endian number of `width` bytes. */
 static uint64_t number_at(const uint8_t *data, size_t width)
 {
     uint64_t value = 0;
@@ -170,10 +171,8 @@ static uint64_t number_at(const uint8_t *data, size_t width)
     return value;
 }
 
-/*
- * What an item's head says (msgpack spec, "Overview"): bytes of the head, then bytes of contents,
- * then items inside. False when the data ends before the head does.
- */
+/* Parses an item's header (msgpack spec, "Overview") into header size, payload size and number of
+ * nested items. Returns false if the header is truncated. */
 static bool read_head(const uint8_t *data, size_t size_bytes, size_t *ret_head,
                       uint64_t *ret_contents, uint64_t *ret_items)
 {
@@ -213,11 +212,11 @@ static bool read_head(const uint8_t *data, size_t size_bytes, size_t *ret_head,
     return true;
 }
 
-/* msgpack-c allocates what a head promises before it looks whether it is there: look first.
- * O(size). */
+/* Checks that all declared lengths fit in the data, because msgpack-c allocates them before it
+ * validates them. O(size). */
 static bool keeps_its_promises(const uint8_t *data, size_t size_bytes)
 {
-    uint64_t pending = 1; /* items still to come; each is a byte at least */
+    uint64_t pending = 1; /* Remaining items, each at least one byte long. */
     size_t at = 0;
     while (pending > 0) {
         size_t head;
@@ -241,7 +240,8 @@ int decoder_init(struct decoder *decoder, struct arena *arena, const void *data,
 {
     size_t offset = 0;
     if (!keeps_its_promises(data, size_bytes))
-        return error_set(error, ERROR_CORRUPT, "not a msgpack map of %zu bytes", size_bytes);
+        return error_set(error, ERROR_CORRUPT, "data is not a valid msgpack map (%zu bytes)",
+                         size_bytes);
     msgpack_unpacked_init(&decoder->unpacked);
     decoder->arena = arena;
     decoder->bad = false;
@@ -250,7 +250,8 @@ int decoder_init(struct decoder *decoder, struct arena *arena, const void *data,
     if (verdict != MSGPACK_UNPACK_SUCCESS || offset != size_bytes ||
         decoder->unpacked.data.type != MSGPACK_OBJECT_MAP) {
         msgpack_unpacked_destroy(&decoder->unpacked);
-        return error_set(error, ERROR_CORRUPT, "not a msgpack map of %zu bytes", size_bytes);
+        return error_set(error, ERROR_CORRUPT, "data is not a valid msgpack map (%zu bytes)",
+                         size_bytes);
     }
     *ret_root = (struct decoded){decoder, &decoder->unpacked.data};
     return 0;
@@ -273,7 +274,7 @@ static const msgpack_object *find(const struct decoded *from, uint32_t key)
     return NULL;
 }
 
-/* As find, but bad and NULL when it is of another type. */
+/* Like find(), but sets `bad` and returns NULL if the value has another type. */
 static const msgpack_object *find_typed(const struct decoded *from, uint32_t key,
                                         msgpack_object_type type)
 {
@@ -362,7 +363,8 @@ const uint8_t *decode_bytes(const struct decoded *from, uint32_t key, size_t siz
     return copy;
 }
 
-/* The array of that key, or NULL: absent, of another type, or longer than allowed (bad). */
+/* Returns the array at `key`, or NULL if it is absent. A wrong type or excess length also sets
+ * `bad`. */
 static const msgpack_object_array *find_array(const struct decoded *from, uint32_t key,
                                               size_t count_max)
 {

@@ -1,8 +1,6 @@
-/*
- * msgpack maps with small integer keys: the form of everything this module keeps on disk and says
- * to the keeper. Defaults (0, false, NULL, empty) are not written; unknown keys are skipped; so
- * both ends may be of different ages.
- */
+/* Encodes and decodes msgpack maps with small integer keys, the format of the runtime's files and
+ * shim messages. Default values (0, false, NULL, empty) are omitted and unknown keys are skipped,
+ * so different versions can interoperate. */
 #ifndef SHOAL_RUNTIME_CODEC_H
 #define SHOAL_RUNTIME_CODEC_H
 
@@ -18,7 +16,7 @@
 
 #define CODEC_DEPTH_MAX 8
 
-/* Invariant: `depth` maps or arrays are open; each knows where its count is to be patched. */
+/* `open` holds the `depth` unfinished maps and arrays, with the offset of each one's count. */
 struct encoder {
     struct buf *out;
     int depth;
@@ -30,9 +28,9 @@ struct encoder {
 };
 
 void encoder_init(struct encoder *encoder, struct buf *out);
-/* The outermost map, or the next element of the open array. */
+/* Begins the outermost map, or the next element of the open array. */
 void encode_map_begin(struct encoder *encoder);
-/* A map or array as the value of a key. */
+/* Begin a map or an array as the value of `key`. */
 void encode_map_key_begin(struct encoder *encoder, uint32_t key);
 void encode_array_begin(struct encoder *encoder, uint32_t key);
 void encode_end(struct encoder *encoder);
@@ -45,24 +43,24 @@ void encode_bytes(struct encoder *encoder, uint32_t key, const void *data, size_
 void encode_texts(struct encoder *encoder, uint32_t key, const char *const *texts, size_t count);
 void encode_u32s(struct encoder *encoder, uint32_t key, const uint32_t *values, size_t count);
 
-/* A value that is msgpack already. */
+/* Appends a value that is already encoded. */
 void encode_raw(struct encoder *encoder, uint32_t key, const struct buf *value);
 
-/* One decoded message. `bad` sticks: a value of the wrong type or beyond its limit; check once at
- * the end. */
+/* A decoded message. `bad` is set by any value of the wrong type or out of range, and stays set, so
+ * check it once at the end. */
 struct decoder {
     msgpack_unpacked unpacked;
     struct arena *arena;
     bool bad;
 };
 
-/* What is read from: a map inside a decoder's message. */
+/* A map within a decoded message. */
 struct decoded {
     struct decoder *decoder;
     const msgpack_object *map;
 };
 
-/* ERROR_CORRUPT when the bytes are not one map. The bytes must outlive the decoder. */
+/* Fails with ERROR_CORRUPT unless `data` is exactly one map. `data` must outlive the decoder. */
 int decoder_init(struct decoder *decoder, struct arena *arena, const void *data, size_t size_bytes,
                  struct decoded *ret_root, struct error *error);
 void decoder_fini(struct decoder *decoder);
@@ -70,21 +68,21 @@ void decoder_fini(struct decoder *decoder);
 uint64_t decode_u64(const struct decoded *from, uint32_t key, uint64_t max);
 int64_t decode_i64(const struct decoded *from, uint32_t key, int64_t min, int64_t max);
 bool decode_bool(const struct decoded *from, uint32_t key);
-/* In the arena; NULL when absent; a NUL inside is bad. */
+/* Returns a copy in the arena, or NULL if absent. An embedded NUL sets `bad`. */
 const char *decode_text(const struct decoded *from, uint32_t key);
-/* As decode_text into caller storage, "" when absent, cut at the end. */
+/* Copies a string into `text`, truncating if necessary. An absent key yields "". */
 void decode_text_into(const struct decoded *from, uint32_t key, char *text, size_t size_bytes);
-/* Copied into the arena; NULL and 0 when absent. */
+/* Return copies in the arena, or NULL and 0 if absent. */
 const uint8_t *decode_bytes(const struct decoded *from, uint32_t key, size_t size_bytes_max,
                             size_t *ret_size_bytes);
 const char *const *decode_texts(const struct decoded *from, uint32_t key, size_t count_max,
                                 size_t *ret_count);
 const uint32_t *decode_u32s(const struct decoded *from, uint32_t key, size_t count_max,
                             size_t *ret_count);
-/* The number of maps in the array of that key (0 when absent), then each. */
+/* Return the length of an array of maps (0 if absent) and one of its elements. */
 size_t decode_array_count(const struct decoded *from, uint32_t key, size_t count_max);
 struct decoded decode_array_at(const struct decoded *from, uint32_t key, size_t index);
-/* An empty map when absent. */
+/* Returns an empty map if the key is absent. */
 struct decoded decode_map(const struct decoded *from, uint32_t key);
 
 #endif

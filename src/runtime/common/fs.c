@@ -36,7 +36,7 @@ int fs_make_dirs(const char *path, mode_t mode)
 
 ssize_t fs_read_text(const char *path, char *text, size_t size_bytes)
 {
-    /* O_NONBLOCK: a container that holds a lease on the file must not make us wait. */
+    /* O_NONBLOCK keeps a container that holds a lease on the file from blocking us. */
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
         return -1;

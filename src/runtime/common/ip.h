@@ -1,4 +1,4 @@
-/* An address without its port. */
+/* Helpers for addresses that have no port. */
 #ifndef SHOAL_RUNTIME_IP_H
 #define SHOAL_RUNTIME_IP_H
 
@@ -10,14 +10,14 @@
 
 #define IP_TEXT_BYTES_MAX INET6_ADDRSTRLEN
 
-/* address_is_set asks for a port; the address of a pod has none. */
+/* Unlike address_is_set(), this does not require a port. */
 static inline bool ip_is_set(const struct address *address)
 {
     static const struct address none = {.port = 0};
     return memcmp(address->ip, none.ip, sizeof(none.ip)) != 0;
 }
 
-/* "10.1.2.3", "fd00::1"; "" when it is not set. Returns `text`. */
+/* Formats the IP, or "" if it is unset. Returns `text`. */
 static inline const char *ip_format(const struct address *address,
                                     char text[static IP_TEXT_BYTES_MAX])
 {

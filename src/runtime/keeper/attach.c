@@ -1,8 +1,6 @@
-/*
- * People who are attached to containers. What a container writes goes to its log as always, and a
- * copy to each of them. Nothing is left out of a copy: who is slow slows the container down, as the
- * reader of a pipe does, but only for so long. Where their input goes, the agent writes by itself.
- */
+/* Copies container output to attached clients, in addition to the log. No output is dropped, so a
+ * slow client blocks the container until it is detached on timeout. The agent writes client input
+ * directly to the container. */
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -12,19 +10,19 @@
 #include "keeper_internal.h"
 #include "proto.h"
 
-/* Without taking a byte. The user of a terminal that has vanished may be noticed much later. */
+/* How long a client may read nothing. A dead client connection can take much longer to detect. */
 #define PATIENCE_MS 10000
-/* So much of what was written before anybody was attached: a few screens. */
+/* Output kept for the first client; a few screens. */
 #define EARLY_BYTES_MAX ((size_t)16 << 10)
 
 #define CHANNEL_OWNER(watch)                                                                       \
     ((struct instance *)(void *)((char *)(watch)-offsetof(struct instance, channel)))
-/* `watch` is output[stream] of its attachment. */
+/* Returns the attachment whose output[stream] is `watch`. */
 #define ROOM_OWNER(watch, stream)                                                                  \
     ((struct attachment *)(void *)((char *)((watch) - (stream)) -                                  \
                                    offsetof(struct attachment, output)))
 
-/* ---- the container's streams */
+/* ---- Container streams */
 
 void attach_take_streams(struct keeper *keeper, struct instance *instance)
 {
@@ -35,7 +33,7 @@ void attach_take_streams(struct keeper *keeper, struct instance *instance)
     if (count < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     watch_close(keeper, &instance->channel);
-    if (count <= 0) /* it could not be started, which its error pipe tells */
+    if (count <= 0) /* The start failed; the error pipe reports why. */
         return;
     for (int i = 0; i < count; i++)
         (void)fcntl(fds[i], F_SETFL, O_NONBLOCK);
@@ -59,7 +57,7 @@ void attach_expect(struct keeper *keeper, struct instance *instance, int channel
     (void)watch_add(keeper, &instance->channel, channel_fd, channel_ready);
 }
 
-/* ---- copies */
+/* ---- Forwarding output */
 
 static void attachment_free(struct keeper *keeper, struct attachment *attachment)
 {
@@ -72,7 +70,7 @@ static void attachment_free(struct keeper *keeper, struct attachment *attachment
     mem_free(attachment);
 }
 
-/* The container may write again if nobody is behind any more. */
+/* Blocks the container's output while any client is behind, and resumes it otherwise. */
 static void tend_instance(struct keeper *keeper, struct instance *instance)
 {
     const struct attachment *other;
@@ -85,7 +83,7 @@ static void tend_instance(struct keeper *keeper, struct instance *instance)
     held_instance_tend(keeper, instance);
 }
 
-/* `why` NULL: the container has ended, and everything was taken. */
+/* Ends an attachment. `why` is NULL if the container exited and all output was delivered. */
 static void attachment_end(struct keeper *keeper, struct attachment *attachment, const char *why)
 {
     struct instance *instance = attachment->instance;
@@ -101,7 +99,7 @@ static void attachment_end(struct keeper *keeper, struct attachment *attachment,
     tend_instance(keeper, instance);
 }
 
-/* The agent has closed the other end: nobody is interested any more. */
+/* Drops an attachment whose pipe the agent has closed. */
 static void attachment_lose(struct keeper *keeper, struct attachment *attachment)
 {
     struct instance *instance = attachment->instance;
@@ -109,7 +107,7 @@ static void attachment_lose(struct keeper *keeper, struct attachment *attachment
     tend_instance(keeper, instance);
 }
 
-/* Writes what there is room for. `attachment` may be gone afterwards. */
+/* Writes as much buffered output as the pipes accept. May free `attachment`. */
 static void push(struct keeper *keeper, struct attachment *attachment)
 {
     bool moved = false, left = false;
@@ -138,7 +136,7 @@ static void push(struct keeper *keeper, struct attachment *attachment)
         tend_instance(keeper, attachment->instance);
 }
 
-/* Without anything left, an event can only be the loss of the other end. */
+/* If nothing is buffered, the event can only be a hangup. */
 static void room_ready(struct keeper *keeper, struct attachment *attachment, int stream)
 {
     if (attachment->left[stream].size_bytes > 0)
@@ -206,8 +204,9 @@ uint64_t attach_expire(struct keeper *keeper, uint64_t now_ms)
     while (attachment != NULL) {
         struct attachment *next = LIST_NEXT(attachment, in_keeper);
         if (attachment->patience_ms <= now_ms)
-            attachment_end(keeper, attachment,
-                           "detached: its output was not taken for 10 seconds; the log has all");
+            attachment_end(
+                keeper, attachment,
+                "detached after not reading output for 10 seconds; see the log for the rest");
         else if (attachment->patience_ms < next_ms)
             next_ms = attachment->patience_ms;
         attachment = next;
@@ -221,10 +220,10 @@ void attach_forget_all(struct keeper *keeper)
         attachment_lose(keeper, LIST_FIRST(&keeper->attachments));
 }
 
-/* ---- the call */
+/* ---- The ATTACH call */
 
-/* The write end of its input, for the agent alone; where there is none to have, of a pipe that
- * nobody reads. */
+/* Returns the write end of the container's stdin for the agent. If stdin is unavailable, returns a
+ * pipe with no reader. */
 static int open_input(struct instance *instance, bool wanted)
 {
     int fds[2];
@@ -249,7 +248,7 @@ static void close_all(int fds[static 3])
             close(fds[i]);
 }
 
-/* Makes the streams and hands the agent's ends over. */
+/* Creates the pipes and sends the agent its ends. */
 static int connect_streams(struct keeper *keeper, struct attachment *attachment, bool input)
 {
     static void (*const rooms[2])(struct keeper *, struct watch *) = {stdout_room, stderr_room};
@@ -289,7 +288,7 @@ static void attach_to(struct keeper *keeper, uint64_t call_id, struct instance *
     keeper->passed_fd = -1;
     if (result < 0) {
         struct step_failure failure;
-        step_fail(&failure, STEP_NONE, errnum, "standard streams");
+        step_fail(&failure, STEP_NONE, errnum, "cannot create the standard streams");
         reply_failure(keeper, call_id, ERROR_IO, &failure);
         attachment_free(keeper, attachment);
         return;
@@ -310,12 +309,12 @@ void attach_begin(struct keeper *keeper, uint64_t call_id, const struct decoded 
     struct instance *instance =
         pod != NULL ? keeper_find_instance(pod, decode_text(call, KEEPER_NAME)) : NULL;
     if (keeper->passed_fd < 0)
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed call");
+        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
     else if (instance == NULL || instance->process.pid == 0 || !instance->process.ready ||
              instance->attempt != decode_u64(call, KEEPER_ATTEMPT, UINT32_MAX))
         reply_error(keeper, call_id, ERROR_NOT_FOUND, "the container is not running");
     else if (keeper->attachments_count >= KEEPER_EXECS_MAX)
-        reply_error(keeper, call_id, ERROR_LIMIT, "too many are attached to containers");
+        reply_error(keeper, call_id, ERROR_LIMIT, "too many attach sessions on this node");
     else
         attach_to(keeper, call_id, instance, decode_bool(call, KEEPER_INPUT));
 }

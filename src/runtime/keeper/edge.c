@@ -1,8 +1,6 @@
-/*
- * The edge process (edge/process.h): keeps it running and holds its sockets. What parses bytes of
- * the internet shall have no privileges, so it opens no socket itself; and neither an agent's
- * restart nor its own end closes a door.
- */
+/* Supervises the ingress proxy (edge/process.h) and holds its listening sockets. The proxy parses
+ * untrusted input, so it runs unprivileged and opens no listeners itself. The sockets stay open
+ * across restarts of the agent or the proxy. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -24,7 +22,7 @@
 
 #define DNS_PORT 53
 #define BACKLOG  4096
-/* One that ends at once is started again after this, then after twice as long ... */
+/* Initial restart delay. It doubles while the proxy keeps exiting early. */
 #define PAUSE_MS     100
 #define PAUSE_MS_MAX 10000
 #define CALM_MS      30000
@@ -42,9 +40,9 @@ bool edge_is_needed(const struct edge *edge)
     return edge->sockets[EDGE_HTTP].fd >= 0 || edge->sockets[EDGE_HTTPS].fd >= 0;
 }
 
-/* ---- sockets */
+/* ---- Sockets */
 
-/* For IPv6 and IPv4 (ip 0: every address of the machine) or, where the kernel has no IPv6, IPv4. */
+/* Binds to `ip`, or to all addresses if it is 0 (dual-stack if the kernel supports IPv6). */
 static int bind_socket(int type, uint32_t ip, uint16_t port)
 {
     static const int one = 1, zero = 0;
@@ -59,9 +57,9 @@ static int bind_socket(int type, uint32_t ip, uint16_t port)
         return -1;
     if (both)
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof(zero));
-    else /* the gateway's device may be made again meanwhile */
+    else /* The gateway interface may be recreated at any time. */
         (void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
-    /* For datagrams it lets us have this one address beside a resolver that has all of them. */
+    /* For UDP, this allows binding one address while another resolver is bound to the wildcard. */
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
     int bound = both ? bind(fd, (struct sockaddr *)&any, sizeof(any))
                      : bind(fd, (struct sockaddr *)&address, sizeof(address));
@@ -73,8 +71,8 @@ static int bind_socket(int type, uint32_t ip, uint16_t port)
     return -1;
 }
 
-/* Makes a socket what it is to be; port 0: none. Returns true if it is another one now. What does
- * not work is added to `trouble`. */
+/* Rebinds a socket if its address changed, or closes it if `port` is 0. Returns true if the socket
+ * changed. Appends failures to `problem`. */
 static bool set_socket(struct edge_socket *held, int type, uint32_t ip, uint16_t port,
                        struct buf *trouble)
 {
@@ -113,10 +111,10 @@ static bool set_sockets(struct edge *edge, const struct launch_edge *launch, str
     return changed;
 }
 
-/* ---- the process */
+/* ---- Process */
 
-/* In the child. It gets the sockets from descriptor 3 on; /dev/null stands for one that is not
- * there. */
+/* Executes the proxy in the child, with its sockets at descriptors 3 and up. /dev/null replaces
+ * missing sockets. */
 static _Noreturn void become_edge(const struct edge *edge)
 {
     static char name[] = "shoal", role[] = "edge";
@@ -124,7 +122,7 @@ static _Noreturn void become_edge(const struct edge *edge)
     int fds[EDGE_SOCKETS_COUNT];
     int exe_fd = fcntl(edge->exe_fd, F_DUPFD_CLOEXEC, 3 + EDGE_SOCKETS_COUNT);
     bool placed = exe_fd >= 0;
-    /* Out of the way first: they may lie where others belong. */
+    /* Move the sockets out of the target range first, so that dup2() cannot overwrite one. */
     for (int i = 0; i < EDGE_SOCKETS_COUNT; i++)
         fds[i] = fcntl(edge->sockets[i].fd >= 0 ? edge->sockets[i].fd : 0, F_DUPFD_CLOEXEC,
                        3 + EDGE_SOCKETS_COUNT);
@@ -141,8 +139,8 @@ static void start(struct keeper *keeper)
     struct edge *edge = &keeper->edge;
     edge->started_ms = keeper_boot_ms();
     edge->restart_ms = UINT64_MAX;
-    /* The child inherits that SIGTERM is ignored. While it is also blocked, a dismissal stays
-     * pending until the child has its handler, and is not lost. */
+    /* The child inherits SIG_IGN for SIGTERM. Blocking the signal keeps an early SIGTERM pending
+     * until the child installs its handler. */
     sigset_t term, before;
     sigemptyset(&term);
     sigaddset(&term, SIGTERM);
@@ -180,7 +178,7 @@ uint64_t edge_resume(struct keeper *keeper, uint64_t now_ms)
     return keeper->edge.restart_ms;
 }
 
-/* It finishes what it has begun, and nobody waits for it. */
+/* Tells the proxy to drain and exit, without waiting for it. */
 static void dismiss(struct keeper *keeper)
 {
     struct edge *edge = &keeper->edge;
@@ -219,7 +217,7 @@ void edge_serve(struct keeper *keeper, uint64_t call_id, const struct decoded *b
     struct buf trouble = BUF_INIT;
     launch_edge_decode(body, &launch);
     if (body->decoder->bad || strlen(launch.build) >= sizeof(edge->build)) {
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed call");
+        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
     bool changed = set_sockets(edge, &launch, &trouble);

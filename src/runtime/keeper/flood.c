@@ -1,15 +1,14 @@
-/*
- * A container pays for its own log. The keeper has one thread for all, so a container that writes
- * faster than is fair is not read for a while: its pipe fills, and its next write waits. Nothing is
- * lost. What counts is what goes to the disk, since a line of one byte becomes a record of 45.
- */
+/* Rate-limits container logs. The shim's one thread serves all containers, so it stops reading from
+ * a container that exceeds its rate. The container then blocks on its full pipe, and no output is
+ * lost. The limit applies to bytes written to disk, because a 1-byte line becomes a 45-byte
+ * record. */
 #include "keeper_internal.h"
 
-/* For each container: more than people read, and little for a processor and a disk. */
+/* Sustained rate per container: ample for logs, yet cheap in CPU and disk. */
 #define BYTES_PER_MS ((uint64_t)8 << 10)
-/* A start or a stack trace is no flood. */
+/* Allows for startup output and stack traces. */
 #define BURST_BYTES ((uint64_t)16 << 20)
-/* It is read again when so much of the burst is free, not for each pipe's worth. */
+/* Reading resumes once this much of the burst is available again. */
 #define PAUSE_BYTES ((uint64_t)1 << 20)
 
 void flood_charge(struct keeper *keeper, struct instance *instance, uint64_t size_bytes)

@@ -1,4 +1,4 @@
-/* What the keeper holds, and what happens when a process of it ends. */
+/* Tracks the shim's pods, instances and execs, and handles their exits. */
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
@@ -13,8 +13,7 @@
 #include "keeper_internal.h"
 #include "proto.h"
 
-/* How often is read after the end, when somebody else may still hold the pipe open and go on
- * writing. */
+/* Limits reads after an exit, because another process may hold the pipe open and keep writing. */
 #define DRAIN_READS_MAX 16
 
 static int keeper_compare_pods(const struct pod *a, const struct pod *b)
@@ -94,8 +93,7 @@ void held_instance_free(struct keeper *keeper, struct instance *instance)
     mem_free(instance);
 }
 
-/* Kills what runs. The pause process is waited for like an unknown child; its namespaces go when
- * all have left. */
+/* Kills the pod's processes and frees it. The pause process is later reaped as an unknown child. */
 void held_pod_free(struct keeper *keeper, struct pod *pod)
 {
     while (!LIST_EMPTY(&pod->instances)) {

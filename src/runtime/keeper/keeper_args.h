@@ -1,15 +1,14 @@
-/* The keeper's command line, and what it inherits. Between one build's agent and its own keeper
- * only. */
+/* The shim's command line and inherited descriptors. An agent starts only shims of its own
+ * build. */
 #ifndef SHOAL_RUNTIME_KEEPER_ARGS_H
 #define SHOAL_RUNTIME_KEEPER_ARGS_H
 
 #include <stdint.h>
 #include <stdlib.h>
 
-#define KEEPER_ROLE "keeper"
-#define KEEPER_ARGUMENTS_COUNT                                                                     \
-    4                      /* argv[0], role, build, milliseconds to live without anything to do */
-#define KEEPER_LISTEN_FD 3 /* a listening unix socket */
+#define KEEPER_ROLE            "keeper"
+#define KEEPER_ARGUMENTS_COUNT 4 /* argv[0], role, build ID and idle timeout in milliseconds. */
+#define KEEPER_LISTEN_FD       3 /* A listening Unix socket. */
 
 struct keeper_args {
     const char *build;

@@ -1,11 +1,9 @@
-/*
- * The keeper's state. One thread, one epoll set, one event at a time (so that an owner may free
- * itself while it handles its own).
+/* The shim's state. The shim has one thread and handles one epoll event at a time, so a handler may
+ * free its own object.
  *
- * Invariants: a process is in `processes` from clone3 until waitpid has returned it; an instance
- * stays in its pod's list after its end until the agent says FORGET or STOP_POD; a pod whose pause
- * process has ended holds no live one.
- */
+ * A process is in `processes` from clone3() until waitpid() returns it. An exited instance stays in
+ * its pod's list until the agent sends FORGET or STOP_POD. A pod whose pause process has exited has
+ * no live instance. */
 #ifndef SHOAL_RUNTIME_KEEPER_INTERNAL_H
 #define SHOAL_RUNTIME_KEEPER_INTERNAL_H
 
@@ -27,26 +25,26 @@
 
 struct keeper;
 
-/* A descriptor that epoll looks after. */
+/* A file descriptor registered with epoll. */
 struct watch {
-    int fd; /* -1: none */
+    int fd; /* -1 if closed. */
     void (*ready)(struct keeper *keeper, struct watch *watch);
 };
 
 enum process_kind { PROCESS_POD, PROCESS_INSTANCE, PROCESS_EXEC, PROCESS_EDGE };
 
-/* The part that pods, instances and execs have in common. */
+/* State common to pods, instances and execs. */
 struct process {
     RB_ENTRY(process) by_pid;
     enum process_kind kind;
-    pid_t pid; /* 0: ended, or not begun */
+    pid_t pid; /* 0 if not started or already reaped. */
     int pidfd;
     int wait_status;
     uint64_t started_wall_ms;
     uint64_t ended_wall_ms;
-    /* While it starts: what came down its error pipe so far. */
+    /* The error pipe, which is read while the process starts. */
     struct watch start;
-    bool ready; /* got as far as exec */
+    bool ready; /* The process reached execve(). */
     size_t failure_bytes;
     struct step_failure failure;
 };
@@ -57,13 +55,13 @@ RB_PROTOTYPE(keeper_processes, process, by_pid, keeper_compare_processes)
 /* The log of one container attempt. */
 struct logger {
     char *path;
-    int fd; /* -1: cannot be opened now; output is counted as lost */
+    int fd; /* -1 if the file cannot be opened; output then counts as lost. */
     uint64_t size_bytes;
     uint64_t bytes_max;
     uint32_t files_max;
     uint64_t lost_bytes;
-    uint64_t written_bytes;           /* to all files */
-    struct log_splitter splitters[2]; /* by enum log_stream */
+    uint64_t written_bytes;           /* Total across rotations. */
+    struct log_splitter splitters[2]; /* Indexed by `enum log_stream`. */
 };
 
 struct instance {
@@ -72,35 +70,33 @@ struct instance {
     struct pod *pod;
     char name[RUNTIME_NAME_CHARS_MAX + 1];
     uint32_t attempt;
-    struct watch output[2]; /* by enum log_stream */
-    bool output_waits;      /* nobody reads it: it floods, or somebody who is attached is slow */
+    struct watch output[2]; /* Indexed by `enum log_stream`. */
+    bool output_waits;      /* Reading is paused by rate limiting or a slow attached client. */
     struct logger logger;
-    /* keeper/attach.c */
-    struct watch channel; /* brings the streams of one that takes input or has a terminal */
-    int input_fd;         /* to its standard input, or its terminal; -1: none */
+    /* Used by keeper/attach.c. */
+    struct watch channel; /* Receives the stdin or terminal descriptors. */
+    int input_fd;         /* The container's stdin or terminal; -1 if none. */
     bool takes_input, input_once, has_terminal;
-    bool is_held;        /* somebody who is attached has not taken all of it yet */
-    bool keeps_early;    /* nobody has been attached yet */
-    struct buf early[2]; /* the newest of what it wrote until then, by enum log_stream */
-    /* keeper/flood.c: what it has written lately; while it is in `flooding`, nobody reads its
-     * output.
-     */
+    bool is_held;        /* An attached client has unread output. */
+    bool keeps_early;    /* No client has attached yet. */
+    struct buf early[2]; /* The latest output before the first attach, per stream. */
+    /* Log rate limiting (keeper/flood.c). Output is not read while the instance is throttled. */
     LIST_ENTRY(instance) in_flooding;
     bool is_flooding;
     uint64_t log_debt_bytes;
-    uint64_t log_debt_ms; /* boot time of log_debt_bytes */
+    uint64_t log_debt_ms; /* Boot time at which `log_debt_bytes` was computed. */
     uint64_t log_resume_ms;
 };
 
 LIST_HEAD(instance_list, instance);
 
 struct pod {
-    struct process process; /* its pause process */
+    struct process process; /* The pause process. */
     RB_ENTRY(pod) by_id;
     char id[RUNTIME_POD_ID_CHARS + 1];
     struct instance_list instances;
-    uint64_t until_ms; /* boot time: nothing of it may run then; UINT64_MAX: not limited */
-    bool is_late;      /* it was killed for that */
+    uint64_t until_ms; /* Kill deadline in boot time; UINT64_MAX if none. */
+    bool is_late;      /* The pod was killed at `until_ms`. */
 };
 
 RB_HEAD(keeper_pods, pod);
@@ -110,46 +106,47 @@ struct exec {
     struct process process;
     LIST_ENTRY(exec) in_keeper;
     uint64_t call_id;
-    uint64_t deadline_ms; /* boot time; UINT64_MAX: none */
+    uint64_t deadline_ms; /* Boot time; UINT64_MAX if none. */
     bool timed_out;
-    char *cgroup;            /* of all that it starts; NULL: none */
-    const char *cgroup_name; /* the end of it, from the pod's id on */
-    struct watch channel;    /* of one that the agent talks to: it ends when the agent hangs up */
-    struct watch output[2];  /* both end up in `text` */
+    char *cgroup;            /* Contains the exec and its descendants; may be NULL. */
+    const char *cgroup_name; /* The suffix of `cgroup` that starts at the pod ID. */
+    struct watch channel;    /* Interactive execs only; the agent closes it to hang up. */
+    struct watch output[2];  /* Both streams are collected in `text`. */
     struct buf text;
     size_t text_bytes_max;
 };
 
 LIST_HEAD(exec_list, exec);
 
-/* Somebody gets a copy of what a container writes, through pipes whose other ends the agent has. */
+/* An attached client, which receives a copy of a container's output through pipes to the agent. */
 struct attachment {
     LIST_ENTRY(attachment) in_keeper;
-    struct instance *instance; /* NULL: it has ended; what is left still goes out */
+    /* NULL once the container has exited; buffered output still drains. */
+    struct instance *instance;
     uint64_t call_id;
-    struct watch output[2]; /* by enum log_stream */
-    struct buf left[2];     /* what the pipes had no room for */
-    uint64_t patience_ms;   /* boot time; then it is given up; UINT64_MAX: nothing is left */
+    struct watch output[2]; /* Indexed by `enum log_stream`. */
+    struct buf left[2];     /* Output that did not fit in the pipes. */
+    uint64_t patience_ms;   /* Boot time at which to detach; UINT64_MAX if nothing is buffered. */
 };
 
 LIST_HEAD(attachment_list, attachment);
 
-/* keeper/edge.c: the process that serves DNS and HTTP, and what it listens on. The sockets are held
- * here, too, so that clients wait, and are not refused, while another one takes its place. */
+/* The ingress proxy process and its listening sockets (keeper/edge.c). The shim also holds the
+ * sockets, so that connections queue instead of being refused while the proxy is replaced. */
 enum { EDGE_TABLE, EDGE_DNS_UDP, EDGE_DNS_TCP, EDGE_HTTP, EDGE_HTTPS, EDGE_SOCKETS_COUNT };
 struct edge_socket {
-    int fd; /* -1: none */
+    int fd; /* -1 if closed. */
     uint32_t ip;
     uint16_t port;
 };
 struct edge {
-    struct process process; /* pid 0: it does not run */
+    struct process process; /* `pid` is 0 while the proxy is not running. */
     struct edge_socket sockets[EDGE_SOCKETS_COUNT];
-    int exe_fd; /* -1: none is wanted */
+    int exe_fd; /* -1 if the proxy is disabled. */
     char build[65];
     uint64_t started_ms;
     uint64_t pause_ms;
-    uint64_t restart_ms; /* UINT64_MAX: not planned */
+    uint64_t restart_ms; /* UINT64_MAX if no restart is scheduled. */
 };
 
 struct keeper {
@@ -157,15 +154,15 @@ struct keeper {
     int pause_image_fd;
     struct watch listener;
     struct watch signals;
-    struct watch connection; /* fd -1: no agent */
-    int passed_fd;           /* came with the call that is being read; -1: none */
+    struct watch connection; /* `fd` is -1 while no agent is connected. */
+    int passed_fd;           /* Descriptor received with the current call; -1 if none. */
     struct buf input;
     struct buf output;
-    bool output_blocked; /* waits for EPOLLOUT */
+    bool output_blocked; /* Waiting for EPOLLOUT. */
     struct keeper_pods pods;
     unsigned pods_count;
     struct keeper_processes processes;
-    uint64_t limit_ms; /* no pod's until_ms is before this */
+    uint64_t limit_ms; /* Lower bound on every pod's `until_ms`. */
     struct exec_list execs;
     unsigned execs_count;
     struct attachment_list attachments;
@@ -182,60 +179,60 @@ struct keeper {
 int watch_add(struct keeper *keeper, struct watch *watch, int fd,
               void (*ready)(struct keeper *keeper, struct watch *watch));
 void watch_close(struct keeper *keeper, struct watch *watch);
-/* Between them the descriptor stays open, and nothing is told of it. */
+/* Suspend and resume events for a descriptor without closing it. */
 void watch_pause(struct keeper *keeper, const struct watch *watch);
 void watch_resume(struct keeper *keeper, struct watch *watch);
-/* Of one to write to: whether to say when there is room. Its loss is always said. */
+/* Enables or disables writability events. Hangups are always reported. */
 void watch_room(struct keeper *keeper, struct watch *watch, bool wanted);
 uint64_t keeper_boot_ms(void);
 uint64_t keeper_wall_ns(void);
 
-/* keeper/held.c: what is held */
+/* keeper/held.c */
 struct pod *keeper_find_pod(struct keeper *keeper, const char *id);
 struct instance *keeper_find_instance(struct pod *pod, const char *name);
 void held_pod_free(struct keeper *keeper, struct pod *pod);
 void held_instance_free(struct keeper *keeper, struct instance *instance);
-/* Reads its output or lets it wait, as its flags say. */
+/* Pauses or resumes reading the instance's output according to its flags. */
 void held_instance_tend(struct keeper *keeper, struct instance *instance);
 void held_exec_free(struct keeper *keeper, struct exec *exec);
-/* With all that it has started, also what has left its session (containerd#4594). */
+/* Kills the exec and all its descendants, even those that left its session (containerd#4594). */
 void held_exec_kill(const struct exec *exec);
 void process_track(struct keeper *keeper, struct process *process);
-/* Nobody asks for it any more; it may go on. */
+/* Stops tracking the process, which may keep running. */
 void process_release(struct keeper *keeper, struct process *process);
 void keeper_reap(struct keeper *keeper);
 void process_kill(const struct process *process, int signal);
 
-/* keeper/start.c: calls that start something; `body` is the launch */
+/* keeper/start.c. `body` is the encoded launch spec. */
 void keeper_start_pod(struct keeper *keeper, uint64_t call_id, const struct decoded *body);
 void keeper_start_container(struct keeper *keeper, uint64_t call_id, const struct decoded *body);
 void keeper_start_exec(struct keeper *keeper, uint64_t call_id, const struct decoded *body);
-/* From now on what comes there goes to its log; the second may be -1. */
+/* Starts copying `fds` to the instance's log. `fds[1]` may be -1. */
 void keeper_read_output(struct keeper *keeper, struct instance *instance, const int fds[static 2]);
-/* Reads what is left of the error pipe; the process has ended. */
+/* Drains the error pipe of a process that has exited. */
 void keeper_finish_start(struct keeper *keeper, struct process *process);
-/* Adds why a process that has ended never got to exec, in the child's words or from its death; else
- * nothing. */
+/* If the process exited before execve(), encodes the failure that it reported, or else its exit
+ * status. */
 void keeper_explain_start(const struct process *process, struct encoder *encoder);
-/* The owner of an embedded process, which must be of that kind. */
+/* Returns the `type` object that embeds `process`. */
 #define PROCESS_OWNER(process, type) ((type *)(void *)((char *)(process)-offsetof(type, process)))
 
 /* keeper/spawn.c */
 struct spawn_fds {
-    int error_fd;      /* to read from */
-    int output_fds[2]; /* stdout, stderr; -1 without */
-    int channel_fd;    /* of a container that somebody may attach to: brings its streams; else -1 */
+    int error_fd;      /* Read end of the error pipe. */
+    int output_fds[2]; /* stdout and stderr; -1 if unused. */
+    int channel_fd;    /* Receives the streams of an attachable container; otherwise -1. */
 };
 struct launch_pod;
 struct launch_container;
 struct launch_exec;
 int spawn_pod(struct keeper *keeper, const struct launch_pod *launch, struct process *process,
               struct spawn_fds *ret_fds, struct step_failure *failure);
-/* `target_pidfd`: the container whose processes it sees; -1: none. */
+/* `target_pidfd` is the container whose PID namespace to join, or -1. */
 int spawn_container(struct keeper *keeper, const struct launch_container *launch,
                     const struct process *pause, int target_pidfd, struct process *process,
                     struct spawn_fds *ret_fds, struct step_failure *failure);
-/* `channel_fd`: the other ends of its standard streams are sent there; -1: to `ret_fds`. */
+/* The exec sends its standard streams over `channel_fd`. If that is -1, they go to `ret_fds`. */
 int spawn_exec(struct keeper *keeper, const struct launch_exec *launch,
                const struct process *target, int channel_fd, struct process *process,
                struct spawn_fds *ret_fds, struct step_failure *failure);
@@ -244,57 +241,58 @@ int spawn_exec(struct keeper *keeper, const struct launch_exec *launch,
 int logger_open(struct logger *logger, const char *path, uint64_t bytes_max, uint32_t files_max);
 void logger_feed(struct logger *logger, enum log_stream stream, const char *data,
                  size_t size_bytes);
-/* Output has ended: writes what is left and closes. Again: nothing. */
+/* Flushes and closes the log. Idempotent. */
 void logger_close(struct logger *logger);
 
 /* keeper/limit.c */
-/* The pod is killed at `until_ms`, boot time, unless it is told a later one before. */
+/* Sets or extends the boot time at which the pod is killed. */
 void limit_pod(struct keeper *keeper, struct pod *pod, uint64_t until_ms);
-/* Kills those whose time is over. Returns when to come back at the latest; UINT64_MAX: no need. */
+/* Kills pods whose deadline has passed. Returns the next time to check, or UINT64_MAX. */
 uint64_t limit_enforce(struct keeper *keeper, uint64_t now_ms);
 
 /* keeper/flood.c */
-/* The instance has caused so many bytes of log. */
+/* Charges `size_bytes` of log output against the instance's rate limit. */
 void flood_charge(struct keeper *keeper, struct instance *instance, uint64_t size_bytes);
-/* Reads those again whose time has come. Returns when the next is due; UINT64_MAX: none. */
+/* Resumes throttled instances that are due. Returns the next due time, or UINT64_MAX. */
 uint64_t flood_resume(struct keeper *keeper, uint64_t now_ms);
 void flood_forget(struct instance *instance);
 
-/* keeper/attach.c */
-/* The container will hand over its streams through `channel_fd`, which is taken over. */
+/* Used by keeper/attach.c. */
+/* Waits for the container to send its streams over `channel_fd`. Takes ownership of the
+ * descriptor. */
 void attach_expect(struct keeper *keeper, struct instance *instance, int channel_fd,
                    const struct runtime_container *container);
-/* Takes them if they are there. */
+/* Receives the streams if they have arrived. */
 void attach_take_streams(struct keeper *keeper, struct instance *instance);
-/* KEEPER_ATTACH */
+/* Handles SHIM_ATTACH. */
 void attach_begin(struct keeper *keeper, uint64_t call_id, const struct decoded *call);
-/* The container has written. */
+/* Forwards container output to attached clients. */
 void attach_pass(struct keeper *keeper, struct instance *instance, enum log_stream stream,
                  const char *data, size_t size_bytes);
-/* It has ended, and all that it wrote was passed. Again: nothing. */
+/* Ends the attachments of an exited container after its last output. Idempotent. */
 void attach_leave(struct keeper *keeper, struct instance *instance);
-/* Gives up whoever takes nothing for too long. Returns when the next may be due. */
+/* Detaches clients that have stalled. Returns the next time to check. */
 uint64_t attach_expire(struct keeper *keeper, uint64_t now_ms);
-/* The agent has gone, and all its ends with it. */
+/* Drops all attachments after the agent disconnects. */
 void attach_forget_all(struct keeper *keeper);
 
 /* keeper/edge.c */
 void edge_init(struct edge *edge);
 void edge_fini(struct keeper *keeper);
-/* KEEPER_EDGE: leaves one that runs as it is wanted alone; else starts another, after which the old
- * one finishes what it has begun. */
+/* Handles SHIM_INGRESS_PROXY. Keeps a running proxy that matches the request. Otherwise starts a
+ * new one and lets the old one drain. */
 void edge_serve(struct keeper *keeper, uint64_t call_id, const struct decoded *body);
 void edge_ended(struct keeper *keeper);
-/* Starts it again when its time has come. Returns when that is; UINT64_MAX: not planned. */
+/* Restarts the proxy if a restart is due. Returns the scheduled time, or UINT64_MAX. */
 uint64_t edge_resume(struct keeper *keeper, uint64_t now_ms);
-/* HTTP comes in here for the whole cluster: the keeper stays, also without pods. */
+/* Returns true if the proxy serves HTTP, in which case the shim keeps running without pods. */
 bool edge_is_needed(const struct edge *edge);
 
 /* keeper/serve.c */
 void serve_accept(struct keeper *keeper, struct watch *watch);
 void serve_disconnect(struct keeper *keeper);
 void serve_flush(struct keeper *keeper);
-/* A frame under construction: fill in fields, then send. Dropped when no agent is there. */
+/* An outgoing frame. Sending drops it if no agent is connected. */
 struct frame {
     struct buf bytes;
     struct encoder encoder;

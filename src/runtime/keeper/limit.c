@@ -1,7 +1,5 @@
-/*
- * Pods that may run until a certain time only, which the agent puts off again and again
- * (KEEPER_LIMIT). So a pod ends in time also when the agent hangs or is dead.
- */
+/* Enforces pod kill deadlines, which the agent keeps extending (SHIM_LIMIT). A pod therefore stops
+ * on time even if the agent hangs or dies. */
 #include <signal.h>
 
 #include "keeper_internal.h"
@@ -13,7 +11,7 @@ void limit_pod(struct keeper *keeper, struct pod *pod, uint64_t until_ms)
         keeper->limit_ms = until_ms;
 }
 
-/* Their ends are reported like any other. */
+/* Kills the pod's processes. Their exits are reported as usual. */
 static void kill_pod(struct pod *pod)
 {
     struct instance *instance;

@@ -1,5 +1,5 @@
-/* A log file and its rotation. Records are written in batches; no file ever grows beyond bytes_max.
- */
+/* Writes and rotates container log files. Records are written in batches, and no file exceeds
+ * `bytes_max`. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "keeper_internal.h"
 
-/* Enough for one pipe's contents as records; one for all, as there is one thread. */
+/* Holds one full pipe as records. All loggers share the buffer, since there is only one thread. */
 #define BATCH_BYTES ((size_t)256 << 10)
 #define PATH_BYTES  4096
 
@@ -36,7 +36,7 @@ int logger_open(struct logger *logger, const char *path, uint64_t bytes_max, uin
     return open_file(logger);
 }
 
-/* path -> path.1 -> path.2 ...; the oldest goes. */
+/* Renames path to path.1, path.1 to path.2 and so on, dropping the oldest file. */
 static void rotate(struct logger *logger)
 {
     char from[PATH_BYTES];
@@ -50,14 +50,14 @@ static void rotate(struct logger *logger)
             snprintf(from, sizeof(from), "%s", logger->path);
         else
             snprintf(from, sizeof(from), "%s.%u", logger->path, i - 1);
-        (void)rename(from, to); /* a missing one is a gap, no more */
+        (void)rename(from, to); /* A missing file only leaves a gap. */
     }
     if (kept_max == 0)
         (void)unlink(logger->path);
     (void)open_file(logger);
 }
 
-/* All or nothing, so that a full disk never leaves half a record. */
+/* Writes all of `data` or none of it, so that a full disk never leaves a partial record. */
 static bool write_whole(struct logger *logger, const uint8_t *data, size_t size_bytes)
 {
     size_t written_bytes = 0;

@@ -1,4 +1,4 @@
-/* The keeper's life: set-up, the loop, the end. */
+/* The shim's main(): startup, event loop and shutdown. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -53,7 +53,7 @@ void watch_close(struct keeper *keeper, struct watch *watch)
 {
     if (watch->fd < 0)
         return;
-    /* Explicitly: a copy of the open file may live on in a child that is being started. */
+    /* Deregister explicitly, because a starting child may still hold a copy of the descriptor. */
     (void)epoll_ctl(keeper->epoll_fd, EPOLL_CTL_DEL, watch->fd, NULL);
     close(watch->fd);
     watch->fd = -1;
@@ -87,7 +87,8 @@ void watch_room(struct keeper *keeper, struct watch *watch, bool wanted)
         (void)epoll_ctl(keeper->epoll_fd, EPOLL_CTL_MOD, watch->fd, &event);
 }
 
-/* The embedded image as an executable that nobody can change (CVE-2019-5736). */
+/* Loads the embedded pause program into a sealed memfd that containers cannot modify
+ * (CVE-2019-5736). */
 static int make_pause_image(void)
 {
     int fd = memfd_create("pause", MFD_CLOEXEC | MFD_ALLOW_SEALING);
@@ -97,7 +98,7 @@ static int make_pause_image(void)
     return fd;
 }
 
-/* Nothing that is meant for an agent or its terminal ends the keeper. */
+/* Returns a signalfd for SIGCHLD. Ignores the signals that target an agent or its terminal. */
 static int open_signals(void)
 {
     sigset_t set;
@@ -156,7 +157,7 @@ static int keeper_init(struct keeper *keeper, const struct keeper_args *args)
     return 0;
 }
 
-/* Kills what has run too long; returns how long epoll may wait. */
+/* Runs expired timers and returns the timeout for epoll_wait(). */
 static int next_timeout_ms(struct keeper *keeper)
 {
     uint64_t now_ms = keeper_boot_ms();
@@ -210,7 +211,7 @@ static void keeper_run(struct keeper *keeper)
     }
 }
 
-/* Only reached with nothing held, or with what a QUIT allowed. */
+/* Called only when the shim has no pods. */
 static void keeper_fini(struct keeper *keeper)
 {
     if (keeper->connection.fd >= 0)
@@ -235,7 +236,7 @@ int keeper_main(int argc, char **argv)
     struct keeper_args args;
     if (keeper_args_parse(argc, argv, &args) < 0)
         return 2;
-    /* Whoever started us waits for this first process only: we become a child of init. */
+    /* Daemonize. The agent waits only for this first process, and init adopts the child. */
     pid_t child = fork();
     if (child != 0)
         _exit(child < 0 ? 1 : 0);

@@ -1,4 +1,4 @@
-/* The agent's connection: frames in, calls answered, frames out. */
+/* Serves the agent's connection: reads frames, dispatches calls and sends replies. */
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
@@ -31,8 +31,8 @@ void frame_send(struct keeper *keeper, struct frame *frame)
         size_t body_bytes = frame->bytes.size_bytes - KEEPER_HEADER_BYTES;
         for (int i = 0; i < KEEPER_HEADER_BYTES; i++)
             frame->bytes.data[i] = (uint8_t)(body_bytes >> (24 - 8 * i));
-        /* Overflow is sticky; serve_flush cuts the agent off once nobody is in the middle of
-         * something. */
+        /* Overflow is sticky. serve_flush() disconnects the agent later, when no handler is
+         * running. */
         buf_append(&keeper->output, frame->bytes.data, frame->bytes.size_bytes);
     }
     buf_fini(&frame->bytes);
@@ -71,7 +71,7 @@ static void call_hello(struct keeper *keeper, uint64_t id)
     encode_u64(&frame.encoder, KEEPER_PROTOCOL_NUMBER, KEEPER_PROTOCOL);
     encode_text(&frame.encoder, KEEPER_BUILD, keeper->build);
     encode_u64(&frame.encoder, KEEPER_PID, (uint64_t)getpid());
-    /* One that is needed is not replaced by a newer build. */
+    /* Count a proxy that serves HTTP as a pod, so that a newer agent does not replace this shim. */
     encode_u64(&frame.encoder, KEEPER_COUNT,
                keeper->pods_count + (edge_is_needed(&keeper->edge) ? 1u : 0u));
     frame_send(keeper, &frame);
@@ -217,11 +217,11 @@ static void dispatch(struct keeper *keeper, const struct decoded *call)
         call_limit(keeper, id, call);
         return;
     default:
-        reply_error(keeper, id, ERROR_UNSUPPORTED, "this keeper is older than that call");
+        reply_error(keeper, id, ERROR_UNSUPPORTED, "the running shim is too old for this request");
     }
 }
 
-/* One whole frame's body. False: not ours; the connection is of no use. */
+/* Handles one frame body. Returns false if it is malformed and the connection must be closed. */
 static bool handle_frame(struct keeper *keeper, const uint8_t *data, size_t size_bytes)
 {
     struct arena arena;
@@ -256,7 +256,7 @@ static void handle_input(struct keeper *keeper)
         }
         buf_consume(&keeper->input, KEEPER_HEADER_BYTES + body_bytes);
     }
-    /* A start with a large environment shall not stay in memory. */
+    /* Release the buffer, which a large launch spec may have grown. */
     if (keeper->input.size_bytes == 0)
         buf_fini(&keeper->input);
 }
@@ -268,8 +268,8 @@ static void drop_passed(struct keeper *keeper)
     keeper->passed_fd = -1;
 }
 
-/* With the first byte of a call may come a descriptor; the kernel ends a read before the next one
- * (unix(7)), so it belongs to the call that is complete first. */
+/* Reads from the agent. A call's first byte may carry a descriptor. The kernel ends the read before
+ * the next descriptor (unix(7)), so it belongs to the first call that completes. */
 static ssize_t receive(struct keeper *keeper, uint8_t *bytes, size_t size_bytes)
 {
     union {
@@ -303,7 +303,8 @@ static void connection_ready(struct keeper *keeper, struct watch *watch)
     }
 }
 
-/* Only this user may command (SO_PEERCRED), and one at a time: others wait in the backlog. */
+/* Accepts one agent at a time, and only from the same user (SO_PEERCRED). Others wait in the
+ * backlog. */
 void serve_accept(struct keeper *keeper, struct watch *watch)
 {
     struct ucred peer;
@@ -330,7 +331,7 @@ void serve_disconnect(struct keeper *keeper)
     keeper->output.overflowed = false;
     keeper->output_blocked = false;
     keeper->idle_since_ms = keeper_boot_ms();
-    /* What an agent that is gone has asked for is of no interest to the next one. */
+    /* Execs and attachments belong to the disconnected agent, so drop them. */
     struct exec *exec;
     while ((exec = LIST_FIRST(&keeper->execs)) != NULL)
         held_exec_free(keeper, exec);

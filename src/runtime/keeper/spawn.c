@@ -1,4 +1,4 @@
-/* clone3 and what belongs around it. */
+/* Creates child processes with clone3() and sets up their pipes. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -15,15 +15,15 @@
 #include "keeper_internal.h"
 
 #define NAMESPACES_OF_POD (CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID)
-/* With users of its own the others must belong to these (child/pod.c). */
+/* With a user namespace, child/pod.c creates the other namespaces so that it owns them. */
 #define NAMESPACES_OF_NODE (CLONE_NEWNS | CLONE_NEWPID)
 
-/* Both ends of each pipe; [0] is ours. */
+/* Index 0 of each pair is the shim's end. */
 struct pipes {
     int error[2];
     int output[2][2];
-    int channel[2]; /* a socket, by which the child hands over its streams */
-    int users_fd;   /* the child's: the user namespace it ends up in; -1: ours */
+    int channel[2]; /* The socket over which the child sends its streams. */
+    int users_fd;   /* The user namespace for the child to enter; -1 for the shim's. */
 };
 
 static void close_end(struct pipes *pipes, int end)
@@ -55,18 +55,15 @@ static int open_pipes(struct pipes *pipes, enum output output, struct step_failu
         close_end(pipes, 1);
         return -1;
     }
-    /* Only our ends: O_NONBLOCK belongs to the open file, and programs do not expect it on their
-     * stdout. */
+    /* Only the shim's ends are nonblocking, because programs do not expect O_NONBLOCK on stdout. */
     (void)fcntl(pipes->error[0], F_SETFL, O_NONBLOCK);
     for (int i = 0; with_output && i < 2; i++)
         (void)fcntl(pipes->output[i][0], F_SETFL, O_NONBLOCK);
     return 0;
 }
 
-/*
- * Returns 0 in the child, its pid in the parent, -1 on failure. With v2 the child is born in its
- * cgroup, so that not even its first page is charged to us.
- */
+/* Returns 0 in the child, the PID in the parent, or -1 on failure. With cgroup v2 the child starts
+ * in its cgroup, so none of its memory is charged to the shim. */
 static pid_t clone_process(const struct launch_cgroups *cgroups, uint64_t flags,
                            struct process *process, struct step_failure *failure)
 {
@@ -97,7 +94,8 @@ static pid_t clone_process(const struct launch_cgroups *cgroups, uint64_t flags,
     return pid;
 }
 
-/* In the parent: closes the child's ends; hands out ours or, after a failure, closes them too. */
+/* Closes the child's ends in the parent and returns the shim's ends. Closes both if `pid` is
+ * negative. */
 static int settle(pid_t pid, struct pipes *pipes, struct spawn_fds *ret_fds)
 {
     close_end(pipes, 1);
@@ -110,7 +108,8 @@ static int settle(pid_t pid, struct pipes *pipes, struct spawn_fds *ret_fds)
     return 0;
 }
 
-/* The child ends up in the user namespace of this process, which we have not waited for yet. */
+/* Opens the user namespace of `process` for the child. The PID is safe to use because it has not
+ * been reaped. */
 static int open_users(const struct process *process, struct pipes *pipes,
                       struct step_failure *failure)
 {
@@ -119,7 +118,7 @@ static int open_users(const struct process *process, struct pipes *pipes,
     pipes->users_fd = open(path, O_RDONLY | O_CLOEXEC);
     if (pipes->users_fd >= 0)
         return 0;
-    step_fail(failure, STEP_NAMESPACES, errno, "the pod's users");
+    step_fail(failure, STEP_NAMESPACES, errno, "cannot open the pod's user namespace");
     close_end(pipes, 0);
     close_end(pipes, 1);
     return -1;
@@ -163,14 +162,14 @@ int spawn_pod(struct keeper *keeper, const struct launch_pod *launch, struct pro
     return settle(pid, &pipes, ret_fds);
 }
 
-/* A container that sees the processes of its pod, or of another container, is born among them: for
- * so long the keeper's children are, too (setns(2), CLONE_NEWPID). */
+/* Clones a child into the PID namespace of `pidfd` by temporarily switching the namespace for the
+ * shim's children (setns(2), CLONE_NEWPID). */
 static pid_t clone_among(const struct launch_cgroups *cgroups, int pidfd, struct process *process,
                          struct step_failure *failure)
 {
     int own_fd = open("/proc/self/ns/pid", O_RDONLY | O_CLOEXEC);
     if (own_fd < 0 || setns(pidfd, CLONE_NEWPID) < 0) {
-        step_fail(failure, STEP_NAMESPACES, errno, "enter the process ids");
+        step_fail(failure, STEP_NAMESPACES, errno, "cannot enter the PID namespace");
         close(own_fd);
         return -1;
     }

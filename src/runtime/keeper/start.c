@@ -1,4 +1,4 @@
-/* Calls that start something: from the decoded launch to "it runs" or "it does not, because". */
+/* Handles the calls that start pods, containers and execs, and reports the outcome. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -15,12 +15,12 @@
 
 #define READ_BYTES ((size_t)64 << 10)
 
-/* One buffer for all reads of output: there is one thread. */
+/* Shared by all output reads, since there is only one thread. */
 static char read_buffer[READ_BYTES];
 
 #define PROCESS_OF(watch)                                                                          \
     ((struct process *)(void *)((char *)(watch)-offsetof(struct process, start)))
-/* `watch` is output[stream] of its owner. */
+/* Returns the object whose output[stream] is `watch`. */
 #define OUTPUT_OWNER(watch, stream, type)                                                          \
     ((type *)(void *)((char *)((watch) - (stream)) - offsetof(type, output)))
 
@@ -35,18 +35,17 @@ void keeper_explain_start(const struct process *process, struct encoder *encoder
     if (has_words && failure.step == STEP_PROGRAM)
         program_explain(&failure);
     else if (!has_words && WIFSIGNALED(status))
-        step_fail(&failure, STEP_FORK, 0, "killed by signal %d while it was being started%s",
-                  WTERMSIG(status),
+        step_fail(&failure, STEP_FORK, 0, "killed by signal %d during startup%s", WTERMSIG(status),
                   WTERMSIG(status) == SIGKILL ? " (is the memory limit too small?)" : "");
     else if (!has_words)
-        step_fail(&failure, STEP_FORK, 0, "ended with %d while it was being started",
+        step_fail(&failure, STEP_FORK, 0, "exited with code %d during startup",
                   WEXITSTATUS(status));
     encode_u64(encoder, KEEPER_STEP, failure.step);
     encode_u64(encoder, KEEPER_ERRNO, (uint64_t)failure.errnum);
     encode_text(encoder, KEEPER_TEXT, failure.text);
 }
 
-/* Exec has happened. Execs are only reported at their end. */
+/* Reports that a pod or container reached execve(). Execs are reported only when they exit. */
 static void report_started(struct keeper *keeper, struct process *process)
 {
     struct frame frame;
@@ -73,7 +72,7 @@ static void reply_accepted(struct keeper *keeper, uint64_t call_id, const struct
     frame_send(keeper, &frame);
 }
 
-/* Takes in what came down the error pipe. True at its end. */
+/* Reads from the error pipe. Returns true at EOF. */
 static bool read_start(struct process *process)
 {
     char bytes[1 + sizeof(process->failure)];
@@ -107,7 +106,7 @@ void keeper_finish_start(struct keeper *keeper, struct process *process)
         report_started(keeper, process);
 }
 
-/* At the pipe's end either exec has happened, or the process is about to be waited for. */
+/* EOF means that execve() succeeded or that the process is exiting. */
 static void start_ready(struct keeper *keeper, struct watch *watch)
 {
     struct process *process = PROCESS_OF(watch);
@@ -135,15 +134,15 @@ void keeper_start_pod(struct keeper *keeper, uint64_t call_id, const struct deco
     struct spawn_fds fds;
     launch_pod_decode(body, &launch);
     if (body->decoder->bad || strlen(launch.pod_id) != RUNTIME_POD_ID_CHARS) {
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed call");
+        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
     if (keeper_find_pod(keeper, launch.pod_id) != NULL) {
-        reply_error(keeper, call_id, ERROR_EXISTS, "the pod is here already");
+        reply_error(keeper, call_id, ERROR_EXISTS, "the pod already exists");
         return;
     }
     if (keeper->pods_count >= KEEPER_PODS_MAX) {
-        reply_error(keeper, call_id, ERROR_LIMIT, "no more pods fit on this node");
+        reply_error(keeper, call_id, ERROR_LIMIT, "too many pods on this node");
         return;
     }
     struct pod *pod = MEM_NEW(struct pod);
@@ -161,7 +160,7 @@ void keeper_start_pod(struct keeper *keeper, uint64_t call_id, const struct deco
     process_begin(keeper, &pod->process, call_id, fds.error_fd);
 }
 
-/* Reads once. The end of the pipe closes the watch. */
+/* Reads one chunk of output. Closes the watch at EOF. */
 static void read_log(struct keeper *keeper, struct watch *watch, enum log_stream stream)
 {
     struct instance *instance = OUTPUT_OWNER(watch, stream, struct instance);
@@ -229,7 +228,7 @@ void keeper_start_container(struct keeper *keeper, uint64_t call_id, const struc
     struct launch_container launch;
     launch_container_decode(body, &launch);
     if (body->decoder->bad || strlen(launch.container.name) > RUNTIME_NAME_CHARS_MAX) {
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed call");
+        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
     struct pod *pod = keeper_find_pod(keeper, launch.pod_id);
@@ -239,14 +238,14 @@ void keeper_start_container(struct keeper *keeper, uint64_t call_id, const struc
     }
     struct instance *old = keeper_find_instance(pod, launch.container.name);
     if (old != NULL && old->process.pid != 0) {
-        reply_error(keeper, call_id, ERROR_EXISTS, "the container is running already");
+        reply_error(keeper, call_id, ERROR_EXISTS, "the container is already running");
         return;
     }
     const char *target_name = launch.container.target;
     const struct instance *target =
         target_name != NULL ? keeper_find_instance(pod, target_name) : NULL;
     if (target_name != NULL && (target == NULL || target->process.pid == 0)) {
-        reply_error(keeper, call_id, ERROR_NOT_FOUND, "the container to look into is not running");
+        reply_error(keeper, call_id, ERROR_NOT_FOUND, "the target container is not running");
         return;
     }
     if (old != NULL)
@@ -279,7 +278,7 @@ static void exec_stderr_ready(struct keeper *keeper, struct watch *watch)
 #define CHANNEL_OWNER(watch)                                                                       \
     ((struct exec *)(void *)((char *)(watch)-offsetof(struct exec, channel)))
 
-/* Nothing comes from there but the end: whoever talked to it has gone. */
+/* The only event on the channel is EOF, which means that the client has disconnected. */
 static void channel_ready(struct keeper *keeper, struct watch *watch)
 {
     process_kill(&CHANNEL_OWNER(watch)->process, SIGHUP);
@@ -326,7 +325,7 @@ void keeper_start_exec(struct keeper *keeper, uint64_t call_id, const struct dec
     launch_exec_decode(body, &launch);
     if (body->decoder->bad || (launch.streams.wanted && keeper->passed_fd < 0) ||
         (launch.own_cgroup != NULL && strstr(launch.own_cgroup, launch.pod_id) == NULL)) {
-        reply_error(keeper, call_id, ERROR_INVALID, "malformed call");
+        reply_error(keeper, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
     struct pod *pod = keeper_find_pod(keeper, launch.pod_id);
@@ -339,7 +338,7 @@ void keeper_start_exec(struct keeper *keeper, uint64_t call_id, const struct dec
     /* Probes and hooks are limited by the number of containers. If they could be rejected here, one
      * pod's processes would make the liveness probes of all others fail. */
     if (launch.streams.wanted && keeper->execs_count >= KEEPER_EXECS_MAX) {
-        reply_error(keeper, call_id, ERROR_LIMIT, "too many processes are being run in containers");
+        reply_error(keeper, call_id, ERROR_LIMIT, "too many exec sessions on this node");
         return;
     }
     start_exec(keeper, call_id, instance, &launch);

@@ -2,7 +2,7 @@
 
 #include "../pod/pod_codec.h"
 
-/* Keys are for ever: an older keeper reads what a newer agent writes. */
+/* Never renumber these keys, because an older shim reads what a newer agent writes. */
 enum { CGROUPS_UNIFIED = 1, CGROUPS_V1 };
 enum { TMPFS_PATH = 1, TMPFS_SIZE, TMPFS_MODE, TMPFS_NO_EXEC, TMPFS_GROUP };
 enum {
@@ -29,7 +29,7 @@ enum {
     BIND_RECURSIVE,
     BIND_NODE_IDS,
     BIND_SHARING,
-    BIND_SHARED_SOURCE, /* instead of the source: a keeper that cannot share refuses */
+    BIND_SHARED_SOURCE, /* Replaces BIND_SOURCE, so that older shims reject the mount. */
 };
 enum { CGROUP_MOUNT_NAME = 1, CGROUP_MOUNT_OPTIONS };
 enum { EDGE_EXE = 1, EDGE_BUILD, EDGE_DIR, EDGE_DNS_IP, EDGE_HTTP_PORT, EDGE_HTTPS_PORT };
@@ -82,7 +82,7 @@ static void decode_cgroups(const struct decoded *from, uint32_t key, struct laun
     cgroups->v1 = decode_texts(&map, CGROUPS_V1, LAUNCH_CGROUP_DIRS_MAX, &cgroups->v1_count);
 }
 
-/* A field without which nothing can be done. */
+/* Decodes a mandatory string and sets `bad` if it is missing. */
 static const char *required(const struct decoded *from, uint32_t key)
 {
     const char *text = decode_text(from, key);
@@ -288,7 +288,7 @@ static void decode_cgroup_mounts(const struct decoded *from, struct launch_conta
     launch->cgroup_mounts_count = count;
 }
 
-/* A container whose mandatory parts are there. */
+/* Decodes a container and checks that it has a command. */
 static void decode_container(const struct decoded *from, struct runtime_container *container)
 {
     struct decoded map = decode_map(from, START_CONTAINER);

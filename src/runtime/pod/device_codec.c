@@ -1,6 +1,6 @@
 #include "pod_codec.h"
 
-/* Keys are for ever, as in pod_codec.c. */
+/* Never renumber these keys (see pod_codec.c). */
 enum { DEVICES_NODES = 1, DEVICES_FILES, DEVICES_HELD };
 enum { NODE_PATH = 1, NODE_BLOCK, NODE_MAJOR, NODE_MINOR, NODE_MODE, NODE_UID, NODE_GID };
 enum { FILE_SOURCE = 1, FILE_TARGET, FILE_WRITABLE };

@@ -14,10 +14,10 @@
 #include "dirtree/dirtree.h"
 #include "shelf.h"
 
-/* Beyond the limit there is at most what ended since the last time. */
+/* Allows for the pods that were removed since the last pruning. */
 #define ENTRIES_MAX     (4 * ENDED_PODS_MAX)
 #define MEASURE_MS_MAX  20
-#define ABOUT_BYTES_MAX 1024 /* a namespace, a name, a container's name */
+#define ABOUT_BYTES_MAX 1024 /* Namespace, pod name and container name. */
 
 struct entry {
     char id[RUNTIME_POD_ID_CHARS + 1];
@@ -41,7 +41,7 @@ static int open_all(const char *data_dir)
     return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-/* The newest first. */
+/* Lists the retained pods, newest first. */
 static size_t list(int dir_fd, struct entry entries[static ENTRIES_MAX])
 {
     size_t count = 0;
@@ -60,7 +60,8 @@ static size_t list(int dir_fd, struct entry entries[static ENTRIES_MAX])
     return count;
 }
 
-/* "NAMESPACE/NAME\nMAIN CONTAINER\n"; the second is empty if there are several. */
+/* Formats the `pod` file: the namespace and name, then the main container's name (empty if there
+ * are several). */
 static void describe(const struct runtime_pod *pod, char text[static ABOUT_BYTES_MAX])
 {
     const char *main_container = "";
@@ -102,9 +103,10 @@ void ended_prune(const char *data_dir)
         close(dir_fd);
 }
 
-/* ---- finding them */
+/* ---- Lookup */
 
-/* `ret_main`: the second line of what describe() wrote. */
+/* Returns true if entry `id` belongs to the named pod. `ret_main` receives its main container's
+ * name. */
 static bool is_of(const char *data_dir, const char *id, const char *namespace_name,
                   const char *name, char ret_main[static ABOUT_BYTES_MAX])
 {
@@ -152,12 +154,12 @@ int ended_find(const char *data_dir, const char *namespace_name, const char *nam
         return error_set(error, ERROR_NOT_FOUND, "pods \"%s\" not found in namespace %s", name,
                          namespace_name);
     if (container == NULL && only[0] == '\0')
-        return error_set(error, ERROR_INVALID, "pod %s had several containers: name one", name);
+        return error_set(error, ERROR_INVALID, "pod %s had several containers; specify one", name);
     if (container == NULL)
         container = only;
     (void)snprintf(ret_path, size_bytes, "%s/ended/%s/%s", data_dir, entry.id, container);
     if (strchr(container, '/') != NULL || container[0] == '.' || access(ret_path, F_OK) < 0)
-        return error_set(error, ERROR_NOT_FOUND, "no container \"%s\" in pod %s, which is gone",
-                         container, name);
+        return error_set(error, ERROR_NOT_FOUND, "no container \"%s\" in deleted pod %s", container,
+                         name);
     return 0;
 }

@@ -1,5 +1,5 @@
-/* The last words of pods that are gone: DATA_DIR/ended/<id>/ has the folders of their logs and a
- * file `pod` that says whose they are. Only the newest are kept, and not much of them. */
+/* Retains the logs of removed pods. DATA_DIR/ended/<id>/ holds the log directories and a `pod` file
+ * with the pod's name. Only the newest pods are kept, up to a total size. */
 #ifndef SHOAL_RUNTIME_ENDED_H
 #define SHOAL_RUNTIME_ENDED_H
 
@@ -11,17 +11,17 @@
 #define ENDED_PODS_MAX  200
 #define ENDED_BYTES_MAX ((uint64_t)64 << 20)
 
-/* Takes the logs out of the pod's directory, before that is discarded. Nothing but logs is lost by
- * a failure. */
+/* Moves the logs out of a pod's directory before it is discarded. A failure loses only the logs. */
 void ended_keep(const char *data_dir, const struct runtime_pod *pod);
-/* Removes what is too old or too much. */
+/* Deletes the oldest logs that exceed the limits. */
 void ended_prune(const char *data_dir);
 
-/* The folder of a container's logs; of several pods of that name, of the last one. `container`
- * NULL: the only main one. ERROR_NOT_FOUND; ERROR_INVALID: which container? */
+/* Finds a container's log directory in the most recent pod with this name. A NULL `container`
+ * selects the only main container. Fails with ERROR_NOT_FOUND, or ERROR_INVALID if the container is
+ * ambiguous. */
 int ended_find(const char *data_dir, const char *namespace_name, const char *name,
                const char *container, char *ret_path, size_t size_bytes, struct error *error);
-/* When the last pod of that name ended here; 0: none is kept. */
+/* Returns when the last pod with this name was removed, or 0 if no logs are retained. */
 wall_ms_t ended_when(const char *data_dir, const char *namespace_name, const char *name);
 
 #endif

@@ -1,4 +1,4 @@
-/* NFS volumes, in a pod's description and in what the keeper is told. */
+/* Encodes NFS volumes for pod specs and launch specs. */
 #include "pod_codec.h"
 
 enum { NFS_SERVER = 1, NFS_ADDRESS, NFS_PATH, NFS_OPTIONS };

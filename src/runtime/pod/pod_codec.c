@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* Keys are for ever: never reuse one (an older or newer build reads what we write). */
+/* Never renumber or reuse a key, because older and newer builds read this data. */
 enum {
     POD_ID = 1,
     POD_NAME,
@@ -20,7 +20,7 @@ enum {
     POD_CONTAINERS,
     POD_PORTS,
     POD_DOMAIN,
-    POD_FS_GROUP, /* + 1, so that none is the default 0 */
+    POD_FS_GROUP, /* Stored plus 1, so that 0 means unset. */
     POD_HOST_IPC,
     POD_SYSCTLS,
     POD_ACTIVE_MAX,
@@ -78,8 +78,8 @@ enum {
     CONTAINER_ENV,
     CONTAINER_CWD,
     CONTAINER_USER,
-    CONTAINER_UID, /* + 1, so that unset (-1) is the default 0 */
-    CONTAINER_GID, /* + 1 */
+    CONTAINER_UID, /* Stored plus 1, so that 0 means unset. */
+    CONTAINER_GID, /* Stored plus 1. */
     CONTAINER_GROUPS,
     CONTAINER_NOT_ROOT,
     CONTAINER_READ_ONLY,
@@ -566,7 +566,7 @@ int pod_decode(const void *data, size_t size_bytes, struct arena *arena,
     bool bad = decoder.bad;
     decoder_fini(&decoder);
     if (bad)
-        return error_set(error, ERROR_CORRUPT, "a field of the pod does not fit");
+        return error_set(error, ERROR_CORRUPT, "the pod spec has an invalid field");
     if (runtime_pod_validate(&pod, error) < 0) {
         error->code = ERROR_CORRUPT;
         return -1;

@@ -1,6 +1,5 @@
-/* What the runtime refuses before it does anything. Manifests are checked elsewhere, with line
- * numbers; this is the last gate, so that no name or path from a description can leave its place.
- */
+/* Validates pod specs before the runtime acts on them. Manifests are checked earlier, with line
+ * numbers. This last check ensures that no name or path can escape its directory. */
 #include <limits.h>
 #include <string.h>
 
@@ -35,12 +34,12 @@ static int validate_action(const struct runtime_action *action, const char *what
         return 0;
     case RUNTIME_ACTION_EXEC:
         if (action->argv_count == 0 || action->argv[0][0] == 0)
-            return error_set(error, ERROR_INVALID, "%s: exec without a command", what);
+            return error_set(error, ERROR_INVALID, "%s: exec requires a command", what);
         return 0;
     case RUNTIME_ACTION_HTTP:
     case RUNTIME_ACTION_TCP:
         if (action->port == 0)
-            return error_set(error, ERROR_INVALID, "%s: no port", what);
+            return error_set(error, ERROR_INVALID, "%s: a port is required", what);
         if (action->path != NULL && !podrules_is_request_target(action->path))
             return error_set(error, ERROR_INVALID, "%s: path \"%s\" is not an absolute URL path",
                              what, action->path);
@@ -54,16 +53,17 @@ static int validate_action(const struct runtime_action *action, const char *what
         return 0;
     case RUNTIME_ACTION_GRPC:
         if (!is_probe || action->port == 0)
-            return error_set(error, ERROR_INVALID, "%s: grpc is for probes, with a port", what);
+            return error_set(error, ERROR_INVALID,
+                             "%s: grpc is only valid in probes and requires a port", what);
         if (action->path != NULL && strlen(action->path) > POD_GRPC_SERVICE_BYTES_MAX)
-            return error_set(error, ERROR_LIMIT, "%s: the service is too long", what);
+            return error_set(error, ERROR_LIMIT, "%s: the service name is too long", what);
         return 0;
     case RUNTIME_ACTION_SLEEP:
         if (is_probe)
-            return error_set(error, ERROR_INVALID, "%s: a probe cannot sleep", what);
+            return error_set(error, ERROR_INVALID, "%s: sleep is not valid in probes", what);
         return 0;
     }
-    return error_set(error, ERROR_INVALID, "%s: unknown kind", what);
+    return error_set(error, ERROR_INVALID, "%s: unknown handler type", what);
 }
 
 static int validate_actions(const struct runtime_container *container, struct error *error)
@@ -80,10 +80,10 @@ static int validate_actions(const struct runtime_container *container, struct er
 static int validate_layers(const char *const *layers, size_t count, struct error *error)
 {
     if (count == 0 || count > RUNTIME_LAYERS_MAX)
-        return error_set(error, ERROR_INVALID, "needs 1 to %d layers", RUNTIME_LAYERS_MAX);
+        return error_set(error, ERROR_INVALID, "must have 1 to %d layers", RUNTIME_LAYERS_MAX);
     for (size_t i = 0; i < count; i++)
         if (!podrules_is_path(layers[i]))
-            return error_set(error, ERROR_INVALID, "layer %zu is not absolute", i);
+            return error_set(error, ERROR_INVALID, "the path of layer %zu is not absolute", i);
     return 0;
 }
 
@@ -105,7 +105,7 @@ static int validate_volumes(const struct runtime_pod *pod, struct error *error)
         if (volume->kind == RUNTIME_VOLUME_NFS &&
             (nfs->server == NULL || nfs->address == NULL || !podrules_is_path(nfs->path)))
             return error_set(error, ERROR_INVALID,
-                             "volume %s: it needs a server, its address and an absolute path",
+                             "volume %s: NFS requires a server, an address and an absolute path",
                              volume->name);
         if (volume->kind == RUNTIME_VOLUME_IMAGE &&
             validate_layers(volume->layers, volume->layers_count, error) < 0)
@@ -135,11 +135,11 @@ static int validate_mounts(const struct runtime_pod *pod, const struct runtime_c
         if (mount->sharing != RUNTIME_SHARING_NONE &&
             (!container->privileged || pod->users_base != 0))
             return error_set(error, ERROR_INVALID,
-                             "mount of %s: only privileged containers share what they mount, with "
-                             "the node's users",
+                             "mount of %s: Bidirectional propagation requires a privileged "
+                             "container and hostUsers",
                              mount->volume);
         if (!podrules_is_mount_path(mount->target))
-            return error_set(error, ERROR_INVALID, "mount of %s: nothing can be mounted on \"%s\"",
+            return error_set(error, ERROR_INVALID, "mount of %s: invalid mount path \"%s\"",
                              mount->volume, mount->target != NULL ? mount->target : "");
         if (mount->sub_path != NULL && !stays_below(mount->sub_path))
             return error_set(error, ERROR_INVALID,
@@ -153,17 +153,17 @@ static int validate_devices(const struct runtime_container *container, struct er
 {
     if (container->devices_count > RUNTIME_DEVICES_MAX ||
         container->held_count > RUNTIME_DEVICES_MAX || container->files_count > RUNTIME_FILES_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d devices or %d files for them",
+        return error_set(error, ERROR_LIMIT, "more than %d devices or %d device mounts",
                          RUNTIME_DEVICES_MAX, RUNTIME_FILES_MAX);
     for (size_t i = 0; i < container->devices_count; i++)
         if (strncmp(container->devices[i].path, "/dev/", 5) != 0 ||
             !podrules_is_mount_path(container->devices[i].path))
-            return error_set(error, ERROR_INVALID, "device \"%s\" is not below /dev",
+            return error_set(error, ERROR_INVALID, "device \"%s\" is not under /dev",
                              container->devices[i].path);
     for (size_t i = 0; i < container->files_count; i++)
         if (!podrules_is_path(container->files[i].source) ||
             !podrules_is_mount_path(container->files[i].target))
-            return error_set(error, ERROR_INVALID, "cannot show %s at \"%s\"",
+            return error_set(error, ERROR_INVALID, "cannot mount %s at \"%s\": invalid path",
                              container->files[i].source, container->files[i].target);
     return 0;
 }
@@ -178,7 +178,7 @@ static int validate_process(const struct runtime_container *container, struct er
     for (size_t i = 0; i < container->env_count; i++)
         if (container->env[i].name == NULL || container->env[i].name[0] == 0 ||
             strchr(container->env[i].name, '=') != NULL || container->env[i].value == NULL)
-            return error_set(error, ERROR_INVALID, "variable %zu has no usable name", i);
+            return error_set(error, ERROR_INVALID, "environment variable %zu is invalid", i);
     if (container->cwd != NULL && (container->cwd[0] != '/' || strlen(container->cwd) >= PATH_MAX))
         return error_set(error, ERROR_INVALID, "working directory \"%s\" is not absolute",
                          container->cwd);
@@ -186,14 +186,14 @@ static int validate_process(const struct runtime_container *container, struct er
         return error_set(error, ERROR_LIMIT, "more than %d groups", RUNTIME_GROUPS_MAX);
     if (container->run_as_uid < RUNTIME_ID_UNSET || container->run_as_uid >= UINT32_MAX ||
         container->run_as_gid < RUNTIME_ID_UNSET || container->run_as_gid >= UINT32_MAX)
-        return error_set(error, ERROR_INVALID, "user or group id out of range");
+        return error_set(error, ERROR_INVALID, "user or group ID out of range");
     if (container->stop_signal < 0 || container->stop_signal > 64)
-        return error_set(error, ERROR_INVALID, "no signal %d", container->stop_signal);
+        return error_set(error, ERROR_INVALID, "invalid stop signal %d", container->stop_signal);
     if (container->oom_score_adj < -1000 || container->oom_score_adj > 1000)
         return error_set(error, ERROR_INVALID, "oom_score_adj out of range");
     if (container->seccomp == RUNTIME_SECCOMP_OWN &&
         (container->seccomp_profile == NULL || !stays_below(container->seccomp_profile)))
-        return error_set(error, ERROR_INVALID, "the seccomp profile is no relative path");
+        return error_set(error, ERROR_INVALID, "the seccomp profile must be a relative path");
     uint64_t mask;
     return caps_resolve(container, &mask, error);
 }
@@ -208,7 +208,8 @@ static int validate_container(const struct runtime_pod *pod, size_t index, struc
             return error_set(error, ERROR_INVALID, "two containers are named %s", container->name);
     if ((container->sidecar && !container->init_container && container->ephemeral == NULL) ||
         (container->message_path != NULL && !podrules_is_mount_path(container->message_path)))
-        return error_set(error, ERROR_INVALID, "container %s: no sidecar, or no path for messages",
+        return error_set(error, ERROR_INVALID,
+                         "container %s: invalid sidecar setting or terminationMessagePath",
                          container->name);
     if (validate_layers(container->layers, container->layers_count, error) < 0 ||
         validate_process(container, error) < 0 || validate_mounts(pod, container, error) < 0 ||
@@ -220,22 +221,23 @@ static int validate_container(const struct runtime_pod *pod, size_t index, struc
 int runtime_pod_validate(const struct runtime_pod *pod, struct error *error)
 {
     if (!is_hex_id(pod->id))
-        return error_set(error, ERROR_INVALID, "pod id is not %d hex digits", RUNTIME_POD_ID_CHARS);
+        return error_set(error, ERROR_INVALID, "pod ID is not %d hex digits", RUNTIME_POD_ID_CHARS);
     if (pod->name == NULL || pod->name[0] == 0 || strlen(pod->name) > RUNTIME_NAME_CHARS_MAX ||
         strpbrk(pod->name, "/ \t\r\n") != NULL)
-        return error_set(error, ERROR_INVALID, "pod %s: name is not usable", pod->id);
+        return error_set(error, ERROR_INVALID, "pod %s: invalid name", pod->id);
     if (pod->hostname != NULL && strpbrk(pod->hostname, "/ \t\r\n") != NULL)
-        return error_set(error, ERROR_INVALID, "pod %s: hostname is not usable", pod->name);
+        return error_set(error, ERROR_INVALID, "pod %s: invalid hostname", pod->name);
     if (pod->tag_bytes > RUNTIME_TAG_BYTES_MAX)
         return error_set(error, ERROR_LIMIT, "pod %s: tag larger than %d bytes", pod->name,
                          RUNTIME_TAG_BYTES_MAX);
     if (pod->containers_count == 0 || pod->containers_count > RUNTIME_CONTAINERS_MAX)
-        return error_set(error, ERROR_INVALID, "pod %s: needs 1 to %d containers", pod->name,
+        return error_set(error, ERROR_INVALID, "pod %s: must have 1 to %d containers", pod->name,
                          RUNTIME_CONTAINERS_MAX);
     if (pod->users_base != 0 &&
         (pod->host_network || pod->host_ipc || pod->containers[0].pids == RUNTIME_PIDS_HOST))
         return error_set(error, ERROR_INVALID,
-                         "pod %s: no users of its own with a namespace of the node", pod->name);
+                         "pod %s: hostUsers: false cannot be combined with host namespaces",
+                         pod->name);
     bool has_main = false;
     if (validate_volumes(pod, error) < 0)
         return error_prefix(error, "pod %s", pod->name);
@@ -245,6 +247,6 @@ int runtime_pod_validate(const struct runtime_pod *pod, struct error *error)
         has_main = has_main || !pod->containers[i].init_container;
     }
     if (!has_main)
-        return error_set(error, ERROR_INVALID, "pod %s: only init containers", pod->name);
+        return error_set(error, ERROR_INVALID, "pod %s: has only init containers", pod->name);
     return 0;
 }

@@ -4,7 +4,7 @@
 
 #include "../common/ip.h"
 
-/* Keys are for ever. */
+/* Never renumber or reuse a key. */
 enum {
     RECORD_STARTED = 1,
     RECORD_IP,
@@ -126,12 +126,12 @@ int record_decode(const void *data, size_t size_bytes, struct pod_record *record
         struct decoded map = decode_array_at(&root, RECORD_CONTAINERS, i);
         decode_container(&map, &containers[i]);
     }
-    /* One may have been added to the pod since. */
+    /* The spec may have gained an ephemeral container since the record was written. */
     bool bad = decoder.bad || count > record->containers_count;
     decoder_fini(&decoder);
     arena_fini(&arena);
     if (bad)
-        return error_set(error, ERROR_CORRUPT, "the record does not fit the pod");
+        return error_set(error, ERROR_CORRUPT, "the pod record does not match the pod spec");
     pod.containers = record->containers;
     *record = pod;
     memcpy(record->containers, containers, record->containers_count * sizeof(containers[0]));

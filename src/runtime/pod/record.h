@@ -1,8 +1,6 @@
-/*
- * What the runtime remembers of a pod beside its description, so that a new agent can go on where
- * the old one was cut off. Written durably before every start, after every end, and when the
- * verdict of a startup or readiness probe changes.
- */
+/* The persistent runtime state of a pod, from which a restarted agent resumes. It is written
+ * durably before every container start, after every exit, and when a startup or readiness probe
+ * changes its verdict. */
 #ifndef SHOAL_RUNTIME_RECORD_H
 #define SHOAL_RUNTIME_RECORD_H
 
@@ -13,17 +11,17 @@
 #include "base/address.h"
 #include "runtime/pod.h"
 
-/* Invariant: ended implies begun and has_last; final implies ended, or that it was never begun and
- * never will be. */
+/* `ended` implies `begun` and `has_last`. `final` implies `ended`, unless the container will never
+ * start. */
 struct container_record {
-    uint32_t attempt; /* of the current or last start; counts from 0 */
-    bool begun;       /* the keeper may have been told to start this attempt */
-    bool ended;       /* this attempt's end is in `last` */
-    bool final;       /* will not run again */
-    /* What the probes of this attempt have said; false if it has no such probe. */
+    uint32_t attempt; /* The current or last attempt, counted from 0. */
+    bool begun;       /* The shim may have been asked to start this attempt. */
+    bool ended;       /* This attempt has exited; see `last`. */
+    bool final;       /* The container will not run again. */
+    /* Probe results for this attempt; false if the probe is not configured. */
     bool startup_passed, ready;
     uint32_t restart_count;
-    uint32_t backoff_ms; /* struct backoff */
+    uint32_t backoff_ms; /* See `struct backoff`. */
     bool has_last;
     struct runtime_termination last;
 };
@@ -34,15 +32,15 @@ struct pod_record {
     bool stopping;
     uint32_t stop_grace_ms;
     char stop_reason[RUNTIME_REASON_BYTES_MAX];
-    char evicted[RUNTIME_MESSAGE_BYTES_MAX]; /* why it was; "": it was not */
-    bool overdue;                            /* that is why */
-    struct container_record *containers;     /* whoever has the record frees them */
+    char evicted[RUNTIME_MESSAGE_BYTES_MAX]; /* The eviction message, or "" if not evicted. */
+    bool overdue;                            /* The eviction was for `active_ms_max`. */
+    struct container_record *containers;     /* Freed by the record's owner. */
     size_t containers_count;
 };
 
 void record_encode(const struct pod_record *record, struct buf *out);
-/* Fills a record that has as many containers as the description, or leaves it as it is:
- * ERROR_CORRUPT. */
+/* Decodes into `record`, whose containers must be allocated to match the spec. Fails with
+ * ERROR_CORRUPT and leaves `record` unchanged. */
 int record_decode(const void *data, size_t size_bytes, struct pod_record *record,
                   struct error *error);
 

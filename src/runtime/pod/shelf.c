@@ -19,7 +19,7 @@
 #define MAGIC          "shoalpod"
 #define MAGIC_BYTES    8
 #define FORMAT_VERSION 1u
-#define HEADER_BYTES   24 /* magic, version u32, size u32, hash u64; big-endian */
+#define HEADER_BYTES   24 /* Magic, u32 version, u32 size and u64 hash, big-endian. */
 #define LOCK_TRIES     40
 #define LOCK_PAUSE_MS  10
 #define FILE_BYTES_MAX (RUNTIME_POD_BYTES_MAX + HEADER_BYTES)
@@ -59,7 +59,7 @@ static int write_all(int fd, const void *data, size_t size_bytes)
     return 0;
 }
 
-/* Header and contents into a fresh file, down to the disk. */
+/* Writes the header and contents to a new file and syncs it. */
 static int write_fresh(int dir_fd, const char *name, const struct buf *contents)
 {
     uint8_t header[HEADER_BYTES];
@@ -97,7 +97,7 @@ int shelf_write(const char *data_dir, const char *pod_id, const char *name,
     int result = 0;
     if (write_fresh(dir_fd, temporary, contents) < 0 ||
         renameat(dir_fd, temporary, dir_fd, name) < 0 || fsync(dir_fd) < 0) {
-        result = error_set_errno(error, errno, "write %s/%s", path, name);
+        result = error_set_errno(error, errno, "cannot write %s/%s", path, name);
         (void)unlinkat(dir_fd, temporary, 0);
     }
     close(dir_fd);
@@ -121,9 +121,9 @@ int shelf_read(const char *data_dir, const char *pod_id, const char *name, struc
         get_number(file.data + 12, 4) != size_bytes ||
         get_number(file.data + 16, 8) !=
             hash64(file.data + HEADER_BYTES, size_bytes, FORMAT_VERSION))
-        result = error_set(error, ERROR_CORRUPT, "%s is damaged", path);
+        result = error_set(error, ERROR_CORRUPT, "%s is corrupt", path);
     else if (get_number(file.data + 8, 4) != FORMAT_VERSION)
-        result = error_set(error, ERROR_UNSUPPORTED, "%s is of a newer version", path);
+        result = error_set(error, ERROR_UNSUPPORTED, "%s was written by a newer version", path);
     else
         buf_append(ret_contents, file.data + HEADER_BYTES, size_bytes);
     buf_fini(&file);
@@ -140,7 +140,7 @@ static int sync_dir(const char *path)
     return result;
 }
 
-/* DATA_DIR/<place>/<id>, or <id>.1, .2, ... when it is taken. */
+/* Moves a pod's directory to DATA_DIR/<place>/<id>.N, using the first free N. */
 static int move_away(const char *data_dir, const char *pod_id, const char *place,
                      struct error *error)
 {
@@ -152,7 +152,7 @@ static int move_away(const char *data_dir, const char *pod_id, const char *place
         if (rename(from, to) == 0 || errno == ENOENT)
             break;
         if (errno != ENOTEMPTY && errno != EEXIST)
-            return error_set_errno(error, errno, "move %s to %s", from, to);
+            return error_set_errno(error, errno, "cannot move %s to %s", from, to);
     }
     snprintf(from, sizeof(from), "%s/pods", data_dir);
     if (sync_dir(from) < 0)
@@ -177,7 +177,7 @@ int shelf_empty_trash(const char *data_dir, uint32_t time_ms_max, struct error *
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = fd < 0 ? -1 : dirtree_remove_contents(fd, time_ms_max);
     if (result < 0)
-        error_set_errno(error, errno, "remove all of %s", path);
+        error_set_errno(error, errno, "cannot empty %s", path);
     if (fd >= 0)
         close(fd);
     return result;
@@ -199,8 +199,8 @@ int shelf_each(const char *data_dir, void (*each)(void *user, const char *pod_id
     return 0;
 }
 
-/* An agent that was killed while its keeper started leaves the lock to the child for a moment,
- * until that execs. Returns an errno. */
+/* Takes the lock and returns 0 or an errno. Retries briefly, because an agent killed while starting
+ * its shim leaves the lock with the child until execve(). */
 static int lock(int fd)
 {
     const struct timespec pause = {.tv_nsec = LOCK_PAUSE_MS * 1000000L};
@@ -230,7 +230,7 @@ int shelf_open(const char *data_dir, struct error *error)
         close(fd);
         if (errnum == EWOULDBLOCK)
             return error_set(error, ERROR_UNAVAILABLE, "another agent is using %s", data_dir);
-        return error_set_errno(error, errnum, "lock %s", path);
+        return error_set_errno(error, errnum, "cannot lock %s", path);
     }
     return fd;
 }

@@ -1,8 +1,6 @@
-/*
- * Pods on disk: DATA_DIR/pods/<id>/{pod,record} and what a pod needs beside them. Each of the two
- * is replaced as a whole (temporary file, fdatasync, rename, directory fsync) and carries a
- * checksum, so that a reader sees an old version, a new one, or ERROR_CORRUPT, never a mixture.
- */
+/* The pod store, which keeps each pod's files in DATA_DIR/pods/<id>/. The `pod` and `record` files
+ * are checksummed and replaced atomically (temporary file, fdatasync, rename, directory fsync), so
+ * a reader gets the old version, the new one or ERROR_CORRUPT. */
 #ifndef SHOAL_RUNTIME_SHELF_H
 #define SHOAL_RUNTIME_SHELF_H
 
@@ -11,32 +9,31 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* "DATA_DIR/pods/<id>[/<rest>]" */
+/* Formats "DATA_DIR/pods/<id>[/<rest>]". */
 void shelf_path(char *path, size_t size_bytes, const char *data_dir, const char *pod_id,
                 const char *rest);
 
-/* Durable when it returns. ERROR_NO_SPACE, ERROR_IO. */
+/* Replaces a file durably. Fails with ERROR_NO_SPACE or ERROR_IO. */
 int shelf_write(const char *data_dir, const char *pod_id, const char *name,
                 const struct buf *contents, struct error *error);
-/* ERROR_NOT_FOUND, ERROR_CORRUPT, ERROR_IO. */
+/* Fails with ERROR_NOT_FOUND, ERROR_CORRUPT or ERROR_IO. */
 int shelf_read(const char *data_dir, const char *pod_id, const char *name, struct buf *ret_contents,
                struct error *error);
 
-/* Moves the pod's directory away in one step; it is no pod any more. The contents are removed by
- * shelf_empty_trash. */
+/* Atomically moves a pod's directory to the trash, for pod_store_empty_trash() to delete. */
 int shelf_discard(const char *data_dir, const char *pod_id, struct error *error);
-/* Puts aside what cannot be read: DATA_DIR/corrupt/<id>. */
+/* Moves an unreadable pod to DATA_DIR/corrupt/. */
 int shelf_set_aside(const char *data_dir, const char *pod_id, struct error *error);
-/* Removes what was discarded, for about `time_ms_max` (0: until it is done). 1: there is more, call
- * again; -1: something cannot be removed. */
+/* Empties the trash for about `time_ms_max` (0 for no limit). Returns 1 if more remains, or -1 if
+ * something cannot be deleted. */
 int shelf_empty_trash(const char *data_dir, uint32_t time_ms_max, struct error *error);
 
-/* Calls `each` for every directory below pods. */
+/* Calls `each` for every stored pod. */
 int shelf_each(const char *data_dir, void (*each)(void *user, const char *pod_id), void *user,
                struct error *error);
 
-/* Makes the directories; takes the lock. The returned descriptor holds it. ERROR_UNAVAILABLE:
- * somebody else does. */
+/* Creates and locks the store. Returns the descriptor that holds the lock. Fails with
+ * ERROR_UNAVAILABLE if another process holds it. */
 int shelf_open(const char *data_dir, struct error *error);
 
 #endif

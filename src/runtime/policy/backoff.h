@@ -1,7 +1,5 @@
-/*
- * How long a container that ended waits before it runs again, as in Kubernetes: the first restart
- * at once, then initial, doubling to max; a run of at least `reset_ms` forgives everything. Pure.
- */
+/* Computes container restart delays as Kubernetes does. The first restart is immediate, and later
+ * delays double from `initial_ms` to `max_ms`. Running for `reset_ms` resets the delay. */
 #ifndef SHOAL_RUNTIME_BACKOFF_H
 #define SHOAL_RUNTIME_BACKOFF_H
 
@@ -13,13 +11,12 @@ struct backoff_limits {
     uint32_t reset_ms;
 };
 
-/* The next delay; 0 = none yet. Invariant: 0 or initial_ms <= next_ms <= max_ms. */
+/* `next_ms` is 0 before the first restart, and between `initial_ms` and `max_ms` afterward. */
 struct backoff {
     uint32_t next_ms;
 };
 
-/* Called at an end, after a run of `ran_ms` (0: it did not start). Returns the delay before the
- * next start. */
+/* Returns the restart delay for a container that ran for `ran_ms` (0 if it failed to start). */
 uint32_t backoff_after(struct backoff *backoff, const struct backoff_limits *limits,
                        uint64_t ran_ms);
 

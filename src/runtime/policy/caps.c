@@ -15,7 +15,7 @@ static const uint64_t caps_default =
     BIT(CAP_NET_RAW) | BIT(CAP_SETGID) | BIT(CAP_SETUID) | BIT(CAP_SETFCAP) | BIT(CAP_SETPCAP) |
     BIT(CAP_NET_BIND_SERVICE) | BIT(CAP_SYS_CHROOT) | BIT(CAP_KILL) | BIT(CAP_AUDIT_WRITE);
 
-/* "NET_ADMIN", "CAP_NET_ADMIN", any case, or "ALL". */
+/* Parses "NET_ADMIN", "CAP_NET_ADMIN" or "ALL", ignoring case. */
 static int mask_of(const char *name, uint64_t *ret_mask, struct error *error)
 {
     if (strcasecmp(name, "ALL") == 0) {
@@ -32,10 +32,11 @@ static int mask_of(const char *name, uint64_t *ret_mask, struct error *error)
             return 0;
         }
     }
-    return error_set(error, ERROR_INVALID, "no capability named \"%s\"", name);
+    return error_set(error, ERROR_INVALID, "unknown capability \"%s\"", name);
 }
 
-/* Applies the names that are "ALL" (`all`), or the others; sets or clears. */
+/* Sets or clears the named bits. Applies only the "ALL" entries if `all` is true, and only the
+ * others otherwise. */
 static int apply(const char *const *names, size_t count, bool all, bool set, uint64_t *mask,
                  struct error *error)
 {

@@ -1,4 +1,4 @@
-/* Which capabilities a container gets. Pure. */
+/* Computes a container's Linux capabilities. */
 #ifndef SHOAL_RUNTIME_CAPS_H
 #define SHOAL_RUNTIME_CAPS_H
 
@@ -7,11 +7,9 @@
 #include "base/error.h"
 #include "runtime/pod.h"
 
-/*
- * Starts from Docker's documented default set (docs.docker.com, "Runtime privilege and Linux
- * capabilities"); then, in the order containerd gives Kubernetes' lists: add ALL, drop ALL, add the
- * rest, drop the rest. Bit n = capability n. ERROR_INVALID for an unknown name.
- */
+/* Returns a mask in which bit n is capability n. Starts from Docker's default set (docs.docker.com,
+ * "Runtime privilege and Linux capabilities") and applies changes in containerd's order: add ALL,
+ * drop ALL, other adds, other drops. Fails with ERROR_INVALID for an unknown name. */
 int caps_resolve(const struct runtime_container *container, uint64_t *ret_mask,
                  struct error *error);
 

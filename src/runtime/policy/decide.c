@@ -59,14 +59,14 @@ void decide_termination(int wait_status, bool had_oom_kills, bool killed_by_us,
     end->exit_code = end->signal ? 128 + end->signal : WEXITSTATUS(wait_status);
     const char *reason = end->exit_code == 0 ? "Completed" : "Error";
     end->message[0] = 0;
-    /* From inside its pid namespace nobody can send SIGKILL to PID 1 (pid_namespaces(7)): without a
-     * kill of ours it was the kernel. */
+    /* Processes in a PID namespace cannot send SIGKILL to its PID 1 (pid_namespaces(7)), so the
+     * signal came from the kernel. */
     if (had_oom_kills && end->signal == SIGKILL && !killed_by_us) {
         reason = "OOMKilled";
         snprintf(end->message, sizeof(end->message), "the memory limit was exceeded");
     } else if (had_oom_kills && end->exit_code != 0) {
         snprintf(end->message, sizeof(end->message),
-                 "one of its processes had been killed because the memory limit was exceeded");
+                 "one of its processes was killed because the memory limit was exceeded");
     }
     snprintf(end->reason, sizeof(end->reason), "%s", reason);
 }

@@ -2,12 +2,12 @@
 
 #include <stdio.h>
 
-/* A pod with less than this part of the disk is not the cause, and its end is no help. */
+/* Evicting a pod that uses less than 1/1000 of the disk would not help. */
 #define PART_THAT_MATTERS 1000
 
 #define QUANTITY_BYTES 32
 
-/* "512Mi", "1.5Gi": what people compare with their manifest. */
+/* Formats a quantity in manifest notation, such as "512Mi" or "1.5Gi". */
 static const char *format(uint64_t bytes, char text[static QUANTITY_BYTES])
 {
     static const char *const units[] = {"", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"};
@@ -45,7 +45,7 @@ static uint64_t used_bytes(const struct evict_pod *pod)
     return bytes;
 }
 
-/* The sum of the containers' limits, as far as they have one. */
+/* Returns the sum of the containers' limits. */
 static uint64_t limit_of_all(const struct evict_pod *pod)
 {
     uint64_t bytes = 0;
@@ -93,7 +93,7 @@ uint64_t evict_spare_bytes(const struct evict_pod *pod)
     return spare;
 }
 
-/* What will be free once all that goes has gone. */
+/* Returns the disk statistics after the trash and terminating pods are deleted. */
 static struct evict_disk foreseen(const struct evict_disk *disk, const struct evict_pod *pods,
                                   size_t count)
 {

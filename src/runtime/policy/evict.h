@@ -1,7 +1,5 @@
-/*
- * Who has to go because of the disk, as the kubelet decides (pkg/kubelet/eviction): pods beyond
- * their own limits always; when the node runs low, the one that uses most. Pure.
- */
+/* Selects pods to evict for disk usage, like the kubelet (pkg/kubelet/eviction): any pod over its
+ * own limit and, under disk pressure, the largest pod. */
 #ifndef SHOAL_RUNTIME_EVICT_H
 #define SHOAL_RUNTIME_EVICT_H
 
@@ -9,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The node is low when less than this is free. */
+/* Thresholds for disk pressure. */
 #define EVICT_FREE_PERCENT       10
 #define EVICT_FREE_FILES_PERCENT 5
 
@@ -17,7 +15,7 @@
 struct evict_part {
     const char *name;
     bool is_volume;
-    uint64_t limit_bytes; /* 0: none */
+    uint64_t limit_bytes; /* 0 for no limit. */
     uint64_t used_bytes;
 };
 
@@ -26,25 +24,25 @@ struct evict_pod {
     struct evict_part *parts;
     size_t parts_count;
     uint64_t files_count;
-    bool is_going; /* evicted or stopped already: its room is as good as free */
+    bool is_going; /* Already evicted or stopping, so its space counts as free. */
 };
 
-/* Of the file system. */
+/* File system statistics. */
 struct evict_disk {
     uint64_t total_bytes, free_bytes;
-    uint64_t total_files, free_files;  /* total 0: without a limit */
-    uint64_t trash_bytes, trash_files; /* being removed */
+    uint64_t total_files, free_files;  /* `total_files` is 0 if unlimited. */
+    uint64_t trash_bytes, trash_files; /* Pending deletion. */
 };
 
 bool evict_is_low(const struct evict_disk *disk);
 
-/* True: the pod exceeds a limit of its own, and `why` says which. */
+/* Returns true, with a message in `why`, if the pod exceeds one of its limits. */
 bool evict_beyond_limit(const struct evict_pod *pod, char *why, size_t why_bytes);
-/* How much the pod can grow before that; UINT64_MAX: it has no limits. */
+/* Returns how much the pod can grow before it reaches a limit, or UINT64_MAX if it has none. */
 uint64_t evict_spare_bytes(const struct evict_pod *pod);
 
-/* The pod that must go for the node's sake, or `count`: enough is free or about to be, or no pod
- * uses enough to matter. */
+/* Returns the index of the pod to evict under disk pressure. Returns `count` if enough space is or
+ * will be free, or if no pod is large enough to matter. */
 size_t evict_largest(const struct evict_disk *disk, const struct evict_pod *pods, size_t count,
                      char *why, size_t why_bytes);
 

@@ -6,8 +6,8 @@
 #include "base/podrules.h"
 
 #define FRAME_HEADER_BYTES   9
-#define FRAME_BYTES_MAX      16384 /* no settings of ours allow more (RFC 9113 4.2) */
-#define MESSAGE_PREFIX_BYTES 5     /* compressed?, length */
+#define FRAME_BYTES_MAX      16384 /* The default, which we never raise (RFC 9113 4.2). */
+#define MESSAGE_PREFIX_BYTES 5     /* Compression flag and length. */
 #define STREAM               1
 
 enum frame_type {
@@ -19,7 +19,7 @@ enum frame_type {
 };
 enum frame_flag { FLAG_END_STREAM = 1, FLAG_END_HEADERS = 4, FLAG_PADDED = 8 };
 
-/* ---- the question */
+/* ---- Request */
 
 static void append_frame(struct buf *out, enum frame_type type, uint8_t flags, uint32_t stream,
                          const struct buf *payload)
@@ -39,7 +39,7 @@ static void append_frame(struct buf *out, enum frame_type type, uint8_t flags, u
     buf_append(out, payload->data, payload->size_bytes);
 }
 
-/* A string of HPACK without Huffman coding (RFC 7541 5.2). */
+/* Appends an HPACK string without Huffman coding (RFC 7541 5.2). */
 static void append_string(struct buf *out, const char *text)
 {
     size_t size_bytes = strlen(text);
@@ -50,7 +50,7 @@ static void append_string(struct buf *out, const char *text)
 
 static void append_headers(const char *authority, struct buf *out)
 {
-    /* Indices of the static table (RFC 7541, appendix A); literals are not indexed. */
+    /* Static table indices (RFC 7541, appendix A). Literals are sent without indexing. */
     static const uint8_t method_post = 0x83, scheme_http = 0x86;
     static const uint8_t authority_is = 0x01, path_is = 0x04;
     static const uint8_t content_type_is[] = {0x0f, 0x10}, user_agent_is[] = {0x0f, 0x2b};
@@ -72,7 +72,7 @@ static void append_headers(const char *authority, struct buf *out)
     buf_fini(&block);
 }
 
-/* HealthCheckRequest: field 1 is the service. */
+/* Appends a HealthCheckRequest, whose field 1 is the service. */
 static void append_message(const char *service, struct buf *out)
 {
     struct buf message = BUF_INIT, data = BUF_INIT;
@@ -103,9 +103,10 @@ void grpc_health_ask(const char *authority, const char *service, struct buf *out
     append_message(service, out);
 }
 
-/* ---- the answer */
+/* ---- Response */
 
-/* HealthCheckResponse: field 1 is the status; left out, it is 0. False: this is none. */
+/* Parses a HealthCheckResponse, whose field 1 is the status (default 0). Returns false if it is
+ * malformed. */
 static bool read_status(const uint8_t *message, size_t size_bytes, uint8_t *ret_status)
 {
     *ret_status = 0;
@@ -126,7 +127,7 @@ static enum grpc_health_verdict judge(const struct grpc_health *health, const ch
         return GRPC_HEALTH_MORE;
     size_t size_bytes =
         (size_t)answer[1] << 24 | (size_t)answer[2] << 16 | (size_t)answer[3] << 8 | answer[4];
-    *ret_message = "the answer is none of grpc.health.v1";
+    *ret_message = "invalid grpc.health.v1 response";
     if (answer[0] != 0 || size_bytes > sizeof(health->answer) - MESSAGE_PREFIX_BYTES)
         return GRPC_HEALTH_FAILED;
     if (health->answer_bytes < MESSAGE_PREFIX_BYTES + size_bytes)
@@ -137,18 +138,18 @@ static enum grpc_health_verdict judge(const struct grpc_health *health, const ch
     return status == 1 ? GRPC_HEALTH_SERVING : GRPC_HEALTH_FAILED;
 }
 
-/* The header of a frame is complete. */
+/* Handles a complete frame header. */
 static enum grpc_health_verdict begin_frame(struct grpc_health *health, const char **ret_message)
 {
     const uint8_t *header = health->header;
     health->payload_left_bytes =
         (uint32_t)header[0] << 16 | (uint32_t)header[1] << 8 | (uint32_t)header[2];
     health->skip_pad_length = header[3] == FRAME_DATA && (header[4] & FLAG_PADDED) != 0;
-    *ret_message = "the answer is not HTTP/2";
+    *ret_message = "the response is not HTTP/2";
     if (health->payload_left_bytes > FRAME_BYTES_MAX)
         return GRPC_HEALTH_FAILED;
-    *ret_message = "the server refuses the question: it has no grpc.health.v1.Health, or does not "
-                   "know the service";
+    *ret_message = "the server rejected the request: it does not implement grpc.health.v1.Health "
+                   "or does not know the service";
     bool refused = header[3] == FRAME_RST_STREAM || header[3] == FRAME_GOAWAY ||
                    (header[3] == FRAME_HEADERS && (header[4] & FLAG_END_STREAM) != 0);
     return refused ? GRPC_HEALTH_FAILED : GRPC_HEALTH_MORE;

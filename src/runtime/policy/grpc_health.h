@@ -1,11 +1,9 @@
-/*
- * The question of a gRPC probe and its answer (grpc/health/v1/health.proto, "Check"), over HTTP/2
- * without TLS (RFC 9113). Pure: bytes in and out.
+/* Encodes a gRPC health check and parses the response (grpc/health/v1/health.proto, "Check"), over
+ * cleartext HTTP/2 (RFC 9113). Performs no I/O.
  *
- * One connection asks one question and ends with the answer. So this is no HTTP/2 client: headers
- * go out as literals, headers that come in are skipped, and settings are not acknowledged, for
- * which a server waits much longer than a probe takes (6.5.3).
- */
+ * Each connection carries one request, so this is not a full HTTP/2 client. It sends headers as
+ * literals, skips received headers and does not acknowledge settings, since a server's timeout for
+ * that is much longer than a probe (6.5.3). */
 #ifndef SHOAL_RUNTIME_GRPC_HEALTH_H
 #define SHOAL_RUNTIME_GRPC_HEALTH_H
 
@@ -15,23 +13,23 @@
 
 #include "base/buf.h"
 
-/* Appends all that the client sends. `authority`: "10.1.2.3:5000". `service` "" asks for the server
- * as a whole; at most POD_GRPC_SERVICE_BYTES_MAX. */
+/* Appends the complete request. `authority` is "IP:port". `service` has at most
+ * POD_GRPC_SERVICE_BYTES_MAX bytes, and "" checks the whole server. */
 void grpc_health_ask(const char *authority, const char *service, struct buf *out);
 
 enum grpc_health_verdict {
-    GRPC_HEALTH_MORE, /* not all of the answer is there */
+    GRPC_HEALTH_MORE, /* The response is incomplete. */
     GRPC_HEALTH_SERVING,
-    GRPC_HEALTH_FAILED, /* `ret_message` says why */
+    GRPC_HEALTH_FAILED, /* `ret_message` holds the reason. */
 };
 
-/* What has come so far; starts zeroed. Invariant: at most one frame is open. */
+/* Response parser state. Zero-initialize it. */
 struct grpc_health {
-    uint8_t header[9]; /* of the frame under way */
+    uint8_t header[9]; /* Header of the current frame. */
     size_t header_bytes;
     uint32_t payload_left_bytes;
     bool skip_pad_length;
-    uint8_t answer[64]; /* the message with its prefix of 5 bytes */
+    uint8_t answer[64]; /* The message, including its 5-byte prefix. */
     size_t answer_bytes;
 };
 

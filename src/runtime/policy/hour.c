@@ -8,7 +8,7 @@ static uint32_t limited(uint64_t value)
     return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
 }
 
-/* A counter that is smaller than before has begun again. */
+/* Returns the rate per second. A counter that decreased was reset. */
 static uint32_t rate(uint64_t now, uint64_t before, uint64_t window_ms)
 {
     uint64_t grown = now >= before ? now - before : now;

@@ -1,7 +1,5 @@
-/*
- * The last hour of a pod, or of the machine: 20 bytes for each reading, so less than 5 KB. Pure:
- * readings come from supervise/usage.c, every METER_STEP_MS.
- */
+/* One hour of usage history for a pod or the node, at 20 bytes per sample (under 5 KB).
+ * supervise/usage.c adds a sample every METER_STEP_MS. */
 #ifndef SHOAL_RUNTIME_HOUR_H
 #define SHOAL_RUNTIME_HOUR_H
 
@@ -10,21 +8,21 @@
 
 #include "base/usage.h"
 
-/* Zeroed: nothing was read yet. Invariant: count <= USAGE_POINTS_MAX, and next is the place of the
- * oldest once they are so many. */
+/* A ring buffer of at most USAGE_POINTS_MAX points. Once it is full, `next` indexes the oldest.
+ * Zero-initialize it. */
 struct hour {
     struct usage_point *points;
     size_t count, capacity, next;
-    uint64_t last_ms, last_received_bytes, last_sent_bytes; /* of the reading before */
+    uint64_t last_ms, last_received_bytes, last_sent_bytes; /* The previous sample. */
 };
 
 struct hour_reading {
     uint64_t cpu_milli, memory_kib;
-    uint64_t received_bytes, sent_bytes; /* since the start */
+    uint64_t received_bytes, sent_bytes; /* Cumulative. */
 };
 
 void hour_add(struct hour *hour, uint64_t now_ms, const struct hour_reading *reading);
-/* Those after `since_s` (wall clock), oldest first; returns their number. */
+/* Copies the points after `since_s` (wall clock), oldest first, and returns their number. */
 size_t hour_copy(const struct hour *hour, uint32_t since_s,
                  struct usage_point ret_points[static USAGE_POINTS_MAX]);
 void hour_fini(struct hour *hour);

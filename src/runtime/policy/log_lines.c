@@ -20,7 +20,7 @@ void log_splitter_fini(struct log_splitter *splitter)
     buf_fini(&splitter->partial);
 }
 
-/* Emits the kept beginning and `data` as one piece. */
+/* Emits the buffered prefix and `data` as one record. */
 static void emit(struct log_splitter *splitter, bool full, const char *data, size_t size_bytes,
                  log_record_fn *record, void *user)
 {
@@ -32,7 +32,7 @@ static void emit(struct log_splitter *splitter, bool full, const char *data, siz
     ASSERT(!splitter->partial.overflowed);
     record(user, splitter->stream, full, (const char *)splitter->partial.data,
            splitter->partial.size_bytes);
-    /* Freed, not cleared: a thousand quiet containers shall not hold a thousand buffers. */
+    /* Free the buffer, so that idle containers use no memory for it. */
     buf_fini(&splitter->partial);
 }
 
@@ -43,7 +43,8 @@ void log_splitter_feed(struct log_splitter *splitter, const char *data, size_t s
         size_t room_bytes = LOG_PIECE_BYTES_MAX - splitter->partial.size_bytes;
         size_t window_bytes = size_bytes < room_bytes ? size_bytes : room_bytes;
         const char *newline = memchr(data, '\n', window_bytes);
-        /* A line of exactly the maximum ends in its newline, not in an empty piece. */
+        /* A line of exactly the maximum length becomes one F record, with no empty record after
+         * it. */
         if (newline == NULL && size_bytes > window_bytes && data[window_bytes] == '\n')
             newline = data + window_bytes;
         if (newline != NULL) {
@@ -68,8 +69,8 @@ void log_splitter_flush(struct log_splitter *splitter, log_record_fn *record, vo
         emit(splitter, false, "", 0, record, user);
 }
 
-/* Days since 1970-01-01 to a civil date (Hinnant, "chrono-compatible low-level date algorithms").
- */
+/* Converts days since 1970-01-01 to a date (Hinnant, "chrono-compatible low-level date
+ * algorithms"). */
 static void civil_from_days(uint64_t days, unsigned *ret_year, unsigned *ret_month,
                             unsigned *ret_day)
 {

@@ -25,7 +25,7 @@ void meter_add(struct meter *meter, uint64_t now_ms, uint64_t started_ms,
 {
     uint64_t from_ms = meter->last_ms != 0 ? meter->last_ms : started_ms;
     uint64_t from_ns = meter->last_ms != 0 ? meter->last.cpu_ns : 0;
-    if (now_ms <= from_ms) { /* the clock was set back: it tells no rate */
+    if (now_ms <= from_ms) { /* The clock went backward, so no rate can be computed. */
         meter->last = *reading;
         meter->last_ms = now_ms;
         return;

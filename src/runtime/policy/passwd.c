@@ -5,14 +5,14 @@
 #include <string.h>
 
 #define FIELDS_MAX 7                    /* passwd(5): name:password:uid:gid:gecos:home:shell */
-#define ID_MAX     UINT32_C(0xfffffffe) /* -1 means "no change" to the kernel */
+#define ID_MAX     UINT32_C(0xfffffffe) /* The kernel treats -1 as "no change". */
 
 struct field {
     const char *text;
     size_t bytes;
 };
 
-/* Cuts the next line into fields; false at the end of the file. */
+/* Splits the next line into fields. Returns false at the end of the file. */
 static bool next_line(const char **at, const char *end, struct field fields[FIELDS_MAX],
                       size_t *ret_count)
 {
@@ -54,7 +54,7 @@ static bool field_number(const struct field *field, uint32_t *ret_value)
     return true;
 }
 
-/* Finds a user by name, or by uid when `name` is NULL. Copies what the line says. */
+/* Finds a user by name, or by `uid` if `name` is NULL, and copies the entry. */
 static bool find_user(const struct passwd_files *files, const char *name, uint32_t uid,
                       struct passwd_identity *identity, char *ret_name, size_t name_bytes)
 {
@@ -116,7 +116,7 @@ static bool list_has(const struct field *list, const char *name)
     return false;
 }
 
-/* Groups that name the user as a member (group(5), fourth field). */
+/* Adds the groups that list the user as a member (group(5), fourth field). */
 static void add_memberships(const struct passwd_files *files, const char *name,
                             struct passwd_identity *identity)
 {
@@ -136,7 +136,8 @@ static bool text_number(const char *text, uint32_t *ret_value)
     return field_number(&(struct field){text, strlen(text)}, ret_value);
 }
 
-/* The part before ':' of USER into identity; `ret_name` is the user's name, "" when it has none. */
+/* Resolves the part of USER before ':'. `ret_name` receives the user name, or "" if there is
+ * none. */
 static int resolve_user(const struct passwd_files *files, const char *user,
                         struct passwd_identity *identity, char *ret_name, size_t name_bytes,
                         struct error *error)

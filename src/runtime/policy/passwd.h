@@ -1,8 +1,5 @@
-/*
- * Users and groups of a container's own /etc/passwd and /etc/group. The files come from an image,
- * so nothing about them is trusted: lines that do not parse are skipped, and the caller bounds
- * their size. Pure.
- */
+/* Resolves users and groups from a container's /etc/passwd and /etc/group. The files are untrusted:
+ * malformed lines are skipped, and the caller limits their size. */
 #ifndef SHOAL_RUNTIME_PASSWD_H
 #define SHOAL_RUNTIME_PASSWD_H
 
@@ -16,7 +13,7 @@
 #define PASSWD_HOME_BYTES_MAX 256
 
 struct passwd_files {
-    const char *passwd; /* contents; NULL: no such file */
+    const char *passwd; /* File contents; NULL if the file is missing. */
     size_t passwd_bytes;
     const char *group;
     size_t group_bytes;
@@ -25,16 +22,14 @@ struct passwd_files {
 struct passwd_identity {
     uint32_t uid;
     uint32_t gid;
-    uint32_t groups[RUNTIME_GROUPS_MAX]; /* supplementary; those of the description first */
+    uint32_t groups[RUNTIME_GROUPS_MAX]; /* Supplementary groups, those from the spec first. */
     size_t groups_count;
-    char home[PASSWD_HOME_BYTES_MAX]; /* "/" when unknown */
+    char home[PASSWD_HOME_BYTES_MAX]; /* "/" if unknown. */
 };
 
-/*
- * `user` as in an image's config: "", "uid", "uid:gid", "name", "name:group", any mix. run_as_* win
- * over it. Without a group: the user's own group of passwd, or 0. ERROR_INVALID: no such name, or
- * root where it must not be.
- */
+/* Resolves the image's user ("", "uid", "uid:gid", "name", "name:group" or a mix), which `run_as_*`
+ * override. The group defaults to the user's primary group, or 0. Fails with ERROR_INVALID for an
+ * unknown name or a runAsNonRoot violation. */
 int passwd_resolve(const struct passwd_files *files, const struct runtime_container *container,
                    struct passwd_identity *ret_identity, struct error *error);
 

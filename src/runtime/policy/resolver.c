@@ -17,7 +17,7 @@ static bool is_server(const char *line, size_t size_bytes, char address[static I
     size_t end = at;
     while (end < size_bytes && !isspace((unsigned char)line[end]))
         end++;
-    address[0] = '\0'; /* too long for IPv4: no address that a pod reaches */
+    address[0] = '\0'; /* Stays empty if the address is too long for IPv4. */
     if (end - at < INET_ADDRSTRLEN) {
         memcpy(address, line + at, end - at);
         address[end - at] = '\0';

@@ -1,14 +1,11 @@
-/* /etc/resolv.conf of pods: which name servers a pod can ask. Pure. */
+/* Filters the host's resolv.conf for use in pods. */
 #ifndef SHOAL_RUNTIME_RESOLVER_H
 #define SHOAL_RUNTIME_RESOLVER_H
 
 #include "base/buf.h"
 
-/*
- * Appends `text`, a resolv.conf (resolv.conf(5)), without the name servers that a pod with an IPv4
- * address of its own does not reach: a loopback address is the pod itself there, and IPv6 leads
- * nowhere. Returns how many name servers are left.
- */
+/* Appends `text` (resolv.conf(5)) without the name servers that a pod with its own IPv4 network
+ * cannot reach: loopback and IPv6 addresses. Returns the number of remaining servers. */
 size_t resolver_filter(const char *text, struct buf *ret_text);
 
 #endif

@@ -3,7 +3,7 @@
 #include <sys/capability.h>
 
 const char *const seccomp_calls_allowed[] = {
-    /* files and directories */
+    /* Files and directories */
     "access chdir chmod chown chown32 close close_range copy_file_range creat dup dup2 dup3 "
     "faccessat "
     "faccessat2 fadvise64 fadvise64_64 fallocate fchdir fchmod fchmodat fchmodat2 fchown fchown32 "
@@ -27,18 +27,18 @@ const char *const seccomp_calls_allowed[] = {
     "fanotify_mark inotify_add_watch inotify_init inotify_init1 inotify_rm_watch ioctl "
     "memfd_create "
     "memfd_secret",
-    /* waiting and asynchronous I/O */
+    /* Polling and asynchronous I/O */
     "epoll_create epoll_create1 epoll_ctl epoll_ctl_old epoll_pwait epoll_pwait2 epoll_wait "
     "epoll_wait_old "
     "eventfd eventfd2 io_cancel io_destroy io_getevents io_pgetevents io_pgetevents_time64 "
     "io_setup "
     "io_submit _newselect poll ppoll ppoll_time64 pselect6 pselect6_time64 select signalfd "
     "signalfd4",
-    /* memory */
+    /* Memory */
     "brk madvise membarrier mincore mlock mlock2 mlockall mmap mmap2 mprotect mremap msync munlock "
     "munlockall munmap pkey_alloc pkey_free pkey_mprotect remap_file_pages map_shadow_stack mseal "
     "process_mrelease",
-    /* processes, threads, signals */
+    /* Processes, threads and signals */
     "alarm capget capset execve execveat exit exit_group fork futex futex_time64 futex_requeue "
     "futex_wait "
     "futex_waitv futex_wake get_robust_list get_thread_area getpgid getpgrp getpid getppid "
@@ -55,9 +55,9 @@ const char *const seccomp_calls_allowed[] = {
     "setpriority setsid sigaltstack sigprocmask sigreturn tgkill tkill uretprobe vfork wait4 "
     "waitid waitpid "
     "landlock_add_rule landlock_create_ruleset landlock_restrict_self",
-    /* Since Linux 4.8 seccomp is checked after ptrace, so these no longer get around the filter. */
+    /* Since Linux 4.8, seccomp runs after ptrace, so these calls cannot bypass the filter. */
     "process_vm_readv process_vm_writev ptrace",
-    /* identity and limits */
+    /* Credentials and limits */
     "getegid getegid32 geteuid geteuid32 getgid getgid32 getgroups getgroups32 getresgid "
     "getresgid32 "
     "getresuid getresuid32 getrlimit getrusage getuid getuid32 prlimit64 setfsgid setfsgid32 "
@@ -65,7 +65,7 @@ const char *const seccomp_calls_allowed[] = {
     "setfsuid32 setgid setgid32 setgroups setgroups32 setregid setregid32 setresgid setresgid32 "
     "setresuid "
     "setresuid32 setreuid setreuid32 setrlimit setuid setuid32 ugetrlimit",
-    /* time and facts about the machine */
+    /* Time and system information */
     "adjtimex clock_adjtime clock_adjtime64 clock_getres clock_getres_time64 clock_gettime "
     "clock_gettime64 "
     "clock_nanosleep clock_nanosleep_time64 getcpu getitimer getrandom gettimeofday nanosleep "
@@ -75,7 +75,7 @@ const char *const seccomp_calls_allowed[] = {
     "timer_settime64 timerfd_create timerfd_gettime timerfd_gettime64 timerfd_settime "
     "timerfd_settime64 "
     "times uname",
-    /* sockets; the families that socket(2) may not make are refused by profile.c */
+    /* Sockets. profile.c restricts the address families. */
     "accept accept4 bind connect getpeername getsockname getsockopt listen recv recvfrom recvmmsg "
     "recvmmsg_time64 recvmsg send sendmmsg sendmsg sendto setsockopt shutdown socket socketcall "
     "socketpair",

@@ -1,15 +1,15 @@
-/* System calls by what they are for; names that libseccomp does not know are skipped. Internal to
- * profile.c. */
+/* System call lists for the default profile (profile.c). Names that libseccomp does not know are
+ * skipped. */
 #ifndef SHOAL_RUNTIME_SECCOMP_CALLS_H
 #define SHOAL_RUNTIME_SECCOMP_CALLS_H
 
 #include <stdint.h>
 
-/* Always allowed, space separated. */
+/* Space-separated names of the calls that are always allowed. */
 extern const char *const seccomp_calls_allowed[];
 extern const unsigned seccomp_calls_allowed_count;
 
-/* Allowed for holders of a capability. */
+/* Calls that require a capability. */
 struct seccomp_calls_of_cap {
     int cap;
     const char *names;

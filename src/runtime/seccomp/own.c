@@ -14,15 +14,15 @@
 #include "base/jsontext.h"
 #include "program.h"
 
-#define ARGUMENTS_COUNT 6 /* of a system call */
+#define ARGUMENTS_COUNT 6 /* Arguments per system call. */
 #define COUNT(array)    (sizeof(array) / sizeof((array)[0]))
 
-/* What the rules of one profile are made with. */
+/* State for compiling one profile. */
 struct compiler {
     scmp_filter_ctx context;
     uint64_t caps_mask;
     uint32_t default_action;
-    bool lets_begin; /* execve(2) */
+    bool lets_begin; /* The profile allows execve(2). */
     struct error *error;
 };
 
@@ -33,7 +33,7 @@ static int complain(const struct compiler *compiler, const char *where, const ch
     return error_set(compiler->error, ERROR_INVALID, "%s %s", where, what);
 }
 
-/* `keys` ends with NULL. */
+/* Rejects keys that are not in the NULL-terminated list `keys`. */
 static int check_keys(const struct compiler *compiler, json_t *object, const char *const *keys,
                       const char *where)
 {
@@ -53,7 +53,7 @@ static int check_keys(const struct compiler *compiler, json_t *object, const cha
     return 0;
 }
 
-/* Null is none, as in what programs in Go write. */
+/* Treats null as absent, because Go programs write null for empty fields. */
 static const json_t *member(const json_t *object, const char *key)
 {
     const json_t *value = json_object_get(object, key);
@@ -66,7 +66,7 @@ static int check_texts(const struct compiler *compiler, const json_t *list, cons
         return complain(compiler, where, "is not a list");
     for (size_t i = 0; i < json_array_size(list); i++)
         if (!json_is_string(json_array_get(list, i)))
-            return complain(compiler, where, "has something that is not a text");
+            return complain(compiler, where, "must contain only strings");
     return 0;
 }
 
@@ -78,9 +78,9 @@ static bool has_text(const json_t *list, const char *text)
     return false;
 }
 
-/* ---- actions */
+/* ---- Actions */
 
-/* `errnum` is what an error says, or a tracer is told: EPERM, if the profile does not say. */
+/* Parses an action. The errno for SCMP_ACT_ERRNO and SCMP_ACT_TRACE defaults to EPERM. */
 static int read_action(const struct compiler *compiler, const json_t *object, const char *key,
                        const char *errno_key, const char *where, uint32_t *ret_action)
 {
@@ -101,8 +101,8 @@ static int read_action(const struct compiler *compiler, const json_t *object, co
     if (name == NULL)
         return error_set(compiler->error, ERROR_INVALID, "%s has no %s", where, key);
     if (number != NULL && (!json_is_integer(number) || errnum < 0 || errnum > UINT16_MAX))
-        return error_set(compiler->error, ERROR_INVALID, "%s: %s is not the number of an error",
-                         where, errno_key);
+        return error_set(compiler->error, ERROR_INVALID, "%s: %s is not a valid errno", where,
+                         errno_key);
     *ret_action = strcmp(name, "SCMP_ACT_ERRNO") == 0   ? SCMP_ACT_ERRNO((uint32_t)errnum)
                   : strcmp(name, "SCMP_ACT_TRACE") == 0 ? SCMP_ACT_TRACE((uint32_t)errnum)
                                                         : UINT32_MAX;
@@ -110,12 +110,12 @@ static int read_action(const struct compiler *compiler, const json_t *object, co
         if (strcmp(actions[i].name, name) == 0)
             *ret_action = actions[i].action;
     if (*ret_action == UINT32_MAX)
-        return error_set(compiler->error, ERROR_INVALID, "%s: %s \"%.40s\" is not offered", where,
+        return error_set(compiler->error, ERROR_INVALID, "%s: %s \"%.40s\" is not supported", where,
                          key, name);
     return 0;
 }
 
-/* ---- architectures: only those whose programs this machine can run */
+/* ---- Architectures. Only those that this host can run are added. */
 
 #if defined(__x86_64__)
 #define NATIVE "SCMP_ARCH_X86_64"
@@ -169,7 +169,7 @@ static int read_architectures(const struct compiler *compiler, const json_t *roo
     return add_architectures(compiler, names);
 }
 
-/* ---- includes and excludes */
+/* ---- Includes and excludes */
 
 static bool is_newer(const char *version)
 {
@@ -187,7 +187,8 @@ static bool has_cap(const struct compiler *compiler, const char *name)
     return cap_from_name(name, &cap) == 0 && (compiler->caps_mask >> cap & 1) != 0;
 }
 
-/* How many of the conditions hold; `ret_count`: of how many. Each name of a capability is one. */
+/* Counts the conditions (`ret_count`) and how many of them hold (`ret_held`). Each capability is
+ * one condition. */
 static int count_conditions(const struct compiler *compiler, json_t *object, const char *where,
                             size_t *ret_held, size_t *ret_count)
 {
@@ -201,7 +202,7 @@ static int count_conditions(const struct compiler *compiler, json_t *object, con
         check_texts(compiler, arches, "arches") < 0)
         return -1;
     if (kernel != NULL && !json_is_string(kernel))
-        return complain(compiler, "minKernel", "is not a text");
+        return complain(compiler, "minKernel", "is not a string");
     for (size_t i = 0; i < json_array_size(caps); i++)
         *ret_held += has_cap(compiler, json_text(json_array_get(caps, i)));
     *ret_held += json_array_size(arches) > 0 && has_text(arches, ARCHITECTURE);
@@ -210,7 +211,7 @@ static int count_conditions(const struct compiler *compiler, json_t *object, con
     return 0;
 }
 
-/* 1: the rule counts for this container; 0: it does not. */
+/* Returns 1 if the rule applies to this container, 0 if it does not, or -1 on error. */
 static int applies(const struct compiler *compiler, const json_t *rule, const char *where)
 {
     size_t held, count, excluded, ignored;
@@ -221,7 +222,7 @@ static int applies(const struct compiler *compiler, const json_t *rule, const ch
     return held == count && excluded == 0;
 }
 
-/* ---- rules */
+/* ---- Rules */
 
 static int read_condition(const struct compiler *compiler, json_t *argument, const char *where,
                           struct scmp_arg_cmp *ret_condition)
@@ -247,7 +248,7 @@ static int read_condition(const struct compiler *compiler, json_t *argument, con
     if (!json_is_integer(index) || json_integer_value(index) < 0 ||
         json_integer_value(index) >= ARGUMENTS_COUNT ||
         (value != NULL && !json_is_integer(value)) || (second != NULL && !json_is_integer(second)))
-        return complain(compiler, where, "args need an index from 0 to 5 and whole numbers");
+        return complain(compiler, where, "args need an index from 0 to 5 and integer values");
     for (size_t i = 0; op != NULL && i < COUNT(ops); i++)
         if (strcmp(ops[i].name, op) == 0) {
             *ret_condition = (struct scmp_arg_cmp){.arg = (unsigned)json_integer_value(index),
@@ -263,7 +264,7 @@ struct rule {
     uint32_t action;
     struct scmp_arg_cmp conditions[ARGUMENTS_COUNT * 4];
     unsigned conditions_count;
-    bool separate; /* each condition is a rule of its own, because two are about one argument */
+    bool separate; /* Two conditions test the same argument, so each becomes its own rule. */
 };
 
 static int read_conditions(const struct compiler *compiler, const json_t *object, const char *where,
@@ -272,7 +273,7 @@ static int read_conditions(const struct compiler *compiler, const json_t *object
     const json_t *list = member(object, "args");
     unsigned seen = 0;
     if (list != NULL && !json_is_array(list))
-        return complain(compiler, where, "args are not a list");
+        return complain(compiler, where, "args is not a list");
     if (json_array_size(list) > COUNT(rule->conditions))
         return complain(compiler, where, "has too many args");
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -325,7 +326,7 @@ static int add_rule(struct compiler *compiler, json_t *object, const char *where
         read_conditions(compiler, object, where, &rule) < 0)
         return -1;
     if (has_name == (json_array_size(names) > 0))
-        return complain(compiler, where, "needs names, or a name");
+        return complain(compiler, where, "must have exactly one of name and names");
     int counts = applies(compiler, object, where);
     if (counts <= 0)
         return counts;
@@ -351,10 +352,10 @@ static int add_rules(struct compiler *compiler, const json_t *root)
     return 0;
 }
 
-/* ---- the profile */
+/* ---- Profile */
 
-/* Neither changes what is allowed: programs begin with one thread, and Linux 5.16 has made the
- * other the rule. */
+/* Accepts and ignores two flags. TSYNC has no effect on a single-threaded process, and SPEC_ALLOW
+ * is the default since Linux 5.16. */
 static int check_flags(const struct compiler *compiler, const json_t *root)
 {
     const json_t *flags = member(root, "flags");
@@ -364,7 +365,7 @@ static int check_flags(const struct compiler *compiler, const json_t *root)
         const char *flag = json_text(json_array_get(flags, i));
         if (strcmp(flag, "SECCOMP_FILTER_FLAG_TSYNC") != 0 &&
             strcmp(flag, "SECCOMP_FILTER_FLAG_SPEC_ALLOW") != 0)
-            return error_set(compiler->error, ERROR_INVALID, "the flag \"%.60s\" is not offered",
+            return error_set(compiler->error, ERROR_INVALID, "the flag \"%.60s\" is not supported",
                              flag);
     }
     return 0;
@@ -382,16 +383,16 @@ static int compile(struct compiler *compiler, json_t *root, struct buf *out)
         return -1;
     compiler->context = seccomp_init(compiler->default_action);
     if (compiler->context == NULL)
-        return complain(compiler, where, "has a defaultAction that this kernel does not know");
+        return complain(compiler, where, "has a defaultAction that this kernel does not support");
     compiler->lets_begin = lets_pass(compiler->default_action);
     int result = read_architectures(compiler, root);
     if (result == 0)
         result = add_rules(compiler, root);
     if (result == 0 && !compiler->lets_begin)
-        result = complain(compiler, where, "lets no program begin: it must allow execve");
-    /* A binary tree instead of a chain: ten compares a system call instead of hundreds. */
+        result = complain(compiler, where, "must allow execve, or no program can start");
+    /* A binary tree needs about ten comparisons per system call instead of hundreds. */
     if (result == 0 && seccomp_attr_set(compiler->context, SCMP_FLTATR_CTL_OPTIMIZE, 2) < 0)
-        result = complain(compiler, where, "cannot be made a tree");
+        result = complain(compiler, where, "cannot be compiled to a binary tree");
     if (result == 0)
         result = seccomp_program_export(compiler->context, out, compiler->error);
     seccomp_release(compiler->context);

@@ -1,9 +1,7 @@
-/*
- * Seccomp profiles of the machine's owner: JSON as Docker, containerd and the OCI's runtime-spec
- * (config-linux.md, "Seccomp") have it. Of Docker's additions there are archMap and what includes
- * and excludes say; a profile that says anything else is refused, because a rule that was meant
- * otherwise would confine nobody. Calls that libseccomp does not know are left out, as by runc.
- */
+/* Compiles Localhost seccomp profiles, in the JSON format of Docker, containerd and the OCI runtime
+ * spec (config-linux.md, "Seccomp"). Supports Docker's archMap, includes and excludes. Any other
+ * key is an error, because ignoring it could weaken the profile. Like runc, it skips system calls
+ * that libseccomp does not know. */
 #ifndef SHOAL_RUNTIME_OWN_PROFILE_H
 #define SHOAL_RUNTIME_OWN_PROFILE_H
 
@@ -14,8 +12,8 @@
 
 #define SECCOMP_OWN_BYTES_MAX ((size_t)1 << 20)
 
-/* Appends the program for a process with these capabilities. ERROR_INVALID: the text is no profile;
- * the message says where. */
+/* Appends the BPF program for a process with `caps_mask`. Fails with ERROR_INVALID, and the
+ * location, if `text` is not a valid profile. */
 int seccomp_own_compile(struct bytes text, uint64_t caps_mask, struct buf *out,
                         struct error *error);
 

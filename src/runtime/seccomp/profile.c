@@ -20,16 +20,15 @@
 #define BIT(n) (UINT64_C(1) << (n))
 
 #define CALL_NAME_BYTES_MAX 64
-#define CALL_NUMBER_MAX     1024 /* above any system call for years to come */
+#define CALL_NUMBER_MAX     1024 /* Well above the highest system call number. */
 #define X32_BIT             0x40000000u
 
-/* The namespace flags of clone(2), CLONE_NEWTIME left out because it shares its bit with CSIGNAL.
- */
+/* The namespace flags of clone(2), except CLONE_NEWTIME, whose bit overlaps CSIGNAL. */
 #define NAMESPACE_FLAGS                                                                            \
     (CLONE_NEWNS | CLONE_NEWCGROUP | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWUSER | CLONE_NEWPID |  \
      CLONE_NEWNET)
 
-/* personality(2) values that are harmless: PER_LINUX, PER_LINUX32, both with UNAME26, and the
+/* Harmless personality(2) values: PER_LINUX and PER_LINUX32, each with or without UNAME26, and the
  * query. */
 static const uint64_t personalities[] = {0x0, 0x8, 0x20000, 0x20008, 0xffffffff};
 
@@ -54,15 +53,14 @@ static int allow(scmp_filter_ctx context, const char *names)
         if (call == __NR_SCMP_ERROR)
             continue;
         int result = seccomp_rule_add(context, SCMP_ACT_ALLOW, call, 0);
-        /* -EACCES: the same as the default action of an identical rule; -EEXIST: already there. */
+        /* -EEXIST means that the rule was already added. */
         if (result < 0 && result != -EEXIST)
             return result;
     }
     return 0;
 }
 
-/* Allows a call when its first argument compares like that; with SCMP_CMP_MASKED_EQ `mask` comes
- * first. */
+/* Allows `call` if its first argument matches. For SCMP_CMP_MASKED_EQ, `value` is the mask. */
 static int allow_if(scmp_filter_ctx context, int call, enum scmp_compare compare, uint64_t value,
                     uint64_t masked_value)
 {
@@ -71,7 +69,7 @@ static int allow_if(scmp_filter_ctx context, int call, enum scmp_compare compare
     return seccomp_rule_add_array(context, SCMP_ACT_ALLOW, call, 1, &condition);
 }
 
-/* Calls whose arguments matter. */
+/* Allows the calls that depend on their arguments. */
 static int allow_conditional(scmp_filter_ctx context, uint64_t caps_mask)
 {
     int result = 0;
@@ -91,10 +89,10 @@ static int build(scmp_filter_ctx context, uint64_t caps_mask)
 #if defined(__x86_64__)
     result = seccomp_arch_add(context, SCMP_ARCH_X86);
 #endif
-    /* x32 and other foreign calls fail; they do not kill. */
+    /* Calls from x32 and other ABIs fail instead of killing the process. */
     if (result == 0)
         result = seccomp_attr_set(context, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_ERRNO(ENOSYS));
-    /* A binary tree instead of a chain: ten compares a system call instead of hundreds. */
+    /* A binary tree needs about ten comparisons per system call instead of hundreds. */
     if (result == 0)
         result = seccomp_attr_set(context, SCMP_FLTATR_CTL_OPTIMIZE, 2);
     for (unsigned i = 0; result == 0 && i < seccomp_calls_allowed_count; i++)
@@ -105,7 +103,7 @@ static int build(scmp_filter_ctx context, uint64_t caps_mask)
     return result == 0 ? allow_conditional(context, caps_mask) : result;
 }
 
-/* The newest system call that this libseccomp has a name for. */
+/* Returns the highest system call number that libseccomp knows. */
 static uint32_t newest_known_call(void)
 {
     for (int call = CALL_NUMBER_MAX; call > 0; call--) {
@@ -118,17 +116,14 @@ static uint32_t newest_known_call(void)
     return CALL_NUMBER_MAX;
 }
 
-/*
- * What libseccomp cannot express, in front of its program (whose jumps are relative):
+/* A prologue to libseccomp's program (whose jumps are relative), for rules that it cannot express:
  *
- * - System calls newer than this libseccomp say ENOSYS.
- * - socket(2) makes the families that Docker allows: not AF_VSOCK, which reaches the hypervisor,
- *   AF_ALG (CVE-2026-31431), or old ones that hardly anybody uses. The kernel takes the family as
- * an int, so only the lower half of the register counts; libseccomp would compare all of it, and a
- *   program could hide the family behind a set upper bit.
- * - socketcall(2) of 32-bit programs has the family in memory, where no filter can look, so it
- *   makes no sockets at all. Since Linux 4.3 these programs have socket(2) as well.
- */
+ * - System calls newer than libseccomp return ENOSYS.
+ * - socket(2) allows only Docker's address families, which exclude AF_VSOCK (it reaches the
+ *   hypervisor), AF_ALG (CVE-2026-31431) and obsolete ones. The kernel reads only the lower 32 bits
+ *   of the argument. libseccomp compares all 64, so setting an upper bit would bypass its check.
+ * - The 32-bit socketcall(2) passes the family in memory, which a filter cannot read, so it may not
+ *   create sockets. Those programs have had socket(2) since Linux 4.3. */
 #define LOAD(field)              BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
 #define IF(test, value, yes, no) BPF_JUMP(BPF_JMP | (test) | BPF_K, value, yes, no)
 #define REFUSE(errnum)           BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | (errnum))
@@ -136,17 +131,17 @@ static uint32_t newest_known_call(void)
 static const uint32_t families_refused[] = {AF_DECnet, AF_ECONET, AF_ATMSVC, AF_IRDA, AF_WANPIPE,
                                             AF_ISDN,   AF_CAIF,   AF_ALG,    AF_VSOCK};
 #define FAMILIES_REFUSED_COUNT (sizeof(families_refused) / sizeof(families_refused[0]))
-#define FAMILIES_COUNT         46 /* up to AF_MCTP; what comes later is refused */
+#define FAMILIES_COUNT         46 /* Families after AF_MCTP are rejected. */
 #define FAMILY_STEPS_COUNT     (FAMILIES_REFUSED_COUNT + 3)
 
 #if defined(__x86_64__)
 /* arch/x86/entry/syscalls/syscall_32.tbl; linux/net.h */
 #define I386_SOCKETCALL 102
 #define I386_SOCKET     359
-#define CALL_SOCKET     1 /* first argument of socketcall(2) */
+#define CALL_SOCKET     1 /* First argument of socketcall(2). */
 #endif
 
-/* Leads to what comes next for a socket(2), and past that for anything else. */
+/* Appends code that continues to the family check for socket(2) and skips it for other calls. */
 static void append_choice(struct buf *out)
 {
     const uint32_t newest_call = newest_known_call();
@@ -180,12 +175,13 @@ static void append_choice(struct buf *out)
 static void append_prologue(struct buf *out)
 {
     struct sock_filter steps[FAMILY_STEPS_COUNT] = {
-        LOAD(args[0]), /* little-endian: the lower half */
+        LOAD(args[0]), /* The lower 32 bits, on little-endian CPUs. */
         IF(BPF_JGE, FAMILIES_COUNT, FAMILIES_REFUSED_COUNT, 0),
         [FAMILY_STEPS_COUNT - 1] = REFUSE(EPERM),
     };
     for (size_t i = 0; i < FAMILIES_REFUSED_COUNT; i++) {
-        uint8_t left = (uint8_t)(FAMILIES_REFUSED_COUNT - 1 - i); /* to the refusal */
+        /* Distance to the reject instruction. */
+        uint8_t left = (uint8_t)(FAMILIES_REFUSED_COUNT - 1 - i);
         steps[2 + i] =
             (struct sock_filter)IF(BPF_JEQ, families_refused[i], left, left == 0 ? 1 : 0);
     }
@@ -197,11 +193,11 @@ int seccomp_profile_compile(uint64_t caps_mask, struct buf *out, struct error *e
 {
     scmp_filter_ctx context = seccomp_init(SCMP_ACT_ERRNO(EPERM));
     if (context == NULL)
-        return error_set(error, ERROR_INTERNAL, "libseccomp does not initialise");
+        return error_set(error, ERROR_INTERNAL, "cannot initialize libseccomp");
     int result = build(context, caps_mask);
     if (result < 0) {
         seccomp_release(context);
-        return error_set_errno(error, -result, "seccomp profile");
+        return error_set_errno(error, -result, "cannot build the seccomp profile");
     }
     append_prologue(out);
     result = seccomp_program_export(context, out, error);

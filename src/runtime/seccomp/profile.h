@@ -1,11 +1,11 @@
-/*
- * The default seccomp profile, compiled to BPF. Same meaning as Docker's default (docs.docker.com,
- * "Seccomp security profiles"): an allow-list; what is not on it fails with EPERM; some calls only
- * with their capability; clone without namespace flags; clone3 says ENOSYS so that libc falls back
- * to clone. Beyond it: system calls newer than this table say ENOSYS, not EPERM, because libc
- * probes new calls and only falls back on ENOSYS; 32-bit programs make sockets by socket(2) only,
- * because socketcall(2) would get around the refusal of AF_ALG and AF_VSOCK.
- */
+/* Compiles the default seccomp profile to BPF. Like Docker's default (docs.docker.com, "Seccomp
+ * security profiles"), it is an allowlist. Other calls fail with EPERM, some calls require a
+ * capability, clone may not create namespaces, and clone3 returns ENOSYS so that libc falls back to
+ * clone.
+ *
+ * There are two differences. Calls newer than the table return ENOSYS, because libc falls back only
+ * on that error. 32-bit programs must use socket(2), because socketcall(2) would bypass the ban on
+ * AF_ALG and AF_VSOCK. */
 #ifndef SHOAL_RUNTIME_PROFILE_H
 #define SHOAL_RUNTIME_PROFILE_H
 
@@ -15,13 +15,13 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-#define SECCOMP_BPF_BYTES_MAX (4096 * 8) /* BPF_MAXINSNS of struct sock_filter */
+#define SECCOMP_BPF_BYTES_MAX (4096 * 8) /* BPF_MAXINSNS instructions. */
 
-/* Appends the program (an array of struct sock_filter) for a process with these capabilities. About
- * 10 ms: cache. */
+/* Appends the program (an array of `struct sock_filter`) for `caps_mask`. Takes about 10 ms, so
+ * cache the result. */
 int seccomp_profile_compile(uint64_t caps_mask, struct buf *out, struct error *error);
 
-/* The part of a capability mask that the profile depends on: equal parts, equal programs. */
+/* Returns the bits of `caps_mask` that affect the program, for use as a cache key. */
 uint64_t seccomp_profile_key(uint64_t caps_mask);
 
 #endif

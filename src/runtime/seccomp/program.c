@@ -7,7 +7,7 @@
 
 #include "profile.h"
 
-/* libseccomp writes its program to a file descriptor only. */
+/* Goes through a memfd, because libseccomp exports only to a file descriptor. */
 int seccomp_program_export(scmp_filter_ctx context, struct buf *out, struct error *error)
 {
     int fd = memfd_create("seccomp", MFD_CLOEXEC);
@@ -23,9 +23,10 @@ int seccomp_program_export(scmp_filter_ctx context, struct buf *out, struct erro
     }
     close(fd);
     if (result < 0 || count < 0)
-        return error_set(error, ERROR_INTERNAL, "seccomp profile does not export: %d", result);
+        return error_set(error, ERROR_INTERNAL, "cannot export the seccomp profile: error %d",
+                         result);
     if (out->size_bytes > SECCOMP_BPF_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "%zu instructions are more than the kernel takes, %zu",
+        return error_set(error, ERROR_LIMIT, "%zu instructions exceed the kernel's limit of %zu",
                          out->size_bytes / 8, (size_t)SECCOMP_BPF_BYTES_MAX / 8);
     return 0;
 }

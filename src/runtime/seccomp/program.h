@@ -1,4 +1,4 @@
-/* What libseccomp has made, as the kernel takes it. Internal to this folder. */
+/* Exports a libseccomp filter as a BPF program. Private to this directory. */
 #ifndef SHOAL_RUNTIME_SECCOMP_PROGRAM_H
 #define SHOAL_RUNTIME_SECCOMP_PROGRAM_H
 
@@ -7,7 +7,8 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* Appends an array of struct sock_filter. ERROR_LIMIT: more than the kernel takes. */
+/* Appends an array of `struct sock_filter`. Fails with ERROR_LIMIT if it exceeds the kernel's
+ * maximum. */
 int seccomp_program_export(scmp_filter_ctx context, struct buf *out, struct error *error);
 
 #endif

@@ -37,7 +37,7 @@ static void finish(struct action_run *run, bool success, int exit_code, const ch
     action_done_fn *done = run->done;
     void *user = run->user;
     snprintf(result.message, sizeof(result.message), "%s", message);
-    if (run->exec_preparing) { /* the worker's job still points here */
+    if (run->exec_preparing) { /* The worker's job still references `run`. */
         deadline_cancel(&runtime_of(run)->deadlines, &run->deadline);
         run->cancelled = true;
     } else {
@@ -71,7 +71,7 @@ static void on_deadline(void *user)
         action_finish(run, true, "");
         return;
     }
-    snprintf(message, sizeof(message), "no answer within %u ms", run->timeout_ms);
+    snprintf(message, sizeof(message), "no response within %u ms", run->timeout_ms);
     action_finish(run, false, message);
 }
 
@@ -91,7 +91,7 @@ static struct action_run *new_run(struct container_life *container, const char *
     return run;
 }
 
-/* A keeper that is older than copies does not find such a program, and says so. */
+/* Placeholder argv[0] for copies. A shim that predates copy support reports it as not found. */
 static const char no_program[] = "copy-of-a-newer-shoal";
 
 struct action_run *action_talk(struct container_life *container,
@@ -152,7 +152,7 @@ struct action_run *action_start(struct container_life *container, const char *wh
 static void on_exec_reply(void *user, const struct decoded *reply, const struct error *error)
 {
     struct action_run *run = user;
-    (void)reply; /* accepted; its end is an event */
+    (void)reply; /* The exec was accepted. Its exit arrives as an event. */
     if (error != NULL)
         action_finish(run, false, error->message);
 }
@@ -167,7 +167,7 @@ void exec_prepared(struct action_run *run, struct buf *launch, const struct erro
         return;
     }
     if (error != NULL || client == NULL) {
-        action_finish(run, false, error ? error->message : "the keeper has gone");
+        action_finish(run, false, error ? error->message : "lost the connection to the shim");
         return;
     }
     keeper_call_begin(client, &call, KEEPER_EXEC);
@@ -200,9 +200,10 @@ static void describe_end(const struct decoded *event, int wait_status, char *mes
     const uint8_t *output = decode_bytes(event, KEEPER_OUTPUT, SIZE_MAX, &output_bytes);
     int chars;
     if (WIFSIGNALED(wait_status))
-        chars = snprintf(message, size_bytes, "command ended by signal %d", WTERMSIG(wait_status));
+        chars = snprintf(message, size_bytes, "command killed by signal %d", WTERMSIG(wait_status));
     else
-        chars = snprintf(message, size_bytes, "command ended with %d", WEXITSTATUS(wait_status));
+        chars =
+            snprintf(message, size_bytes, "command exited with code %d", WEXITSTATUS(wait_status));
     if (output_bytes > 0)
         snprintf(message + chars, size_bytes - (size_t)chars, ": %.*s", (int)output_bytes,
                  (const char *)output);
@@ -223,7 +224,7 @@ void action_on_exec_exited(struct runtime *runtime, const struct decoded *event)
         decode_text_into(event, KEEPER_TEXT, message, sizeof(message));
         action_finish(run, false, message);
     } else if (decode_bool(event, KEEPER_TIMED_OUT)) {
-        action_finish(run, false, "the command took too long");
+        action_finish(run, false, "the command timed out");
     } else {
         describe_end(event, wait_status, message, sizeof(message));
         finish(run, wait_status == 0,

@@ -1,7 +1,6 @@
-/*
- * How an agent finds its way back: at open, and whenever the keeper's connection broke. What the
- * keeper lists is true; what the records say beyond it is dead and is undone or started again.
- */
+/* Adopts existing pods at startup and after reconnecting to the shim. The shim's list is
+ * authoritative. Any stored pod or container that is missing from it is dead, and is cleaned up or
+ * restarted. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -17,18 +16,20 @@
 
 #define LINK_RETRY_MS 1000
 
-static const char lost_text[] = "its processes were lost: the node or its keeper went down";
+static const char lost_text[] =
+    "the pod's processes were lost because the node or its shim went down";
 
 static void put_aside(struct runtime *runtime, const char *pod_id, struct error *error)
 {
     struct error second;
-    error_prefix(error, "pod %s is put aside", pod_id);
+    error_prefix(error, "pod %s was moved to the corrupt directory", pod_id);
     runtime_problem(runtime, pod_id, error);
     if (shelf_set_aside(runtime->data_dir, pod_id, &second) < 0)
         runtime_problem(runtime, pod_id, &second);
 }
 
-/* What does not open was written before descriptions were sealed, or is damaged: decoding tells. */
+/* Decrypts a stored spec in place. Data that does not decrypt is either an old plaintext spec or
+ * corrupt, which decoding detects. */
 static void open_description(const struct runtime *runtime, const char *pod_id, struct buf *bytes)
 {
     const struct runtime_vault *vault = &runtime->vault;
@@ -49,16 +50,16 @@ static int read_description(struct runtime *runtime, const char *pod_id, struct 
     struct arena arena;
     struct runtime_pod spec;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
-    arena_init(&arena, SIZE_MAX); /* bounded by the size of the file */
+    arena_init(&arena, SIZE_MAX); /* Bounded by the file size. */
     int result = shelf_read(runtime->data_dir, pod_id, "pod", &bytes, error);
     if (result == 0)
         open_description(runtime, pod_id, &bytes);
     if (result == 0)
         result = pod_decode(bytes.data, bytes.size_bytes, &arena, &spec, error);
     if (result == 0 && strcmp(spec.id, pod_id) != 0)
-        result = error_set(error, ERROR_CORRUPT, "the description is of pod %s", spec.id);
+        result = error_set(error, ERROR_CORRUPT, "the stored spec belongs to pod %s", spec.id);
     if (result == 0 && (*ret_pod = pod_life_new(runtime, &spec)) == NULL)
-        result = error_set(error, ERROR_CORRUPT, "the description does not survive a copy");
+        result = error_set(error, ERROR_CORRUPT, "cannot copy the stored pod spec");
     arena_fini(&arena);
     buf_fini(&bytes);
     return result;
@@ -75,7 +76,7 @@ static int read_record(struct pod_life *pod, struct error *error)
     return result;
 }
 
-/* The stage that a container's record stands for, as long as nothing is known from the keeper. */
+/* Returns the stage that a record implies, before the shim has been consulted. */
 static enum container_stage stage_of(const struct container_record *record)
 {
     if (record->final)
@@ -93,8 +94,7 @@ static void load_one(void *user, const char *pod_id)
     if (runtime->pods_count >= RUNTIME_PODS_MAX)
         return;
     if (read_description(runtime, pod_id, &pod, &error) < 0) {
-        if (error.code ==
-            ERROR_NOT_FOUND) /* the agent went down before the intent was on disk: never was */
+        if (error.code == ERROR_NOT_FOUND) /* The agent died before it stored the spec. */
             (void)shelf_discard(runtime->data_dir, pod_id, &error);
         else
             put_aside(runtime, pod_id, &error);
@@ -102,7 +102,7 @@ static void load_one(void *user, const char *pod_id)
     }
     pod->stored = true;
     pod->adopting = true;
-    /* The description is good: it is run as if for the first time. */
+    /* Without a readable record, the pod starts from scratch. */
     if (read_record(pod, &error) < 0 && error.code != ERROR_NOT_FOUND)
         runtime_problem(runtime, pod_id, &error);
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
@@ -124,7 +124,7 @@ static wall_ms_t wall_now_ms(void)
     return (wall_ms_t)now.tv_sec * 1000 + (wall_ms_t)now.tv_nsec / 1000000;
 }
 
-/* What is left of the wait that the old agent had begun. The delay was half of the next one
+/* Resumes the previous agent's backoff. The current delay is half of the next one
  * (policy/backoff.h). */
 static void resume_backoff(struct container_life *container)
 {
@@ -138,7 +138,7 @@ static void resume_backoff(struct container_life *container)
     deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
 }
 
-/* `from`: what the keeper has of this container, or a NULL map. */
+/* `from` is the shim's entry for the container, or a NULL map. */
 static void adopt_container(struct container_life *container, const struct decoded *from)
 {
     struct container_record *record = container_record(container);
@@ -153,7 +153,7 @@ static void adopt_container(struct container_life *container, const struct decod
         return;
     }
     if (!known) {
-        /* Told, or about to be told, but never begun: the same attempt is made again. */
+        /* The shim never started this attempt, so repeat it. */
         record->begun = false;
         container->epoch++;
         container->stage = CONTAINER_WAIT;
@@ -179,7 +179,7 @@ static void adopt_pod(struct pod_life *pod, const struct decoded *from)
     pod->pause_started = true;
     pod->network_done = true;
     pod->stage = POD_UP;
-    if (pod->until_boot_ms == 0) /* what the agent before this one told the keeper */
+    if (pod->until_boot_ms == 0) /* Keep the previous agent's deadline. */
         pod->until_boot_ms = decode_u64(from, KEEPER_UNTIL, UINT64_MAX);
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
         struct decoded map = {from->decoder, NULL};
@@ -200,7 +200,7 @@ static void adopt_pod(struct pod_life *pod, const struct decoded *from)
     pod_life_check(pod);
 }
 
-/* A pod's way on, once it is known whether the keeper has it. */
+/* Advances a pod after a reconnect, depending on whether the shim still has it. */
 static void reconcile(struct pod_life *pod, const struct decoded *from)
 {
     bool held = from->map != NULL && decode_bool(from, KEEPER_READY);
@@ -210,10 +210,9 @@ static void reconcile(struct pod_life *pod, const struct decoded *from)
     case POD_REST:
         return;
     case POD_CLEAR:
-        return; /* the call was answered with "gone"; the clear job is on its way and kills by
-                   cgroup */
+        return; /* The pending clear job kills the processes through the cgroup. */
     case POD_PAUSE:
-        pod_life_on_exited(pod, "the keeper went down");
+        pod_life_on_exited(pod, "the shim exited");
         return;
     case POD_UP:
         if (held)
@@ -252,7 +251,7 @@ static struct decoded find_listed(const struct decoded *root, size_t count, cons
     return (struct decoded){root->decoder, NULL};
 }
 
-/* The keeper runs something that no record knows: it is not ours to keep. */
+/* Stops the shim's pods that have no record. */
 static void stop_strangers(struct runtime *runtime, const struct decoded *root, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -267,8 +266,8 @@ static void stop_strangers(struct runtime *runtime, const struct decoded *root, 
     }
 }
 
-/* Found on disk but not at the keeper. While `adopting` is set, a stop from the callback is only
- * noted. */
+/* Adopts a stored pod that the shim does not have. While `adopting` is set, a stop from the
+ * callback is only recorded. */
 static void adopt_unheld(struct pod_life *pod)
 {
     bool over = is_over(pod);
@@ -307,7 +306,7 @@ static void resume_all(struct runtime *runtime, const struct decoded *root, size
     }
 }
 
-/* An empty list: there is no keeper. */
+/* Reconciles all pods with the shim's list, which is empty if there is no shim. */
 static void work_through(struct runtime *runtime, const struct buf *list)
 {
     struct arena arena;
@@ -350,20 +349,21 @@ void adopt_lost_keeper(void *user)
         return;
     }
     if (runtime->pods_count == 0 && !runtime->edge_wanted)
-        return; /* the next pod starts another */
-    error_set(&error, ERROR_UNAVAILABLE, "the keeper has gone; what it held is started again");
+        return; /* The next pod starts a new shim. */
+    error_set(&error, ERROR_UNAVAILABLE,
+              "lost the connection to the shim; its pods will be restarted");
     runtime_problem(runtime, NULL, &error);
     adopt_link(runtime);
 }
 
-/* Looking for a keeper again, while the agent lives. */
+/* A worker job that connects to the shim, or starts one, after startup. */
 struct link_job {
     struct worker_job job;
     struct runtime *runtime;
     struct link link;
     struct error error;
     bool failed;
-    bool unusable; /* no cgroups */
+    bool unusable; /* Cgroups are unavailable. */
 };
 
 static void run_link(struct worker_job *worker_job)

@@ -1,4 +1,4 @@
-/* What the agent says to the keeper about pods and containers, and what it hears. */
+/* Sends pod and container calls to the shim and handles its replies and events. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -112,7 +112,7 @@ void call_signal(struct container_life *container, int signal)
 static void on_stop_reply(void *user, const struct decoded *reply, const struct error *error)
 {
     (void)reply;
-    (void)error; /* if the keeper has gone, the cgroup still says whom to kill */
+    (void)error; /* If the shim is gone, the clear job kills through the cgroup. */
     pod_life_on_stopped(user);
 }
 
@@ -137,7 +137,7 @@ void call_forget(struct container_life *container, uint32_t attempt)
     keeper_call_send(client, &call, NULL, NULL);
 }
 
-/* Why something that the keeper accepted never got to exec; "" when it did. */
+/* Returns true, with a message in `text`, if the process failed before execve(). */
 static bool read_failure(const struct decoded *from, char *text, size_t size_bytes)
 {
     char words[STEP_TEXT_BYTES_MAX];
@@ -147,7 +147,7 @@ static bool read_failure(const struct decoded *from, char *text, size_t size_byt
     if (step == STEP_NONE)
         return false;
     if (step == STEP_EXEC || step == STEP_USER)
-        snprintf(text, size_bytes, "%s", words); /* says it all */
+        snprintf(text, size_bytes, "%s", words); /* The message needs no step name. */
     else
         snprintf(text, size_bytes, "%s: %s", step_name(step), words);
     return true;

@@ -27,7 +27,7 @@ struct keeper_client {
     struct buf input;
     bool lost;
     bool closed;
-    size_t passing_count; /* handles of descriptors that are being passed on */
+    size_t passing_count; /* Descriptor handles that are still being sent. */
     char read_bytes[READ_BYTES];
 };
 
@@ -35,7 +35,7 @@ struct write_request {
     uv_write_t request;
     struct keeper_client *client;
     uint8_t *data;
-    uv_pipe_t passed; /* goes with it, if has_passed */
+    uv_pipe_t passed; /* Sent with the data if `has_passed` is set. */
     bool has_passed;
 };
 
@@ -45,7 +45,7 @@ static void deliver(struct keeper_client *client, struct pending *pending,
                     const struct decoded *reply, const struct error *error)
 {
     keeper_reply_fn *on_reply = pending->on_reply;
-    /* The const is for keeper_client_forget, which only compares. */
+    /* Cast away const, which exists only for shim_client_forget(). */
     void *user;
     memcpy(&user, &pending->user, sizeof(user));
     LIST_REMOVE(pending, next);
@@ -97,7 +97,7 @@ static bool handle_frame(struct keeper_client *client, const uint8_t *data, size
     return good;
 }
 
-/* False: lost. */
+/* Returns false if the input is malformed. */
 static bool handle_input(struct keeper_client *client)
 {
     while (client->input.size_bytes >= KEEPER_HEADER_BYTES) {
@@ -159,7 +159,7 @@ static void answer_all(struct keeper_client *client)
 {
     struct error error;
     struct pending *pending;
-    error_set(&error, ERROR_UNAVAILABLE, "the keeper has gone");
+    error_set(&error, ERROR_UNAVAILABLE, "lost the connection to the shim");
     while ((pending = LIST_FIRST(&client->pending)) != NULL)
         deliver(client, pending, NULL, &error);
 }
@@ -222,7 +222,7 @@ static void on_passed(uv_handle_t *handle)
 static void on_written(uv_write_t *request, int status)
 {
     struct write_request *write = request->data;
-    (void)status; /* a broken connection shows when reading */
+    (void)status; /* The read side detects a broken connection. */
     mem_free(write->data);
     if (write->has_passed)
         uv_close((uv_handle_t *)&write->passed, on_passed);
@@ -270,7 +270,7 @@ uint64_t keeper_call_send_with(struct keeper_client *client, struct keeper_call 
 {
     struct pending *pending = MEM_NEW(struct pending);
     encode_end(&call->encoder);
-    ASSERT(!call->frame.overflowed); /* callers check what depends on a pod's size */
+    ASSERT(!call->frame.overflowed); /* Callers check sizes that depend on the pod. */
     *pending = (struct pending){.id = call->id, .on_reply = on_reply, .user = user};
     LIST_INSERT_HEAD(&client->pending, pending, next);
     send_frame(client, call, fd);

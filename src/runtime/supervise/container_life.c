@@ -1,4 +1,4 @@
-/* A container's way through its stages. */
+/* The container state machine: start, exit, backoff and restart. */
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -31,7 +31,7 @@ void container_init(struct container_life *container, struct pod_life *pod, size
     deadline_init(&container->timer, on_timer, container);
 }
 
-/* Nothing of it may call back any more. */
+/* Cancels the container's timers, probes and hooks. */
 static void quiet(struct container_life *container)
 {
     deadline_cancel(&runtime_of(container)->deadlines, &container->timer);
@@ -97,7 +97,7 @@ void container_prepared(struct container_life *container, uint32_t epoch, struct
         if (delay_ms == 0)
             delay_ms = backoff_after(&backoff, &runtime_of(container)->backoff, 0);
         record->backoff_ms = backoff.next_ms;
-        record->begun = false; /* this attempt is still to come */
+        record->begun = false; /* Retry with the same attempt number. */
         wait_and_retry(container, "CreateContainerError", error->message, delay_ms);
         pod_life_check(container->pod);
     } else if (container->epoch == epoch) {
@@ -136,7 +136,7 @@ void container_on_exited(struct container_life *container, const struct containe
     job_finish_container(container);
 }
 
-/* Fills record->last for the attempt that has ended. */
+/* Fills in `record->last` for the attempt that exited. */
 static void note_end(struct container_life *container, bool had_oom_kills, const char *last_line)
 {
     struct container_record *record = container_record(container);
@@ -163,7 +163,7 @@ static void note_end(struct container_life *container, bool had_oom_kills, const
     record->ended = true;
 }
 
-/* "back-off 10 s restarting failed container web (exit code 3)" */
+/* Formats the CrashLoopBackOff message. */
 static void describe_backoff(const struct container_life *container, uint32_t delay_ms,
                              char *message, size_t size_bytes)
 {
@@ -174,7 +174,7 @@ static void describe_backoff(const struct container_life *container, uint32_t de
         snprintf(message + chars, size_bytes - (size_t)chars, " (exit code %d)", last->exit_code);
 }
 
-/* After an end that the record has. */
+/* Returns true if the container should restart after its recorded exit. */
 static bool runs_again(const struct container_life *container)
 {
     const struct pod_life *pod = container->pod;
@@ -209,7 +209,7 @@ void container_finished(struct container_life *container, uint32_t epoch, bool h
     record->final = !again;
     if (again && delay_ms == 0 && pod->stage == POD_UP) {
         container_start(
-            container); /* writes the record, and replaces the old instance at the keeper */
+            container); /* Also writes the record and replaces the shim's old instance. */
     } else if (again) {
         char message[RUNTIME_MESSAGE_BYTES_MAX];
         describe_backoff(container, delay_ms, message, sizeof(message));
@@ -256,7 +256,7 @@ void container_on_lost(struct container_life *container, const char *why)
         container->stage = CONTAINER_WAIT;
         break;
     case CONTAINER_DONE:
-        /* A new sandbox is prepared from the beginning. */
+        /* Init containers run again in a new sandbox. */
         if (init && record->last.exit_code == 0) {
             record->final = false;
             container->stage = CONTAINER_WAIT;

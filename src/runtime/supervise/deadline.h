@@ -1,8 +1,5 @@
-/*
- * Points in time at which something is to be done, on one uv_timer. A deadline is embedded in its
- * owner and may be moved or cancelled at any time, also from within a callback, so that owners can
- * be freed at once.
- */
+/* Multiplexes timers onto one uv_timer. A deadline is embedded in its owner and can be reset or
+ * canceled at any time, even from a callback, so the owner can be freed immediately. */
 #ifndef SHOAL_RUNTIME_DEADLINE_H
 #define SHOAL_RUNTIME_DEADLINE_H
 
@@ -14,8 +11,8 @@
 
 struct deadline {
     RB_ENTRY(deadline) node;
-    uint64_t at_ms; /* uv_now */
-    uint64_t order; /* of two at the same time the one set first */
+    uint64_t at_ms; /* In uv_now() time. */
+    uint64_t order; /* Breaks ties in the order of setting. */
     bool is_set;
     void (*expired)(void *user);
     void *user;
@@ -33,7 +30,7 @@ void deadlines_init(struct deadlines *deadlines, uv_loop_t *loop);
 void deadlines_close(struct deadlines *deadlines, uv_close_cb on_closed);
 
 void deadline_init(struct deadline *deadline, void (*expired)(void *user), void *user);
-/* In `delay_ms` from now; replaces an earlier setting. */
+/* Schedules `deadline` for `delay_ms` from now, replacing any earlier setting. */
 void deadline_set(struct deadlines *deadlines, struct deadline *deadline, uint64_t delay_ms);
 void deadline_cancel(struct deadlines *deadlines, struct deadline *deadline);
 

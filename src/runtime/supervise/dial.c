@@ -15,7 +15,7 @@
 struct runtime_dial {
     LIST_ENTRY(runtime_dial) in_runtime;
     struct runtime *runtime;
-    char *namespace_name; /* of the pod, which may be gone first */
+    char *namespace_name; /* A copy, because the dial can outlive the pod. */
     struct runtime_dial_callbacks callbacks;
     uint16_t port;
     uv_tcp_t tcp;
@@ -151,7 +151,7 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id, uint16_t port
     const struct sockaddr_in to = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     if (pod == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "the pod is not here");
+        return error_set(error, ERROR_NOT_FOUND, "the pod is not on this node");
     if (pod->stage != POD_UP)
         return error_set(error, ERROR_CONFLICT, "pod %s is not running", pod->spec.name);
     const char *namespace_name = pod->spec.namespace_name != NULL ? pod->spec.namespace_name : "";
@@ -175,7 +175,7 @@ int runtime_dial_open(struct runtime *runtime, const char *pod_id, uint16_t port
     ASSERT(uv_tcp_init(runtime->loop, &dial->tcp) == 0);
     ASSERT(uv_tcp_open(&dial->tcp, fd) == 0);
     runtime->open_handles++;
-    /* A refusal comes through the callback as well. */
+    /* Connection errors are reported through the callback. */
     (void)uv_tcp_connect(&dial->connect, &dial->tcp, (const struct sockaddr *)&to, on_connected);
     *ret_dial = dial;
     return 0;

@@ -1,4 +1,4 @@
-/* The agent's side of the edge process: tells each keeper what is to be served. */
+/* Configures the ingress proxy through the shim, and connects the agent to it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include "../launch/launch.h"
 #include "runtime_internal.h"
 
-/* Another program's port may be free by then. */
+/* Retry interval, for example when another program is using the port. */
 #define RETRY_MS 30000
 
 static void on_reply(void *user, const struct decoded *reply, const struct error *error)
@@ -60,7 +60,7 @@ void runtime_serve_edge(struct runtime *runtime, const struct runtime_edge *edge
     runtime->edge = *edge;
     runtime->edge_wanted = true;
     deadline_cancel(&runtime->deadlines, &runtime->edge_retry);
-    edge_tell(runtime); /* or once there is a keeper */
+    edge_tell(runtime); /* Repeated when a shim connects. */
 }
 
 int runtime_connect_edge(const struct runtime *runtime, struct error *error)

@@ -1,4 +1,4 @@
-/* Containers that are added to a running pod, to look into it. */
+/* Adds ephemeral (debug) containers to a running pod. */
 #include <string.h>
 
 #include "../pod/pod_codec.h"
@@ -19,19 +19,19 @@ static int check(struct pod_life *pod, const struct runtime_container *container
     if (pod->stage != POD_UP || pod_life_is_ending(pod) || !pod->stored)
         return error_set(error, ERROR_CONFLICT, "pod %s is not running", pod->spec.name);
     if (pod_life_find_container(pod, container->name) != NULL)
-        return error_set(error, ERROR_EXISTS, "pod %s has a container %s already", pod->spec.name,
-                         container->name);
+        return error_set(error, ERROR_EXISTS, "pod %s already has a container named %s",
+                         pod->spec.name, container->name);
     if (container->target != NULL && pod_life_find_container(pod, container->target) == NULL)
         return error_set(error, ERROR_NOT_FOUND, "pod %s has no container %s", pod->spec.name,
                          container->target);
     if (count_ephemeral(pod) == RUNTIME_EPHEMERAL_MAX ||
         pod->spec.containers_count == RUNTIME_CONTAINERS_MAX)
-        return error_set(error, ERROR_LIMIT, "a pod takes at most %d ephemeral containers",
+        return error_set(error, ERROR_LIMIT, "a pod can have at most %d ephemeral containers",
                          RUNTIME_EPHEMERAL_MAX);
     return 0;
 }
 
-/* Copies it through its own encoding, as the pod's description was. */
+/* Deep-copies a container by encoding and decoding it. */
 static int copy(struct arena *arena, const struct runtime_container *from,
                 struct runtime_container *to, struct error *error)
 {
@@ -49,7 +49,7 @@ static int copy(struct arena *arena, const struct runtime_container *from,
                      : decoder_init(&decoder, arena, bytes.data, bytes.size_bytes, &root, error);
     if (result == 0) {
         container_decode(&root, to);
-        result = decoder.bad ? error_set(error, ERROR_INVALID, "the container makes no sense") : 0;
+        result = decoder.bad ? error_set(error, ERROR_INVALID, "the container spec is invalid") : 0;
         decoder_fini(&decoder);
     }
     buf_fini(&bytes);
@@ -85,17 +85,17 @@ int runtime_add_container(struct runtime *runtime, const char *pod_id,
 {
     struct pod_life *pod = runtime_find(runtime, pod_id);
     if (pod == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "the pod is not here");
+        return error_set(error, ERROR_NOT_FOUND, "the pod is not on this node");
     if (check(pod, container, error) < 0 || check_extended(&pod->spec, container, error) < 0)
         return -1;
-    /* The old list stays as it is: the worker may be reading it. */
+    /* Leave the old array intact, because the worker may be reading it. */
     size_t count = pod->spec.containers_count;
     struct runtime_container *list =
         ARENA_NEW_ARRAY(&pod->arena, struct runtime_container, count + 1);
     memcpy(list, pod->spec.containers, count * sizeof(*list));
     if (copy(&pod->arena, container, &list[count], error) < 0)
         return -1;
-    /* Like a sidecar, it ends after the main containers. */
+    /* Like a sidecar, the container stops after the main containers. */
     list[count].sidecar = true;
     pod->spec.containers = list;
     pod->spec.containers_count = pod->record.containers_count = count + 1;

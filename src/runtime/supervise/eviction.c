@@ -1,9 +1,6 @@
-/*
- * Looks after the node's disk while there are pods. Every few seconds the file system is asked what
- * is free, which costs nothing. The pods' files are counted only when the node runs low, or when
- * the disk has filled by so much that a pod may have passed a limit of its own. Both happen in the
- * background; what follows is decided by policy/evict.c.
- */
+/* Monitors disk usage and evicts pods. A cheap statvfs() runs every few seconds. Pod directories
+ * are measured only under disk pressure, or when usage has grown enough for a pod to have exceeded
+ * its limit. Both run in the background, and policy/evict.c makes the decisions. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,24 +14,24 @@
 #include "dirtree/dirtree.h"
 #include "runtime_internal.h"
 
-/* Frees elsewhere can hide that a pod has grown: sizes are measured at least this often, if
- * anything changed. */
+/* Measure at least this often while usage changes, because space freed elsewhere can hide a pod's
+ * growth. */
 #define MEASURE_MS_MAX 60000
-/* All pods together; each has its share of it. */
+/* Time budget for measuring, divided among all pods. */
 #define WALK_MS_MAX 10000
 #define WALK_MS_MIN 100
 /* Up to this size, the files in a pod's etc directory are taken to be the ones that we wrote. */
 #define ETC_BYTES_FREE ((uint64_t)1 << 20)
-/* Looks that must find enough room before the node takes pods again. */
+/* Consecutive good checks needed to clear disk pressure. */
 #define ENOUGH_COUNT 3
 
 struct eviction_job {
     struct worker_job job;
     struct runtime *runtime;
-    struct arena arena; /* of what `pods` is made of */
+    struct arena arena; /* Backs `pods`. */
     struct evict_disk disk;
     bool failed;
-    /* The second look: what the pods take. */
+    /* Used only when the job measures pods. */
     struct evict_pod *pods;
     size_t pods_count;
     uint64_t pods_begun_count;
@@ -46,7 +43,7 @@ static void job_free(struct eviction_job *job)
     mem_free(job);
 }
 
-/* ---- on the background thread */
+/* ---- Background thread */
 
 static void look_at_disk(struct eviction_job *job)
 {
@@ -126,7 +123,7 @@ static void run_measure(struct worker_job *worker_job)
     look_at_disk(job);
 }
 
-/* ---- on the loop */
+/* ---- Event loop thread */
 
 static void arm(struct runtime *runtime)
 {
@@ -211,7 +208,7 @@ static void add_pod(struct eviction_job *job, const struct pod_life *pod)
                                                       .is_going = pod_life_is_ending(pod)};
 }
 
-/* Takes the job over: it is posted again, with the pods. */
+/* Reposts `job` to measure all pods, or only those with limits. */
 static void measure(struct eviction_job *job, bool all)
 {
     struct runtime *runtime = job->runtime;
@@ -235,16 +232,16 @@ static void tell(struct runtime *runtime, const struct evict_disk *disk, bool is
     eviction->is_low = is_low;
     uint64_t free_percent = disk->free_bytes / (disk->total_bytes / 100 + 1);
     if (free_percent < EVICT_FREE_PERCENT)
-        snprintf(reason, sizeof(reason), "its disk is full: %llu%% of %s is free, less than %d%%",
+        snprintf(reason, sizeof(reason),
+                 "disk is almost full: %llu%% of %s is free, less than %d%%",
                  (unsigned long long)free_percent, runtime->data_dir, EVICT_FREE_PERCENT);
     else
-        snprintf(reason, sizeof(reason), "its disk has no room for more files in %s",
-                 runtime->data_dir);
+        snprintf(reason, sizeof(reason), "disk is running out of inodes in %s", runtime->data_dir);
     if (runtime->callbacks.on_disk_low != NULL)
         runtime->callbacks.on_disk_low(runtime->callbacks.user, is_low ? reason : NULL);
 }
 
-/* Whether a pod may have passed its limit since the sizes were measured. */
+/* Returns true if a pod may have exceeded its limit since the last measurement. */
 static bool is_outdated(const struct runtime *runtime, const struct evict_disk *disk)
 {
     const struct eviction *eviction = &runtime->eviction;

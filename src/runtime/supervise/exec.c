@@ -1,5 +1,4 @@
-/* The worker's part of running a process in a container: what it is allowed to do is compiled
- * there. */
+/* The worker job that builds an exec's launch spec, including its seccomp filter and cgroup. */
 #include <stdio.h>
 #include <string.h>
 
@@ -23,7 +22,7 @@ struct exec_job {
     bool failed;
 };
 
-/* What programs need to know to draw on a terminal, unless the container says it. */
+/* Sets TERM=xterm unless the container defines TERM. */
 static void add_term(struct arena *arena, struct runtime_container *container)
 {
     for (size_t i = 0; i < container->env_count; i++)
@@ -80,7 +79,8 @@ static void run_exec(struct worker_job *worker_job)
     groups_leaf_name(leaf, sizeof(leaf), job->container->name, job->attempt);
     job->failed = groups_make_exec(&runtime->groups, &arena, job->pod->spec.id, leaf, job->what,
                                    &launch.cgroups, &launch.own_cgroup, &job->error) < 0;
-    if (launch.streams.wanted) /* several share it, and what they leave behind may go on */
+    /* Sessions share a cgroup, and their background processes may outlive them. */
+    if (launch.streams.wanted)
         launch.own_cgroup = NULL;
     if (!job->failed) {
         encoder_init(&encoder, &job->launch);
@@ -101,7 +101,7 @@ static void done_exec(struct worker_job *worker_job, bool closing)
     else if (job->run->cancelled)
         action_free(job->run);
     else
-        job->run->exec_preparing = false; /* whoever began it cancels it next */
+        job->run->exec_preparing = false; /* The owner cancels the run next. */
     buf_fini(&job->launch);
     mem_free(job);
 }

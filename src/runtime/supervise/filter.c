@@ -13,8 +13,8 @@
 #include "../seccomp/profile.h"
 #include "runtime/root.h"
 
-/* The compiled profile stays beside the container's layer for those that enter it later: the file
- * that it was made of may be another one by then. */
+/* The compiled profile is saved next to the writable layer for later execs, because the source file
+ * may change. */
 #define KEPT_NAME "seccomp"
 
 static void name_kept(const struct pod_life *pod, const struct runtime_container *container,
@@ -35,7 +35,7 @@ static int keep(const char *path, const struct buf *program, struct error *error
     return written == (ssize_t)program->size_bytes ? 0 : error_set_errno(error, errnum, "%s", path);
 }
 
-/* Links among the profiles lead nowhere else. */
+/* Opens a profile. Symbolic links cannot escape the profile directory. */
 static int open_profile(const char *folder, const char *name, struct error *error)
 {
     struct stat status;
@@ -45,12 +45,12 @@ static int open_profile(const char *folder, const char *name, struct error *erro
     if (folder_fd >= 0)
         (void)close(folder_fd);
     if (place_fd < 0)
-        return error_set_errno(error, errnum, "this node has no such file in %s", folder);
+        return error_set_errno(error, errnum, "not found in %s on this node", folder);
     char path[FD_PATH_BYTES_MAX];
     bool is_file = fstat(place_fd, &status) == 0 && S_ISREG(status.st_mode);
     int fd = is_file ? open(fd_path(place_fd, path), O_RDONLY | O_CLOEXEC) : -1;
     (void)close(place_fd);
-    return fd >= 0 ? fd : error_set(error, ERROR_INVALID, "it is no file that can be read");
+    return fd >= 0 ? fd : error_set(error, ERROR_INVALID, "not a readable regular file");
 }
 
 static int read_profile(const char *folder, const char *name, struct buf *text, struct error *error)
@@ -92,8 +92,8 @@ static int choose_own(const struct pod_life *pod, const struct runtime_container
         return error_prefix(error, "seccomp profile %s", container->seccomp_profile);
     filter->bpf = filter->own.data;
     filter->bpf_bytes = filter->own.size_bytes;
-    /* A filter that comes last need not allow what a start takes. It must come before the first
-     * process of ours in the container, and while that may still install one. */
+    /* A filter that is installed last need not allow the setup calls. That requires no_new_privs,
+     * and is not possible under our init process, which must be filtered too. */
     filter->bpf_last = container->no_new_privs && !container->init_process;
     return 0;
 }

@@ -1,4 +1,4 @@
-/* Jobs after something has ended: what the cgroup knows, then everything is undone. */
+/* Worker jobs that clean up after a container exits or a pod stops. */
 #include <errno.h>
 #include <stdio.h>
 
@@ -34,7 +34,7 @@ static void read_last_line(struct finish_job *job)
     utf8_repair(job->last_line);
 }
 
-/* What the container itself says of its end, fit for a terminal. */
+/* Reads the container's termination message and replaces control characters. */
 static void read_said(const struct container_life *container,
                       char text[static RUNTIME_SAID_BYTES_MAX + 1])
 {
@@ -86,8 +86,8 @@ static void run_finish(struct worker_job *worker_job)
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     groups_leaf_name(leaf, sizeof(leaf), container_spec(job->container)->name, job->attempt);
     job->had_oom_kills = groups_oom_kills(groups, pod->spec.id, leaf) > 0;
-    /* Processes left behind in a shared pid namespace are killed by this; what cannot be removed
-     * yet goes with the pod, because the next attempt has a group of its own. */
+    /* This kills leftover processes in a shared PID namespace. A cgroup that is still busy is
+     * removed with the pod, and the next attempt gets a new one. */
     (void)groups_destroy(groups, pod->spec.id, leaf);
     offer_layer(pod, container_spec(job->container)->name);
     volumes_discard_layer(pod, container_spec(job->container)->name);
@@ -123,7 +123,7 @@ struct clear_job {
     struct worker_job job;
     struct pod_life *pod;
     bool discard;
-    bool over; /* none of its containers will run again */
+    bool over; /* No container will run again. */
     bool busy;
     bool failed;
     struct error error;

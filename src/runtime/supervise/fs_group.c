@@ -1,8 +1,6 @@
-/*
- * Gives persistent volumes to a pod's fsGroup. That visits every file, and containers decide how
- * many there are, so it runs on a thread of its own. On the main worker it would delay the starts
- * and exec probes of all other pods.
- */
+/* Applies a pod's fsGroup to its persistent volumes. This visits an unbounded number of files, so
+ * it has its own thread. On the main worker it would delay the starts and exec probes of all other
+ * pods. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,7 +13,7 @@
 #include "dirtree/dirtree.h"
 #include "runtime_internal.h"
 
-/* Does not point to the pod, which may be gone before the job ends. */
+/* Identifies the pod by ID, because the pod may be freed before the job completes. */
 struct fs_group_job {
     struct worker_job job;
     struct runtime *runtime;
@@ -27,8 +25,8 @@ struct fs_group_job {
     struct error error;
 };
 
-/* New files get the group from their directory, so the tree is walked only if its top has another
- * one (Kubernetes, fsGroupChangePolicy: OnRootMismatch). */
+/* New files inherit the directory's group, so only the root is checked (Kubernetes,
+ * fsGroupChangePolicy: OnRootMismatch). */
 static bool has_group(const char *path, gid_t group)
 {
     struct stat status;
@@ -50,10 +48,11 @@ static void run_change(struct worker_job *worker_job)
     const char *path = buf_text(&job->paths), *end = path + job->paths.size_bytes;
     for (; path < end && job->error.code == ERROR_NONE; path += strlen(path) + 1) {
         if (has_group(path, job->group))
-            continue; /* an earlier job had the same volume */
+            continue; /* An earlier job handled this volume. */
         int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd < 0 || dirtree_hand_over(fd, job->group) < 0)
-            error_set_errno(&job->error, errno, "volume %s: fsGroup %u", path, job->group);
+            error_set_errno(&job->error, errno, "volume %s: cannot apply fsGroup %u", path,
+                            job->group);
         if (fd >= 0)
             close(fd);
     }

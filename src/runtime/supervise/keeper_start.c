@@ -17,8 +17,7 @@
 
 #define COPY_BYTES_MAX ((size_t)1 << 30)
 
-/* Everything that the new process needs, ready before vfork: between vfork and exec only system
- * calls are allowed. */
+/* Prepared before vfork(), because the child may only make system calls until execve(). */
 struct starter {
     int image_fd;
     int listen_fd;
@@ -36,20 +35,20 @@ static int copy_exe(int from_fd, int to_fd, size_t size_bytes, struct error *err
     while ((size_t)offset < size_bytes) {
         ssize_t count = sendfile(to_fd, from_fd, &offset, size_bytes - (size_t)offset);
         if (count <= 0)
-            return error_set_errno(error, count < 0 ? errno : EIO, "copy the executable");
+            return error_set_errno(error, count < 0 ? errno : EIO, "cannot copy the executable");
     }
     if (fcntl(to_fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
-        return error_set_errno(error, errno, "seal the executable");
+        return error_set_errno(error, errno, "cannot seal the executable");
     return 0;
 }
 
 static int hash_image(int fd, size_t size_bytes, char build[static LINK_BUILD_CHARS + 1],
                       struct error *error)
 {
-    /* All pages at once: one by one, two thousand faults cost more than the copy. */
+    /* Prefault all pages, since 2,000 separate faults cost more than the copy. */
     void *data = mmap(NULL, size_bytes, PROT_READ, MAP_SHARED | MAP_POPULATE, fd, 0);
     if (data == MAP_FAILED)
-        return error_set_errno(error, errno, "map the executable");
+        return error_set_errno(error, errno, "cannot map the executable");
     snprintf(build, LINK_BUILD_CHARS + 1, "%016llx",
              (unsigned long long)hash64(data, size_bytes, 0));
     munmap(data, size_bytes);
@@ -108,13 +107,13 @@ static int starter_open(struct starter *starter, const struct keeper_image *imag
         (struct starter){.image_fd = image->fd, .listen_fd = -1, .null_fd = -1, .log_fd = -1};
     snprintf(starter->build, sizeof(starter->build), "%s", image->build);
     snprintf(starter->idle, sizeof(starter->idle), "%u", idle_ms);
-    /* Above the place it will be put in. */
+    /* Keep the descriptor clear of SHIM_LISTEN_FD until dup2(). */
     starter->listen_fd = fcntl(listen_fd, F_DUPFD_CLOEXEC, KEEPER_LISTEN_FD + 1);
     starter->null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
     starter->log_fd =
         openat(dir_fd, "keeper.log", O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
     if (starter->listen_fd < 0 || starter->null_fd < 0 || starter->log_fd < 0)
-        return error_set_errno(error, errno, "keeper descriptors");
+        return error_set_errno(error, errno, "cannot open descriptors for the shim");
     if (cgroups->unified != NULL && open_procs(cgroups->unified, starter, error) < 0)
         return -1;
     for (size_t i = 0; i < cgroups->v1_count; i++)
@@ -133,7 +132,7 @@ static void starter_close(struct starter *starter)
         close(starter->procs_fds[i]);
 }
 
-/* After vfork: our memory is the agent's. */
+/* Runs after vfork(), so it shares the agent's memory. */
 __attribute__((noinline)) static _Noreturn void become_keeper(const struct starter *starter,
                                                               char *const argv[])
 {
@@ -174,9 +173,9 @@ int keeper_start(const struct keeper_image *image, int listen_fd, int dir_fd,
     int wait_status;
     while (waitpid(pid, &wait_status, 0) < 0)
         if (errno != EINTR)
-            return error_set_errno(error, errno, "wait for the keeper to settle");
+            return error_set_errno(error, errno, "cannot wait for the shim to start");
     if (!WIFEXITED(wait_status) || WEXITSTATUS(wait_status) != 0)
-        return error_set(error, ERROR_IO, "the keeper did not start (status 0x%x)",
+        return error_set(error, ERROR_IO, "the shim did not start (status 0x%x)",
                          (unsigned)wait_status);
     return 0;
 }

@@ -7,7 +7,7 @@
 #include "../common/ip.h"
 
 #define HOSTNAME_CHARS_MAX 63
-#define SHM_BYTES          (UINT64_C(64) << 20) /* Docker's and Kubernetes' default */
+#define SHM_BYTES          (UINT64_C(64) << 20) /* The default of Docker and Kubernetes. */
 
 static const char *path_in_pod(const struct pod_life *pod, struct arena *arena, const char *rest)
 {
@@ -16,7 +16,7 @@ static const char *path_in_pod(const struct pod_life *pod, struct arena *arena, 
     return arena_text(arena, path);
 }
 
-/* "<place>/<name>/<rest>" in the pod's directory. */
+/* Returns "<place>/<name>/<rest>" in the pod's directory. */
 static const char *path_of(const struct pod_life *pod, struct arena *arena, const char *place,
                            const char *name, const char *rest)
 {
@@ -58,7 +58,7 @@ static void build_nfs(const struct pod_life *pod, struct arena *arena, struct la
     launch->nfs_count = count;
 }
 
-/* Whether a container mounts below this volume what the others are to see. */
+/* Returns true if any container mounts `volume` with pod-wide propagation. */
 static bool is_shared(const struct runtime_pod *spec, const char *volume)
 {
     for (size_t i = 0; i < spec->containers_count; i++)
@@ -142,7 +142,7 @@ static bool is_target(const struct runtime_container *container, const char *pat
     return false;
 }
 
-/* What stands for the pod's address in its description. */
+/* Formats the pod IP. */
 static const char *address_text(const struct pod_life *pod, char text[static IP_TEXT_BYTES_MAX])
 {
     struct address address =
@@ -150,7 +150,8 @@ static const char *address_text(const struct pod_life *pod, char text[static IP_
     return ip_format(&address, text);
 }
 
-/* `text` itself when the address does not occur in it; NULL stays NULL. */
+/* Substitutes `address` for the placeholder. Returns `text` itself if it is NULL or has no
+ * placeholder. */
 static const char *with_address(struct arena *arena, const char *text, const char *address)
 {
     const char *at = text != NULL ? strstr(text, RUNTIME_ENV_POD_IP) : NULL;
@@ -168,11 +169,11 @@ static const char *with_address(struct arena *arena, const char *text, const cha
     return kept;
 }
 
-/* Where the volume is, and whose its files are. */
+/* Sets the source and flags of `bind` from the volume called `name`. */
 static void set_source(const struct pod_life *pod, struct arena *arena, const char *name,
                        struct launch_bind *bind)
 {
-    bind->source = "/"; /* without one of that name, which runtime_pod_validate has refused */
+    bind->source = "/"; /* Always overwritten, since runtime_pod_validate() checks the name. */
     for (size_t i = 0; i < pod->spec.volumes_count; i++) {
         const struct runtime_volume *volume = &pod->spec.volumes[i];
         if (strcmp(volume->name, name) != 0)
@@ -230,10 +231,10 @@ static void build_binds(const struct pod_life *pod, const struct runtime_contain
                                               .target = container->files[i].target,
                                               .read_only = !container->files[i].writable,
                                               .has_node_ids = true};
-    /* What lies above is mounted first. */
+    /* Mount parents before their children. */
     qsort(binds, count, sizeof(*binds), compare_binds);
-    /* Last, because many images have /etc/resolv.conf as a link into /run, which may be a volume.
-     */
+    /* Mount these last, because in many images /etc/resolv.conf links into /run, which may be a
+     * volume. */
     for (size_t i = 0; i < files_count; i++)
         if (!is_target(container, files[i].target))
             binds[count++] =
@@ -310,7 +311,7 @@ void launch_build_container(const struct pod_life *pod, size_t index, uint32_t a
     build_binds(pod, container, arena, &launch);
     launch_build_texts(pod, arena, &launch.container);
     launch_build_seccomp(&launch.container);
-    /* Probes and hooks are the agent's business. */
+    /* The agent runs probes and hooks, so the shim does not need them. */
     launch.container.startup_probe.action.kind = RUNTIME_ACTION_NONE;
     launch.container.readiness_probe.action.kind = RUNTIME_ACTION_NONE;
     launch.container.liveness_probe.action.kind = RUNTIME_ACTION_NONE;

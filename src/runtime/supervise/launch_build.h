@@ -1,5 +1,5 @@
-/* From a pod's description to what the keeper is told. Reads only what never changes: fine on
- * either thread. */
+/* Builds the shim's launch specs from a pod spec. Functions read only immutable data and may run on
+ * either thread, unless noted. */
 #ifndef SHOAL_RUNTIME_LAUNCH_BUILD_H
 #define SHOAL_RUNTIME_LAUNCH_BUILD_H
 
@@ -11,25 +11,24 @@
 void launch_build_pod(const struct pod_life *pod, struct arena *arena,
                       struct launch_pod *ret_launch);
 
-/* On the worker thread. */
+/* Worker thread only. */
 void launch_build_container(const struct pod_life *pod, size_t index, uint32_t attempt,
                             const struct filter *filter, struct arena *arena,
                             struct launch_container *ret_launch);
 
-/* Replaces RUNTIME_ENV_POD_IP in the container's environment and argv. On the worker thread. */
+/* Substitutes the pod IP for RUNTIME_ENV_POD_IP in the environment and argv. Worker thread only. */
 void launch_build_texts(const struct pod_life *pod, struct arena *arena,
                         struct runtime_container *container);
 
-/* Leaves the profile out, which the filter has been made of: a keeper of an earlier version knows
- * no such ones. */
+/* Clears the Localhost profile, which is already compiled and which older shims would reject. */
 void launch_build_seccomp(struct runtime_container *container);
 
-/* What one start may take up in a message to the keeper; texts grow when the address gets in. */
+/* Maximum size of an encoded launch spec. Substituting the pod IP can make strings longer. */
 #define LAUNCH_BYTES_MAX (KEEPER_FRAME_BYTES_MAX - 4096)
-/* ERROR_LIMIT when the encoded launch did not fit. */
+/* Fails with ERROR_LIMIT if the encoded launch spec overflowed. */
 int launch_check_size(const struct buf *launch, struct error *error);
 
-/* The hostname that the pod has. */
+/* Returns the pod's hostname. */
 const char *launch_hostname(const struct pod_life *pod, struct arena *arena);
 
 #endif

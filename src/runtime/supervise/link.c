@@ -21,12 +21,12 @@
 #include "keeper_start.h"
 
 #define ANSWER_MS_MAX 5000
-/* A keeper of another build is told to quit, may still accept a connection and hang up, and only
- * then is replaced. One more try covers a keeper that was about to exit by itself. */
+/* Replacing an old shim takes up to three tries, because it may accept one more connection after
+ * QUIT. The fourth covers a shim that was about to exit anyway. */
 #define CONNECT_TRIES 4
 #define SOCKET_NAME   "socket"
 
-/* What a keeper says of itself. */
+/* The shim's reply to HELLO. */
 struct hello {
     uint64_t protocol;
     uint64_t pods_count;
@@ -51,7 +51,7 @@ static int64_t now_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* Reads exactly that much until the deadline. */
+/* Reads exactly `size_bytes`, or fails at the deadline. */
 static int read_exactly(int fd, void *data, size_t size_bytes, int64_t deadline_ms,
                         struct error *error)
 {
@@ -63,19 +63,20 @@ static int read_exactly(int fd, void *data, size_t size_bytes, int64_t deadline_
         if (ready < 0 && errno == EINTR)
             continue;
         if (ready <= 0)
-            return error_set(error, ERROR_UNAVAILABLE,
-                             "the keeper does not answer; is another agent using this run dir?");
+            return error_set(
+                error, ERROR_UNAVAILABLE,
+                "the shim is not responding; is another agent using this run directory?");
         ssize_t count = read(fd, (char *)data + at, size_bytes - at);
         if (count < 0 && errno == EINTR)
             continue;
         if (count <= 0)
-            return error_set_errno(error, ECONNRESET, "the keeper hung up");
+            return error_set_errno(error, ECONNRESET, "the shim closed the connection");
         at += (size_t)count;
     }
     return 0;
 }
 
-/* One frame's body. */
+/* Reads the body of one frame. */
 static int read_frame(int fd, int64_t deadline_ms, struct buf *ret_body, struct error *error)
 {
     uint8_t header[KEEPER_HEADER_BYTES];
@@ -84,7 +85,7 @@ static int read_frame(int fd, int64_t deadline_ms, struct buf *ret_body, struct 
     size_t size_bytes = (size_t)header[0] << 24 | (size_t)header[1] << 16 | (size_t)header[2] << 8 |
                         (size_t)header[3];
     if (size_bytes > KEEPER_FRAME_BYTES_MAX)
-        return error_set(error, ERROR_CORRUPT, "the keeper talks nonsense");
+        return error_set(error, ERROR_CORRUPT, "malformed message from the shim");
     buf_clear(ret_body);
     uint8_t *data = mem_alloc(1, size_bytes);
     int result = read_exactly(fd, data, size_bytes, deadline_ms, error);
@@ -100,7 +101,8 @@ static bool is_reply(const struct buf *body)
     struct decoder decoder;
     struct decoded root;
     struct error ignored;
-    uint64_t type = KEEPER_REPLY; /* also of what nobody can read: whoever wants it says so */
+    /* Treat a malformed frame as the reply, so that the caller reports it. */
+    uint64_t type = KEEPER_REPLY;
     arena_init(&arena, 0);
     if (decoder_init(&decoder, &arena, body->data, body->size_bytes, &root, &ignored) == 0) {
         type = decode_u64(&root, KEEPER_TYPE, UINT32_MAX);
@@ -123,11 +125,11 @@ static int send_call(int fd, uint64_t type, struct error *error)
     ssize_t sent = send(fd, frame.data, frame.size_bytes, MSG_NOSIGNAL);
     bool whole = sent == (ssize_t)frame.size_bytes;
     buf_fini(&frame);
-    return whole ? 0 : error_set_errno(error, ECONNRESET, "the keeper hung up");
+    return whole ? 0 : error_set_errno(error, ECONNRESET, "the shim closed the connection");
 }
 
-/* One call without arguments; the reply's body. A start that an agent before us asked for may have
- * ended just now, of which the keeper tells whoever is there: it is in the list, too. */
+/* Sends a call without arguments and returns the reply's body. Skips events for the previous
+ * agent's calls, because LIST reports the same state. */
 static int call(int fd, uint64_t type, struct buf *ret_body, struct error *error)
 {
     int64_t deadline_ms = now_ms() + ANSWER_MS_MAX;
@@ -155,7 +157,7 @@ static int say_hello(int fd, struct hello *ret_hello, struct error *error)
         ret_hello->pid = (pid_t)decode_u64(&root, KEEPER_PID, INT32_MAX);
         decode_text_into(&root, KEEPER_BUILD, ret_hello->build, sizeof(ret_hello->build));
         if (decoder.bad || ret_hello->protocol == 0)
-            result = error_set(error, ERROR_CORRUPT, "the keeper talks nonsense");
+            result = error_set(error, ERROR_CORRUPT, "malformed message from the shim");
         decoder_fini(&decoder);
     }
     arena_fini(&arena);
@@ -168,9 +170,9 @@ int keeper_link_quit(int fd, struct error *error)
     struct buf body = BUF_INIT;
     char byte;
     int result = call(fd, KEEPER_QUIT, &body, error);
-    if (result < 0 && error->errnum == ECONNRESET) /* it was about to end by itself */
+    if (result < 0 && error->errnum == ECONNRESET) /* The shim was already exiting. */
         result = 0;
-    /* Its end of the connection closes when it ends. */
+    /* Wait for EOF, which means that the shim has exited. */
     if (result == 0) {
         struct error ignored;
         (void)read_exactly(fd, &byte, 1, now_ms() + ANSWER_MS_MAX, &ignored);
@@ -185,17 +187,17 @@ static int start_keeper(const struct link_config *config, int dir_fd,
 {
     int listen_fd = unix_socket_listen(dir_fd, SOCKET_NAME);
     if (listen_fd < 0)
-        return error_set_errno(error, errno, "keeper socket");
+        return error_set_errno(error, errno, "cannot create the shim's socket");
     int result = keeper_start(image, listen_fd, dir_fd, &config->cgroups, config->idle_ms, error);
     close(listen_fd);
     if (result < 0)
         return -1;
     int fd = unix_socket_connect(dir_fd, SOCKET_NAME);
-    return fd < 0 ? error_set_errno(error, errno, "connect to the keeper") : fd;
+    return fd < 0 ? error_set_errno(error, errno, "cannot connect to the shim") : fd;
 }
 
-/* `fd`: to the keeper that is there; -1: there is none, and ours is started. One that hangs up was
- * about to end: it is no longer there. */
+/* Performs the handshake on `fd`, or starts a shim if `fd` is -1. A shim that disconnects was
+ * exiting, so the function tries again. */
 static int greet(const struct link_config *config, int dir_fd, int fd,
                  const struct keeper_image *image, struct link *link, struct error *error)
 {
@@ -227,7 +229,7 @@ static int greet(const struct link_config *config, int dir_fd, int fd,
         return 0;
     }
     return error_set(error, ERROR_INTERNAL,
-                     "the keeper was replaced and is of another build again");
+                     "cannot replace the shim: its replacement is also from another build");
 }
 
 bool keeper_link_was_used(const char *run_dir)

@@ -1,7 +1,5 @@
-/*
- * From the agent to its keeper: finds a running one or starts it, and says hello. Blocking, on the
- * worker thread.
- */
+/* Connects to the shim, starting it if necessary, and performs the handshake. Blocks, so it runs on
+ * the worker thread. */
 #ifndef SHOAL_RUNTIME_LINK_H
 #define SHOAL_RUNTIME_LINK_H
 
@@ -17,31 +15,29 @@
 
 struct link_config {
     const char *run_dir;
-    const char *keeper_exe;        /* NULL: /proc/self/exe */
-    struct launch_cgroups cgroups; /* the keeper's own */
-    uint32_t idle_ms;              /* how long it lives without pods and without an agent */
-    bool only_if_there;            /* none is started */
+    const char *keeper_exe;        /* NULL means /proc/self/exe. */
+    struct launch_cgroups cgroups; /* The shim's cgroups. */
+    uint32_t idle_ms;              /* How long the shim runs with no pods and no agent. */
+    bool only_if_there;            /* Do not start a new shim. */
 };
 
 struct link {
-    int fd; /* connected, blocking; owned by the receiver; -1: none is there, nothing else is set */
+    /* Blocking socket, owned by the caller. If -1, there is no shim and nothing else is set. */
+    int fd;
     pid_t keeper_pid;
-    char build[LINK_BUILD_CHARS + 1];     /* the keeper's */
-    char own_build[LINK_BUILD_CHARS + 1]; /* of `keeper_exe` */
-    struct buf list;                      /* the body of the reply to LIST; owned by the receiver */
+    char build[LINK_BUILD_CHARS + 1];     /* The running shim's build ID. */
+    char own_build[LINK_BUILD_CHARS + 1]; /* Build ID of `shim_exe`. */
+    struct buf list;                      /* The LIST reply, owned by the caller. */
 };
 
-/*
- * A keeper of another build that holds pods is kept; one that holds none is replaced.
- * ERROR_UNAVAILABLE: it does not answer, or serves another agent.
- */
+/* Connects to the shim. A shim from another build is replaced only if it has no pods. Fails with
+ * ERROR_UNAVAILABLE if the shim does not respond or is serving another agent. */
 int keeper_link_open(const struct link_config *config, struct link *ret_link, struct error *error);
 
-/* Whether there was a keeper since the machine started, as far as the run directory knows. */
+/* Returns true if the run directory shows that a shim has run since boot. */
 bool keeper_link_was_used(const char *run_dir);
 
-/* Asks for an end and waits until the keeper has gone (bounded). For shutting down; the connection
- * is closed. */
+/* Tells the shim to exit, waits for a limited time and closes `fd`. */
 int keeper_link_quit(int fd, struct error *error);
 
 #endif

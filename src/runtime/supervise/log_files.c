@@ -14,7 +14,7 @@
 #define TRIES_MAX   8
 #define BLOCK_BYTES 65536
 
-/* Number 0 is the one being written; .1 the one before, and so on. */
+/* Number 0 is the current file, 1 the previous one, and so on. */
 static int open_number(const char *path, unsigned number)
 {
     char name[FS_PATH_BYTES_MAX];
@@ -33,8 +33,7 @@ static bool same_file(int a, int b)
            left.st_dev == right.st_dev;
 }
 
-/* The highest number that exists; -1: none. Numbers have no gaps but while a rotation is under way.
- */
+/* Returns the highest existing number, or -1. Gaps occur only during a rotation. */
 static int oldest_number(const char *path)
 {
     int oldest = -1;
@@ -62,7 +61,7 @@ int log_files_open_oldest(const char *path)
     return -1;
 }
 
-/* The number that the open file has now; -1: none any more. */
+/* Returns the current number of the open file, or -1 if it was deleted. */
 static int number_of(const char *path, int fd)
 {
     for (unsigned number = 0; number < LOG_FILES_MAX; number++) {
@@ -89,7 +88,7 @@ int log_files_open_next(const char *path, int fd)
             number < 0 ? log_files_open_oldest(path) : open_number(path, (unsigned)number - 1);
         if (next < 0)
             continue;
-        /* Unless a rotation came in between, they still are neighbours. */
+        /* The two files are consecutive unless a rotation happened in between. */
         if (number < 0 || number_of(path, fd) == number)
             return next;
         close(next);
@@ -98,8 +97,8 @@ int log_files_open_next(const char *path, int fd)
     return -1;
 }
 
-/* Looks for the start of the last *lines lines from the end of the file. False: the file has fewer;
- * *lines is lowered. */
+/* Scans backward for the start of the last `*lines` lines. If the file has fewer, subtracts them
+ * from `*lines` and returns false. */
 static bool seek_lines(int fd, uint64_t *lines, off_t *ret_offset)
 {
     char block[BLOCK_BYTES];
@@ -107,7 +106,7 @@ static bool seek_lines(int fd, uint64_t *lines, off_t *ret_offset)
     if (fstat(fd, &status) < 0)
         return false;
     off_t end = status.st_size;
-    /* The newline that ends the last line begins no other. */
+    /* The final newline does not start another line. */
     off_t last = end - 1;
     while (end > 0) {
         off_t start = end > BLOCK_BYTES ? end - BLOCK_BYTES : 0;
@@ -125,7 +124,7 @@ static bool seek_lines(int fd, uint64_t *lines, off_t *ret_offset)
         end = start;
     }
     if (status.st_size > 0)
-        --*lines; /* the first line of the file has no newline in front */
+        --*lines; /* The first line has no newline before it. */
     *ret_offset = 0;
     return *lines == 0;
 }
@@ -157,7 +156,7 @@ int log_files_open_tail(const char *path, uint64_t lines)
     return log_files_open_oldest(path);
 }
 
-/* Keeps the record's text unless it is blank. */
+/* Copies the record's text unless it is blank. */
 static void take_line(const char *line, size_t line_bytes, char *ret_line)
 {
     struct log_record record;
@@ -174,7 +173,7 @@ static void take_line(const char *line, size_t line_bytes, char *ret_line)
 
 void log_files_last_line(const char *path, char ret_line[static LOG_LAST_LINE_BYTES_MAX])
 {
-    char block[2 * LOG_PIECE_BYTES_MAX]; /* more than the longest record */
+    char block[2 * LOG_PIECE_BYTES_MAX]; /* Larger than the longest record. */
     struct stat status;
     ret_line[0] = '\0';
     int fd = open_number(path, 0);

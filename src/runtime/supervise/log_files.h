@@ -1,4 +1,4 @@
-/* The files of one attempt's log, oldest first, while the keeper may be rotating them. */
+/* Opens the log files of one container attempt in order, while the shim may be rotating them. */
 #ifndef SHOAL_RUNTIME_LOG_FILES_H
 #define SHOAL_RUNTIME_LOG_FILES_H
 
@@ -7,19 +7,18 @@
 
 #define LOG_FILES_MAX 1000
 
-/* Opens the oldest file of the log at `path` ("…/<attempt>.log"). -1 with errno ENOENT when there
- * is none. */
+/* Opens the oldest file of the log at `path` (".../<attempt>.log"). Fails with ENOENT if there is
+ * none. */
 int log_files_open_oldest(const char *path);
-/* Opens the file after the one open as `fd`. -1 with errno ENOENT: `fd` is the one being written.
- */
+/* Opens the file that follows `fd`. Fails with ENOENT if `fd` is the current file. */
 int log_files_open_next(const char *path, int fd);
-/* Opens the file in which the last `lines` lines begin, and puts its offset there. As
- * log_files_open_oldest. */
+/* Opens the file in which the last `lines` lines begin and seeks to them. Fails like
+ * log_files_open_oldest(). */
 int log_files_open_tail(const char *path, uint64_t lines);
 
-/* Of a line in a status, which travels to every peer. */
+/* Kept short, because pod statuses are sent to every peer. */
 #define LOG_LAST_LINE_BYTES_MAX 160
-/* The beginning of the last line that is not blank; "" when there is none. */
+/* Returns the start of the last nonblank line, or "" if there is none. */
 void log_files_last_line(const char *path, char ret_line[static LOG_LAST_LINE_BYTES_MAX]);
 
 #endif

@@ -22,16 +22,16 @@ struct runtime_log {
     LIST_ENTRY(runtime_log) in_runtime;
     struct runtime *runtime;
     char pod_id[RUNTIME_POD_ID_CHARS + 1];
-    size_t container; /* index */
+    size_t container; /* Index in the pod spec. */
     char directory[RUNTIME_PATH_BYTES_MAX - 64];
     uint32_t attempt;
-    int fd; /* -1: not open yet */
+    int fd; /* -1 until a file is open. */
     struct runtime_log_options options;
     void (*on_more)(void *user);
     void *user;
-    uv_fs_event_t *watch; /* NULL: not following, or the directory is not there yet */
-    struct buf partial;   /* a record whose end is still to come */
-    bool mid_line;        /* the last record had no newline */
+    uv_fs_event_t *watch; /* NULL if not following, or until the directory exists. */
+    struct buf partial;   /* An incomplete record. */
+    bool mid_line;        /* The last record was a partial line. */
     bool pod_gone;
     uint64_t written_bytes;
 };
@@ -47,10 +47,9 @@ static struct pod_life *pod_of(const struct runtime_log *log)
     return log->pod_gone ? NULL : runtime_find(log->runtime, log->pod_id);
 }
 
-/* --- choosing
- * ------------------------------------------------------------------------------------------- */
+/* ---- Opening */
 
-/* The attempt to begin with. */
+/* Picks the attempt to start reading from. */
 static int choose_attempt(struct runtime_log *log, const struct pod_life *pod, struct error *error)
 {
     const struct container_record *record = &pod->record.containers[log->container];
@@ -59,10 +58,10 @@ static int choose_attempt(struct runtime_log *log, const struct pod_life *pod, s
     log->attempt = record->attempt;
     if (log->options.previous) {
         if (record->attempt == 0)
-            return error_set(error, ERROR_NOT_FOUND, "container %s was not restarted", name);
+            return error_set(error, ERROR_NOT_FOUND, "container %s has not been restarted", name);
         log->attempt = record->attempt - 1;
     } else if (record->attempt > 0) {
-        /* The next start is being prepared: the last one's output is what there is. */
+        /* If the next attempt has no log yet, show the previous one. */
         log_path(log, record->attempt, path);
         if (access(path, F_OK) < 0)
             log->attempt = record->attempt - 1;
@@ -112,7 +111,7 @@ static int open_first(struct runtime_log *log)
     log->fd = log->options.tail_lines < 0
                   ? log_files_open_oldest(path)
                   : log_files_open_tail(path, (uint64_t)log->options.tail_lines);
-    /* Another file of this log, once there is one, is read from its beginning. */
+    /* Later files are read from the beginning. */
     if (log->fd >= 0)
         log->options.tail_lines = -1;
     return log->fd;
@@ -132,7 +131,8 @@ static int open_log(struct runtime_log *log, const struct pod_life *pod, struct 
     if (open_first(log) >= 0 || log->options.follow)
         return 0;
     if (log->options.previous)
-        return error_set(error, ERROR_NOT_FOUND, "the previous log of container %s is not kept",
+        return error_set(error, ERROR_NOT_FOUND,
+                         "the previous log of container %s is no longer available",
                          container->name);
     return error_set(error, ERROR_UNAVAILABLE, "container %s has not started yet", container->name);
 }
@@ -148,7 +148,7 @@ int runtime_log_open(struct runtime *runtime, const char *pod_id,
     *log = (struct runtime_log){
         .runtime = runtime, .fd = -1, .options = *options, .on_more = on_more, .user = user};
     snprintf(log->pod_id, sizeof(log->pod_id), "%s", pod_id);
-    log->options.container = NULL; /* the caller's */
+    log->options.container = NULL; /* The string belongs to the caller. */
     LIST_INSERT_HEAD(&runtime->logs, log, in_runtime);
     if (choose_container(pod, options->container, &log->container, error) < 0 ||
         open_log(log, pod, error) < 0) {
@@ -159,7 +159,7 @@ int runtime_log_open(struct runtime *runtime, const char *pod_id,
     return 0;
 }
 
-/* The highest attempt whose log is there; -1: none. */
+/* Returns the highest attempt that has a log, or -1. */
 static int64_t last_attempt(const char *directory)
 {
     int64_t last = -1;
@@ -186,7 +186,7 @@ int runtime_log_open_ended(struct runtime *runtime, const char *namespace_name, 
         return -1;
     int64_t attempt = last_attempt(directory) - (options->previous ? 1 : 0);
     if (attempt < 0)
-        return error_set(error, ERROR_NOT_FOUND, "pod %s has left no%s log", name,
+        return error_set(error, ERROR_NOT_FOUND, "pod %s has no%s log", name,
                          options->previous ? " previous" : "");
     struct runtime_log *log = MEM_NEW(struct runtime_log);
     *log = (struct runtime_log){.runtime = runtime,
@@ -221,8 +221,7 @@ void runtime_log_close(struct runtime_log *log)
     mem_free(log);
 }
 
-/* --- reading
- * -------------------------------------------------------------------------------------------- */
+/* ---- Reading */
 
 static bool limit_reached(const struct runtime_log *log)
 {
@@ -243,7 +242,7 @@ static void put_record(struct runtime_log *log, struct buf *out, const char *lin
 {
     struct log_record record;
     if (!log_record_parse(line, line_bytes, &record))
-        return; /* not written by a keeper */
+        return; /* Skip lines that are not CRI records. */
     if (log->options.since_wall_ms > 0 && record.wall_ns / 1000000 < log->options.since_wall_ms)
         return;
     if (log->options.timestamps && !log->mid_line) {
@@ -276,8 +275,8 @@ static void take(struct runtime_log *log, struct buf *out, const char *data, siz
     }
 }
 
-/* Skips a file whose last write was before the time that the reader asks for. Parsing it would
- * produce no output, so nothing would make the caller return to the event loop. */
+/* Skips a file that was last written before `since_wall_ms`. Parsing it would produce no output, so
+ * the caller would not yield to the event loop. */
 static void skip_if_old(const struct runtime_log *log)
 {
     struct stat status;
@@ -288,20 +287,20 @@ static void skip_if_old(const struct runtime_log *log)
         (void)lseek(log->fd, status.st_size, SEEK_SET);
 }
 
-/* One read. Returns its count. */
+/* Reads one chunk and returns its size. */
 static ssize_t read_some(struct runtime_log *log, struct buf *out, struct error *error)
 {
     char bytes[READ_BYTES];
     skip_if_old(log);
     ssize_t count = read(log->fd, bytes, sizeof(bytes));
     if (count < 0)
-        return error_set_errno(error, errno, "log of pod %s", log->pod_id);
+        return error_set_errno(error, errno, "cannot read the log of pod %s", log->pod_id);
     if (count > 0)
         take(log, out, bytes, (size_t)count);
     return count;
 }
 
-/* The next attempt's log, once it has begun. */
+/* Switches to the next attempt's log, if it exists. */
 static bool next_attempt(struct runtime_log *log, const struct pod_life *pod)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
@@ -320,7 +319,7 @@ static bool next_attempt(struct runtime_log *log, const struct pod_life *pod)
     return true;
 }
 
-/* At the end of the open file: true when there is another one to go on with. */
+/* Opens the next file after EOF. Returns false if there is none. */
 static bool move_on(struct runtime_log *log)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
@@ -335,7 +334,7 @@ static bool move_on(struct runtime_log *log)
     return true;
 }
 
-/* Whether anything can still come. */
+/* Returns true if no more output can arrive. */
 static bool is_over(const struct runtime_log *log)
 {
     const struct pod_life *pod = pod_of(log);
@@ -355,7 +354,7 @@ int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes
             *ret_state = RUNTIME_LOG_MORE;
             return 0;
         }
-        /* Asked before the read: what was written until then is read. */
+        /* Check before reading, so that output written before the exit is not missed. */
         bool over = is_over(log);
         ssize_t count = log->fd < 0 ? 0 : read_some(log, out, error);
         if (count < 0)
@@ -371,8 +370,7 @@ int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes
     return 0;
 }
 
-/* --- news of the pod
- * ------------------------------------------------------------------------------------ */
+/* ---- Pod change notifications */
 
 static void tell(struct pod_life *pod, bool gone)
 {

@@ -12,7 +12,7 @@
 #include "../common/fs.h"
 #include "base/assert.h"
 
-/* The pid cannot have been taken over while its cgroup has the pod's name. */
+/* Guards against PID reuse by checking that the process is in the pod's cgroup. */
 int netns_open(pid_t pause_pid, const char *pod_id, struct error *error)
 {
     char path[64];
@@ -20,11 +20,11 @@ int netns_open(pid_t pause_pid, const char *pod_id, struct error *error)
     snprintf(path, sizeof(path), "/proc/%d/ns/net", (int)pause_pid);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return error_set_errno(error, errno, "network namespace");
+        return error_set_errno(error, errno, "cannot open the pod's network namespace");
     snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pause_pid);
     if (fs_read_text(path, text, sizeof(text)) <= 0 || strstr(text, pod_id) == NULL) {
         close(fd);
-        return error_set(error, ERROR_NOT_FOUND, "the pause process ended");
+        return error_set(error, ERROR_NOT_FOUND, "the pause process exited");
     }
     return fd;
 }
@@ -33,15 +33,15 @@ int netns_socket(int netns_fd, int family, struct error *error)
 {
     int own_fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
     if (own_fd < 0)
-        return error_set_errno(error, errno, "own network namespace");
+        return error_set_errno(error, errno, "cannot open the agent's network namespace");
     int fd = -1;
     if (setns(netns_fd, CLONE_NEWNET) < 0) {
-        error_set_errno(error, errno, "enter the pod's network namespace");
+        error_set_errno(error, errno, "cannot enter the pod's network namespace");
     } else {
         fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         if (fd < 0)
             error_set_errno(error, errno, "socket");
-        /* Whatever this thread did next would go to the pod. */
+        /* The thread must never stay in the pod's namespace. */
         ASSERT(setns(own_fd, CLONE_NEWNET) == 0);
     }
     close(own_fd);

@@ -1,4 +1,4 @@
-/* The network namespace of a running pod. */
+/* Opens the network namespace of a running pod and creates sockets in it. */
 #ifndef SHOAL_RUNTIME_NETNS_H
 #define SHOAL_RUNTIME_NETNS_H
 
@@ -6,12 +6,12 @@
 
 #include "base/error.h"
 
-/* That of the pod's pause process, by its pid. A descriptor, or -1: ERROR_NOT_FOUND when the
- * process has ended. */
+/* Opens the network namespace of the pause process. Fails with ERROR_NOT_FOUND if that process has
+ * exited. */
 int netns_open(pid_t pause_pid, const char *pod_id, struct error *error);
 
-/* A stream socket that belongs to the namespace, whoever uses it: non-blocking, close-on-exec.
- * Enters the namespace for the moment, with this thread alone. */
+/* Creates a nonblocking, close-on-exec stream socket in the namespace. Only the calling thread
+ * enters it, briefly. */
 int netns_socket(int netns_fd, int family, struct error *error);
 
 #endif

@@ -10,21 +10,21 @@
 
 #include "base/memory.h"
 
-/* One at a time in this process: a thread that the kernel holds must not become many. */
+/* Allows one thread at a time, so that threads blocked in the kernel do not pile up. */
 static atomic_flag is_busy = ATOMIC_FLAG_INIT;
 
 struct giving_up {
-    int namespace_fd; /* where the mounts are (child/nfs.c) */
+    int namespace_fd; /* The pod's mount namespace (child/nfs.c). */
     size_t paths_count;
     char paths[][RUNTIME_PATH_BYTES_MAX];
 };
 
-/* MNT_FORCE makes pending requests fail; the pause process keeps the mount itself in place, so that
- * this can be done again (umount2(2)). */
+/* MNT_FORCE aborts pending requests (umount2(2)). The pause process keeps the mount busy, so it
+ * stays in place and this can be repeated. */
 static void *run(void *context)
 {
     struct giving_up *giving_up = context;
-    /* Else setns(2) would take the whole agent along. */
+    /* Without unshare(), setns(2) would affect the whole agent. */
     if (unshare(CLONE_FS) == 0 && setns(giving_up->namespace_fd, CLONE_NEWNS) == 0)
         for (size_t i = 0; i < giving_up->paths_count; i++)
             (void)umount2(giving_up->paths[i], MNT_FORCE | UMOUNT_NOFOLLOW);

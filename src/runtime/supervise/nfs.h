@@ -1,18 +1,16 @@
-/*
- * The end of pods whose NFS server is gone. What they have written last is still on its way there,
- * and so long the kernel lets none of their processes die, not even by SIGKILL.
- */
+/* Unblocks pods whose NFS server is unreachable. The kernel does not let their processes exit, even
+ * on SIGKILL, while writes to the server are pending. */
 #ifndef SHOAL_RUNTIME_NFS_H
 #define SHOAL_RUNTIME_NFS_H
 
 #include "runtime_internal.h"
 
-/* How long what killed processes have written may take to reach its server. */
+/* How long killed processes may spend flushing their writes. */
 #define NFS_PATIENCE_MS 5000
 
 bool nfs_is_used(const struct pod_life *pod);
-/* Makes what the pod has asked of its servers fail, so that its processes can end. Returns at once,
- * and may be called again: each file that closes may ask for more. */
+/* Fails the pod's pending NFS requests so that its processes can exit. Returns immediately. May
+ * need to be repeated, because closing each file can issue new requests. */
 void nfs_give_up(const struct pod_life *pod);
 
 #endif

@@ -1,4 +1,4 @@
-/* A pod's way through its stages. */
+/* The pod state machine: sandbox creation, container ordering, stopping and cleanup. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -9,12 +9,12 @@
 #include "base/memory.h"
 #include "runtime_internal.h"
 
-/* As the kubelet's: what fills the disk goes on doing so until it ends. */
+/* Short, as in the kubelet, because the pod keeps filling the disk until it stops. */
 #define EVICTION_GRACE_MS 1000
 #define OVERDUE_RETRY_MS  1000
-/* How soon a pod that was killed at its time limit is found to have a later one. */
+/* How often a pod killed at its deadline checks for an extension. */
 #define LATE_RETRY_MS 500
-/* As the kubelet's, for what is stopped when the pod's time is over. */
+/* The kubelet's minimum grace period, used once the pod's has run out. */
 #define SIDECAR_GRACE_MS_MIN 2000
 
 int pod_life_compare(const struct pod_life *a, const struct pod_life *b)
@@ -27,14 +27,14 @@ RB_GENERATE(pod_lives, pod_life, by_id, pod_life_compare)
 static void on_timer(void *user);
 static void on_overdue(void *user);
 
-/* The description is copied through its own encoding: what can be stored is what is run. */
+/* Copies the spec by encoding and decoding it, so that the pod runs exactly what can be stored. */
 struct pod_life *pod_life_new(struct runtime *runtime, const struct runtime_pod *pod)
 {
     struct pod_life *life = MEM_NEW(struct pod_life);
     struct buf bytes;
     struct error error;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
-    arena_init(&life->arena, SIZE_MAX); /* bounded by the size of the encoding */
+    arena_init(&life->arena, SIZE_MAX); /* Bounded by the encoded size. */
     pod_encode(pod, &bytes);
     int result = bytes.overflowed
                      ? -1
@@ -48,7 +48,7 @@ struct pod_life *pod_life_new(struct runtime *runtime, const struct runtime_pod 
     life->runtime = runtime;
     buf_append(&life->tag, life->spec.tag, life->spec.tag_bytes);
     life->record.containers_count = life->spec.containers_count;
-    /* Others have pointers to them, so there is room from the beginning for those to come. */
+    /* Reserve slots for ephemeral containers now, because the arrays must not move. */
     size_t capacity = life->spec.containers_count + RUNTIME_EPHEMERAL_MAX;
     life->containers = MEM_NEW_ARRAY(struct container_life, capacity);
     life->record.containers = MEM_NEW_ARRAY(struct container_record, capacity);
@@ -99,7 +99,7 @@ void pod_life_begin(struct pod_life *pod)
     job_prepare_pod(pod);
 }
 
-/* What is there of a sandbox is undone, then it is tried again, ever more slowly. */
+/* Tears down the partial sandbox and retries with exponential backoff. */
 static void sandbox_failed(struct pod_life *pod, const struct error *error)
 {
     snprintf(pod->reason, sizeof(pod->reason), "FailedCreatePodSandBox");
@@ -127,9 +127,9 @@ void pod_life_prepared(struct pod_life *pod, uint32_t epoch, const struct error 
     call_start_pod(pod);
 }
 
-/* The pause process has the pod's network from its birth on. With users of its own it enters that
- * some time later, and with cgroup v1 alone its group, without which netns_open() does not know it.
- */
+/* Returns true if the network can be attached as soon as the pause process is cloned. With a user
+ * namespace, the process enters its network namespace later. With only cgroup v1, it joins its
+ * cgroup later, and netns_open() checks the cgroup. */
 static bool is_born_with_network(const struct pod_life *pod)
 {
     return pod->runtime->groups.unified[0] != 0 && pod->spec.users_base == 0;
@@ -140,7 +140,7 @@ void pod_life_on_accepted(struct pod_life *pod, pid_t pause_pid, const struct er
     if (pod->stage != POD_PAUSE || pod->pause_pid != 0)
         return;
     if (error != NULL) {
-        /* Without a keeper nothing is decided: what holds is in the next one's list. */
+        /* If the shim is gone, the next shim's list settles the outcome. */
         if (error->code != ERROR_UNAVAILABLE)
             sandbox_failed(pod, error);
         return;
@@ -173,7 +173,7 @@ void pod_life_attached(struct pod_life *pod, uint32_t epoch, const struct addres
                        const struct error *error)
 {
     if (pod->epoch != epoch)
-        return; /* being undone; its clear job gives the address back */
+        return; /* The clear job releases the address. */
     if (error != NULL) {
         sandbox_failed(pod, error);
         return;
@@ -184,8 +184,8 @@ void pod_life_attached(struct pod_life *pod, uint32_t epoch, const struct addres
     advance(pod);
 }
 
-/* Starts what may start now. False while an init container is on its way, or has failed for good.
- */
+/* Starts the next init container. Returns true once all have succeeded or, for sidecars,
+ * started. */
 static bool start_init_containers(struct pod_life *pod)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
@@ -241,8 +241,8 @@ static bool main_settled(const struct pod_life *pod)
     return true;
 }
 
-/* Sidecars end when nobody needs them any more, the last one first, as in Kubernetes. Each end
- * leads here again. */
+/* Stops sidecars one at a time in reverse order, as Kubernetes does. Called again after each
+ * exit. */
 static void stop_sidecars(struct pod_life *pod, uint32_t grace_ms)
 {
     for (size_t i = pod->spec.containers_count; i > 0; i--) {
@@ -257,8 +257,8 @@ static void stop_sidecars(struct pod_life *pod, uint32_t grace_ms)
     }
 }
 
-/* What is left for sidecars of the time that a stop has; never less than a moment, unless it has
- * none. */
+/* Returns the grace period that remains for sidecars: at least SIDECAR_GRACE_MS_MIN, unless the
+ * whole period is shorter. */
 static uint32_t grace_left(const struct pod_life *pod)
 {
     uint64_t passed_ms = uv_now(pod->runtime->loop) - pod->stop_began_ms;
@@ -360,7 +360,8 @@ static void on_timer(void *user)
     struct pod_life *pod = user;
     if (pod->stage == POD_CLEAR)
         job_clear_pod(pod, pod->record.stopping);
-    else if (pod->stage == POD_RETRY && pod_life_is_late(pod)) /* the keeper has killed it */
+    /* The shim killed the pod at its deadline. */
+    else if (pod->stage == POD_RETRY && pod_life_is_late(pod))
         deadline_set(&pod->runtime->deadlines, &pod->timer, LATE_RETRY_MS);
     else if (pod->stage == POD_RETRY)
         pod_life_begin(pod);
@@ -379,10 +380,10 @@ void pod_life_on_exited(struct pod_life *pod, const char *why)
 {
     struct error error;
     if (pod->stage == POD_PAUSE) {
-        error_set(&error, ERROR_IO, "%s", why[0] ? why : "the pause process ended");
+        error_set(&error, ERROR_IO, "%s", why[0] ? why : "the pause process exited");
         sandbox_failed(pod, &error);
     } else if (pod->stage == POD_UP) {
-        pod_life_lost(pod, "the pod's pause process ended");
+        pod_life_lost(pod, "the pod's pause process exited");
     }
 }
 
@@ -417,11 +418,11 @@ static void on_overdue(void *user)
     char text[128];
     if (pod_life_is_ending(pod) || pod_life_is_over(pod))
         return;
-    if (pod->stage != POD_UP) { /* on its way there, or away: then */
+    if (pod->stage != POD_UP) { /* The sandbox is starting or stopping, so check again later. */
         deadline_set(&pod->runtime->deadlines, &pod->overdue, OVERDUE_RETRY_MS);
         return;
     }
-    (void)snprintf(text, sizeof(text), "it has run for its activeDeadlineSeconds, %llu",
+    (void)snprintf(text, sizeof(text), "the pod exceeded its activeDeadlineSeconds (%llu)",
                    (unsigned long long)pod->spec.active_ms_max / 1000);
     pod->record.overdue = true;
     pod_life_evict(pod, text);
@@ -451,7 +452,7 @@ void pod_life_stop(struct pod_life *pod, uint32_t grace_ms, const char *reason)
         pod->stop_began_ms = uv_now(pod->runtime->loop);
     if (pod->adopting)
         return;
-    /* Later calls only hurry; by then the record may have been discarded. */
+    /* Later calls only shorten the grace period, and the record may already be discarded. */
     if (first && pod->stored)
         job_save_record(pod, NULL);
     pod_life_mark(pod);
@@ -469,6 +470,6 @@ void pod_life_stop(struct pod_life *pod, uint32_t grace_ms, const char *reason)
         pod_life_check(pod);
         return;
     case POD_CLEAR:
-        return; /* pod_life_cleared sees that it is to go for good */
+        return; /* managed_pod_cleared() completes the removal. */
     }
 }

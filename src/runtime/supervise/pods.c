@@ -1,4 +1,4 @@
-/* The calls of runtime/runtime.h about single pods. */
+/* Implements the per-pod functions of runtime/runtime.h. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -14,9 +14,9 @@ int runtime_start_pod(struct runtime *runtime, const struct runtime_pod *spec, s
     if (runtime->quitting)
         return error_set(error, ERROR_UNAVAILABLE, "the node is shutting down");
     if (runtime_find(runtime, spec->id) != NULL)
-        return error_set(error, ERROR_EXISTS, "pod %s is here already", spec->id);
+        return error_set(error, ERROR_EXISTS, "pod %s already exists", spec->id);
     if (runtime->pods_count >= RUNTIME_PODS_MAX)
-        return error_set(error, ERROR_LIMIT, "this node holds %d pods, which is all it can",
+        return error_set(error, ERROR_LIMIT, "this node has reached its limit of %d pods",
                          RUNTIME_PODS_MAX);
     struct pod_life *pod = pod_life_new(runtime, spec);
     if (pod == NULL)
@@ -75,11 +75,12 @@ int runtime_set_tag(struct runtime *runtime, const char *id, const uint8_t *tag,
     if (pod == NULL)
         return -1;
     if (tag_bytes > RUNTIME_TAG_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "a tag holds at most %d bytes", RUNTIME_TAG_BYTES_MAX);
+        return error_set(error, ERROR_LIMIT, "a tag must not exceed %d bytes",
+                         RUNTIME_TAG_BYTES_MAX);
     buf_clear(&pod->tag);
     buf_append(&pod->tag, tag, tag_bytes);
     pod->tag_is_newer = !pod->stored;
-    if (pod->stored && !pod->record.stopping) /* while the pod goes, nobody will read it */
+    if (pod->stored && !pod->record.stopping) /* A stopping pod's spec is not read again. */
         job_save_pod(pod);
     return 0;
 }
@@ -126,10 +127,12 @@ int choose_container(const struct pod_life *pod, const char *name, size_t *ret_i
     }
     int result = 0;
     if (name != NULL)
-        result = error_set(error, ERROR_NOT_FOUND, "no container \"%s\" in pod %s; there is: %s",
-                           name, pod->spec.name, buf_text(&names));
+        result =
+            error_set(error, ERROR_NOT_FOUND, "no container \"%s\" in pod %s; choose one of: %s",
+                      name, pod->spec.name, buf_text(&names));
     else if (mains != 1)
-        result = error_set(error, ERROR_INVALID, "name one of the containers of pod %s: %s",
+        result = error_set(error, ERROR_INVALID,
+                           "a container name must be specified for pod %s; choose one of: %s",
                            pod->spec.name, buf_text(&names));
     buf_fini(&names);
     return result;

@@ -1,5 +1,5 @@
-/* Jobs before something starts: intent on disk first, then directories, files, cgroups, the
- * address. */
+/* Worker jobs that prepare a pod or container. They store its state first, then create directories,
+ * files, cgroups and the network. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -24,7 +24,7 @@ struct prepare_pod_job {
     struct worker_job job;
     struct pod_life *pod;
     uint32_t epoch;
-    struct buf description; /* empty: on disk already */
+    struct buf description; /* Empty if the spec is already stored. */
     struct buf record;
     struct buf fs_group_paths;
     struct error error;
@@ -103,7 +103,7 @@ static void encode_description(struct pod_life *pod, struct buf *out)
     buf_init(&plain, RUNTIME_POD_BYTES_MAX);
     pod_encode(&spec, vault->seal != NULL ? &plain : out);
     if (plain.overflowed)
-        out->overflowed = true; /* shelf_write says so */
+        out->overflowed = true; /* pod_store_write() reports the error. */
     else if (vault->seal != NULL)
         vault->seal(vault->user, spec.id, (struct bytes){plain.data, plain.size_bytes}, out);
     buf_fini(&plain);
@@ -126,7 +126,7 @@ struct attach_job {
     struct pod_life *pod;
     uint32_t epoch;
     pid_t pause_pid;
-    struct address address; /* in: wanted; out */
+    struct address address; /* The preferred IP on input, the assigned IP on output. */
     struct error error;
     bool failed;
 };
@@ -139,7 +139,7 @@ static void run_attach(struct worker_job *worker_job)
     int fd = netns_open(job->pause_pid, job->pod->spec.id, &job->error);
     job->failed = fd < 0 || network->attach(network->user, fd, &job->pod->spec, &wanted,
                                             &job->address, &job->error) < 0;
-    /* An address that has meanwhile gone to another: any other will do. */
+    /* If another pod has taken the previous IP, use any free one. */
     if (job->failed && fd >= 0 && job->error.code == ERROR_EXISTS && ip_is_set(&wanted)) {
         wanted = (struct address){.port = 0};
         job->failed = network->attach(network->user, fd, &job->pod->spec, &wanted, &job->address,
@@ -185,8 +185,8 @@ struct prepare_container_job {
     bool failed;
 };
 
-/* A fresh writable layer whose root looks like the image's, because overlayfs shows the upper one's
- * owner and mode. */
+/* Creates an empty writable layer. Its root copies the image root's owner and mode, because
+ * overlayfs shows those of the upper directory. */
 static int make_layer(const struct pod_life *pod, const struct runtime_container *container,
                       struct error *error)
 {
@@ -211,7 +211,7 @@ static int make_layer(const struct pod_life *pod, const struct runtime_container
     return 0;
 }
 
-/* Logs of this attempt and of the one before stay. */
+/* Creates the log directory and deletes all logs older than the previous attempt. */
 static int make_log_dir(const struct pod_life *pod, const char *name, uint32_t attempt,
                         struct error *error)
 {
@@ -234,14 +234,15 @@ static int make_log_dir(const struct pod_life *pod, const char *name, uint32_t a
     return 0;
 }
 
-/* Beside the logs, and so among what the container's use of the disk is measured by. */
+/* Creates the termination message file in the log directory, where it counts toward the container's
+ * disk usage. */
 static int make_message_file(const struct pod_life *pod, const char *name, struct error *error)
 {
     char text[RUNTIME_NAME_CHARS_MAX + 16];
     char path[RUNTIME_PATH_BYTES_MAX];
     snprintf(text, sizeof(text), "logs/%s/message", name);
     pod_life_path(pod, path, text);
-    (void)unlink(path); /* an earlier attempt may have left a lease or attributes on it */
+    (void)unlink(path); /* An earlier attempt may have left a lease or attributes on the file. */
     if (fs_write_text(path, "", 0666) < 0 || chmod(path, 0666) < 0)
         return error_set_errno(error, errno, "%s", path);
     return 0;
@@ -316,9 +317,9 @@ void job_prepare_container(struct container_life *container)
 struct save_job {
     struct worker_job job;
     struct pod_life *pod;
-    struct container_life *ended; /* NULL: none */
+    struct container_life *ended; /* May be NULL. */
     uint32_t attempt;
-    const char *name; /* of the file */
+    const char *name; /* The file to write. */
     struct buf contents;
     struct error error;
     bool failed;

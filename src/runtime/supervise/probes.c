@@ -1,4 +1,4 @@
-/* Startup, readiness and liveness probes of a running container; and its postStart hook. */
+/* Runs a container's startup, readiness and liveness probes, and its postStart hook. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,7 +7,7 @@
 #define PERIOD_MS_DEFAULT  10000
 #define TIMEOUT_MS_DEFAULT 1000
 #define FAILURES_DEFAULT   3
-/* Of a probe's answer in the status, which travels to every peer. */
+/* Limits the probe result in the pod status, which is sent to every peer. */
 #define ANSWER_BYTES_MAX 160
 
 static const struct runtime_probe *spec_of(const struct probe_life *probe)
@@ -35,7 +35,7 @@ static void end_container(struct container_life *container, uint32_t grace_ms, c
     container_stop(container, grace_ms);
 }
 
-/* `passed`: by what the agent before this one saw; then the initial delay is over. */
+/* `passed` carries over the previous agent's verdict and skips the initial delay. */
 static void begin_probe(struct probe_life *probe, bool passed)
 {
     probe->count = (struct probe_count){.verdict = passed ? PROBE_PASSED : PROBE_UNKNOWN};
@@ -43,14 +43,14 @@ static void begin_probe(struct probe_life *probe, bool passed)
                  passed ? 0 : spec_of(probe)->initial_delay_ms);
 }
 
-/* Writes a verdict to the disk, so that a restart of the agent takes no pod out of its Services. */
+/* Stores a verdict, so that an agent restart does not remove the pod from its Services. */
 static void keep_verdict(struct container_life *container, bool *kept, bool passed)
 {
     *kept = passed;
     job_save_record(container->pod, NULL);
 }
 
-/* The startup probe has passed, or there is none: the others take over. */
+/* Starts the readiness and liveness probes once startup is complete. */
 static void begin_service(struct container_life *container)
 {
     const struct runtime_container *spec = container_spec(container);
@@ -62,13 +62,14 @@ static void begin_service(struct container_life *container)
         begin_probe(&container->probes[PROBE_READINESS], container->ready);
     if (spec->liveness_probe.action.kind != RUNTIME_ACTION_NONE)
         begin_probe(&container->probes[PROBE_LIVENESS], false);
-    if (spec->sidecar && !container->pod->adopting) /* the next container waits for it */
+    /* The next container is waiting for this sidecar. */
+    if (spec->sidecar && !container->pod->adopting)
         pod_life_check(container->pod);
     pod_life_mark(container->pod);
 }
 
-/* Keeps the answer of a failing probe in the container's status: why it is not Ready. One that
- * differs only after its first colon, in what a command printed, is not told again. */
+/* Records a probe failure in the container's status. A message that differs only after its first
+ * colon, where command output starts, is not reported again. */
 static void tell_failure(struct probe_life *probe, const char *answer)
 {
     struct container_life *container = probe->container;

@@ -21,7 +21,7 @@
 #include "runtime_internal.h"
 
 #define LOG_FILE_BYTES_DEFAULT  (UINT64_C(10) << 20)
-#define LOG_FILE_BYTES_MIN      (UINT64_C(32) << 10) /* a record is up to 17 KiB */
+#define LOG_FILE_BYTES_MIN      (UINT64_C(32) << 10) /* A record can be up to 17 KiB. */
 #define LOG_FILES_DEFAULT       5
 #define DISK_LOOK_DEFAULT       5000
 #define BACKOFF_INITIAL_DEFAULT 10000
@@ -30,13 +30,13 @@
 #define ORPHAN_TRIES_MAX        200
 #define ORPHAN_WAIT_MS          5
 #define QUIT_TRASH_MS_MAX       1000
-/* The loop and the worker go first. */
+/* Gives priority to the event loop and the main worker. */
 #define BACKGROUND_NICENESS 10
 
 struct pod_life *runtime_find(const struct runtime *runtime, const char *id)
 {
     struct pod_life key = {.spec = {.id = id}};
-    /* RB_FIND takes the tree by non-const pointer but does not change it. */
+    /* RB_FIND takes a non-const pointer but does not modify the tree. */
     struct pod_lives tree = runtime->pods;
     return id ? RB_FIND(pod_lives, &tree, &key) : NULL;
 }
@@ -67,12 +67,12 @@ static void on_client_closed(void *user)
     runtime->open_handles--;
 }
 
-/* The keeper starts new containers too, so an old one keeps its bugs in their isolation. */
+/* Warns about an old shim, whose isolation bugs also affect new containers. */
 static void report_other_build(struct runtime *runtime)
 {
     struct error error = ERROR_INIT;
     (void)error_set(&error, ERROR_CONFLICT,
-                    "the keeper is from another build and still starts all containers; to replace "
+                    "the shim is from another build and still starts all containers; to replace "
                     "it, reboot the node, or run `shoal leave` and start the agent again");
     runtime_problem(runtime, NULL, &error);
 }
@@ -92,8 +92,7 @@ void runtime_use_link(struct runtime *runtime, const struct link *link)
     edge_tell(runtime);
 }
 
-/* --- opening
- * -------------------------------------------------------------------------------------------- */
+/* ---- Opening */
 
 struct open_job {
     struct worker_job job;
@@ -130,8 +129,7 @@ static void run_open(struct worker_job *worker_job)
     arena_fini(&arena);
 }
 
-/* The filter of containers that ask for nothing special, before the first of them starts. One that
- * does not compile is reported by that start. */
+/* Precompiles the default seccomp filter. Any error is reported when a container starts. */
 struct compile_job {
     struct worker_job job;
     struct seccomp_cache *seccomp;
@@ -147,7 +145,7 @@ static void run_compile_default(struct worker_job *worker_job)
     uint64_t caps_mask = 0;
     if (caps_resolve(&plain, &caps_mask, &error) == 0)
         (void)seccomp_cache_get(job->seccomp, &plain, caps_mask, &bpf, &bpf_bytes, &error);
-    /* The compiler's trees were most of a megabyte. */
+    /* Compiling leaves almost a megabyte of freed heap. */
     (void)malloc_trim(0);
 }
 
@@ -174,20 +172,20 @@ void runtime_warm_up(struct runtime *runtime)
 static void on_warm_turn(void *user)
 {
     struct runtime *runtime = user;
-    if (!runtime->quitting) /* a keeper started now would outlive us */
+    if (!runtime->quitting) /* A shim started now would outlive the shutdown. */
         runtime_warm_up(runtime);
 }
 
-/* Nothing but the mounts of a container then keeps it from devices (child/dev.c). */
+/* Warns that only mount options restrict device access (child/dev.c). */
 static void tell_open_devices(struct runtime *runtime)
 {
     struct error error = runtime->groups.no_device_filter;
-    error_prefix(&error, "cgroups keep no device from containers here, so that one with "
-                         "CAP_SYS_ADMIN can open any");
+    error_prefix(&error, "cgroups cannot restrict devices on this node, so a container with "
+                         "CAP_SYS_ADMIN can open any device");
     runtime_problem(runtime, NULL, &error);
 }
 
-/* Groups of pods that no record knows: a crash between the two, or a data dir that was wiped. */
+/* Removes pod cgroups that have no record, as after a crash or a wiped data directory. */
 struct orphan_job {
     struct worker_job job;
     struct runtime *runtime;
@@ -243,7 +241,7 @@ void runtime_use_groups(struct runtime *runtime)
     struct orphan_job *job = MEM_NEW(struct orphan_job);
     *job =
         (struct orphan_job){.job = {.run = find_orphans, .done = orphans_done}, .runtime = runtime};
-    /* The search compares with the pods of this thread, which waits meanwhile. */
+    /* The search reads the pod tree, so block the event loop while it runs. */
     worker_run_now(&runtime->worker, &job->job);
     job->job.run = destroy_orphans;
     worker_post(&runtime->worker, &job->job);
@@ -274,7 +272,8 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
     if (config->data_dir == NULL || config->data_dir[0] != '/' || config->run_dir == NULL ||
         config->run_dir[0] != '/' || strlen(config->data_dir) >= sizeof(runtime->data_dir) ||
         strlen(config->run_dir) >= sizeof(runtime->run_dir))
-        return error_set(error, ERROR_INVALID, "data dir and run dir must be absolute paths");
+        return error_set(error, ERROR_INVALID,
+                         "the data and run directories must be absolute paths");
     snprintf(runtime->data_dir, sizeof(runtime->data_dir), "%s", config->data_dir);
     snprintf(runtime->run_dir, sizeof(runtime->run_dir), "%s", config->run_dir);
     snprintf(runtime->node_name, sizeof(runtime->node_name), "%s",
@@ -386,8 +385,7 @@ int runtime_open(const struct runtime_config *config, const struct runtime_callb
     return 0;
 }
 
-/* --- closing
- * -------------------------------------------------------------------------------------------- */
+/* ---- Closing */
 
 static void on_worker_closed(uv_handle_t *handle)
 {
@@ -465,7 +463,7 @@ static void run_quit(struct worker_job *worker_job)
 {
     struct quit_job *job = WORKER_JOB_OWNER(worker_job, struct quit_job);
     struct error error;
-    /* What takes longer is removed by the next agent. */
+    /* The next agent deletes whatever remains. */
     (void)shelf_empty_trash(job->runtime->data_dir, QUIT_TRASH_MS_MAX, &error);
     for (int tries = 0; job->runtime->groups.is_open && tries < ORPHAN_TRIES_MAX; tries++) {
         if (groups_close_down(&job->runtime->groups) == 0)
@@ -483,8 +481,8 @@ static void quit_done(struct worker_job *worker_job, bool closing)
         runtime->on_quit(runtime->on_quit_user);
 }
 
-/* With no pod left the keeper is told to end; when its connection breaks, it has, and its cgroup
- * can go. */
+/* Advances a shutdown. Once no pods remain, tells the shim to exit. Once the shim disconnects,
+ * removes its cgroup. */
 void runtime_check_quit(struct runtime *runtime)
 {
     if (!runtime->quitting || runtime->pods_count > 0 || runtime->link_running)
@@ -560,7 +558,6 @@ void runtime_shutdown(struct runtime *runtime, uint32_t grace_ms, void (*on_done
     runtime->quit_grace_ms = grace_ms;
     runtime->on_quit = on_done;
     runtime->on_quit_user = user;
-    /* After the first turn, if that is still to come: then all pods are in a stage that can be
-     * stopped. */
+    /* Defer until after adoption, when every pod is in a stage that can be stopped. */
     deadline_set(&runtime->deadlines, &runtime->quit_turn, 0);
 }

@@ -1,5 +1,4 @@
-/* Compiled profiles by the capabilities that matter to them: 10 ms once instead of at every start.
- */
+/* Caches compiled default profiles by capability set, which saves 10 ms per container start. */
 #include "../seccomp/profile.h"
 #include "base/memory.h"
 #include "runtime_internal.h"
@@ -9,9 +8,9 @@
 struct seccomp_cache {
     struct {
         uint64_t key;
-        struct buf program; /* empty: free */
+        struct buf program; /* Empty if the entry is unused. */
     } entries[CACHE_ENTRIES];
-    unsigned next; /* to be replaced */
+    unsigned next; /* The next entry to replace. */
 };
 
 struct seccomp_cache *seccomp_cache_new(void)

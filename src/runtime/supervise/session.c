@@ -1,4 +1,5 @@
-/* Execs that somebody talks to: bytes between the program's streams and the callbacks. */
+/* Interactive exec and attach sessions, which copy bytes between a process's streams and the
+ * callbacks. */
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
@@ -13,12 +14,12 @@
 #include "runtime/exec.h"
 
 #define READ_BYTES ((size_t)32 << 10)
-/* What the program left in its pipes is read after its end, until nothing has come for so long:
- * something that it started may hold them open. */
+/* After the process exits, its pipes are drained until they are idle for this long. A child process
+ * may keep them open. */
 #define DRAIN_MS 100
 
-/* Of an exec's terminal only the first: it goes both ways. An attached one's output comes as a
- * copy. */
+/* An exec's terminal uses only the first stream, in both directions. An attached terminal's output
+ * arrives on a separate pipe. */
 enum { STREAM_IN, STREAM_OUT, STREAM_ERR, STREAMS_COUNT };
 
 struct stream {
@@ -32,18 +33,18 @@ struct runtime_exec {
     struct runtime *runtime;
     struct pod_life *pod;
     struct runtime_exec_callbacks callbacks;
-    struct action_run *run; /* NULL: the program has ended */
-    uv_poll_t channel;      /* brings the streams */
+    struct action_run *run; /* NULL after the process has exited. */
+    uv_poll_t channel;      /* Receives the stream descriptors. */
     int channel_fd;
     struct stream streams[STREAMS_COUNT];
     unsigned handles_count;
-    struct buf early; /* written before there was a stream */
+    struct buf early; /* Input written before the streams arrived. */
     bool terminal, connected, paused;
-    bool attached; /* to the container's own program, which goes on */
+    bool attached; /* Attached to the container's main process. */
     bool input_ended;
-    bool closed; /* no callback any more */
+    bool closed; /* No more callbacks are made. */
     struct deadline drain;
-    bool drained; /* nothing has come since it was set */
+    bool drained; /* No output has arrived since `drain` was set. */
     int exit_code;
     struct error error;
     char bytes[READ_BYTES];
@@ -55,7 +56,7 @@ struct input {
     uint8_t data[];
 };
 
-/* ---- ends */
+/* ---- Closing */
 
 static void on_handle_closed(uv_handle_t *handle)
 {
@@ -80,7 +81,7 @@ static void close_stream(struct stream *stream)
     stream->is_open = stream->reads = false;
 }
 
-/* The keeper sees the channel's end, and the program that of its streams. */
+/* The shim sees EOF on the channel, and the process sees EOF on its streams. */
 void runtime_exec_close(struct runtime_exec *exec)
 {
     ASSERT(!exec->closed);
@@ -112,7 +113,7 @@ static bool still_reads(const struct runtime_exec *exec)
            exec->streams[STREAM_ERR].reads;
 }
 
-/* The program has ended: so does this, once its output has been read. */
+/* Finishes the session once the exited process's output has been read. */
 static void on_drain(void *user)
 {
     struct runtime_exec *exec = user;
@@ -149,14 +150,14 @@ void sessions_pod_gone(struct pod_life *pod)
             action_cancel(exec->run);
             exec->run = NULL;
             exec->exit_code = exec->attached ? 0 : -1;
-            (void)error_set(&exec->error, ERROR_UNAVAILABLE, "the pod has ended");
+            (void)error_set(&exec->error, ERROR_UNAVAILABLE, "the pod has stopped");
             check_end(exec);
         }
         exec = next;
     }
 }
 
-/* ---- output */
+/* ---- Output */
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
@@ -175,7 +176,7 @@ static void on_read(uv_stream_t *pipe, ssize_t count, const uv_buf_t *buffer)
         exec->drained = false;
         exec->callbacks.on_output(exec->callbacks.user, stream == &exec->streams[STREAM_ERR],
                                   (struct bytes){(const uint8_t *)buffer->base, (size_t)count});
-    } else if (count < 0) { /* a terminal ends with EIO */
+    } else if (count < 0) { /* A terminal reports EOF as EIO. */
         close_stream(stream);
         check_end(exec);
     }
@@ -198,7 +199,7 @@ void runtime_exec_pause(struct runtime_exec *exec, bool paused)
     tend_reading(exec);
 }
 
-/* ---- input */
+/* ---- Input */
 
 size_t runtime_exec_queued_bytes(const struct runtime_exec *exec)
 {
@@ -222,7 +223,7 @@ static void on_written(uv_write_t *write, int status)
     mem_free(input);
     if (exec->closed)
         return;
-    if (status < 0 && !exec->terminal) /* it reads no more */
+    if (status < 0 && !exec->terminal) /* The process closed its stdin. */
         close_stream(&exec->streams[STREAM_IN]);
     if (runtime_exec_queued_bytes(exec) > 0)
         return;
@@ -265,7 +266,7 @@ void runtime_exec_resize(struct runtime_exec *exec, uint16_t rows, uint16_t colu
         (void)ioctl(fd, TIOCSWINSZ, &size);
 }
 
-/* ---- the beginning */
+/* ---- Starting */
 
 static void connect_streams(struct runtime_exec *exec, const int *fds, size_t count)
 {
@@ -291,7 +292,8 @@ static void connect_streams(struct runtime_exec *exec, const int *fds, size_t co
     tend_reading(exec);
 }
 
-/* From child/streams.c. Nothing: the program could not be started, which the keeper tells. */
+/* Receives the streams from child/streams.c. If none arrive, the start failed and the shim reports
+ * why. */
 static void on_channel(uv_poll_t *poll, int status, int events)
 {
     struct runtime_exec *exec = poll->data;
@@ -323,14 +325,14 @@ static struct runtime_exec *new_exec(struct pod_life *pod, bool terminal, int ch
     return exec;
 }
 
-/* The container that somebody wants to talk to, which must run. */
+/* Finds the session's container and checks that it is running. */
 static int find_running(struct runtime *runtime, const char *pod_id, const char *name,
                         struct container_life **ret_container, struct error *error)
 {
     struct pod_life *pod = runtime_find(runtime, pod_id);
     size_t index = 0;
     if (pod == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "the pod is not here");
+        return error_set(error, ERROR_NOT_FOUND, "the pod is not on this node");
     if (choose_container(pod, name, &index, error) < 0)
         return -1;
     if (pod->containers[index].stage != CONTAINER_RUN)
@@ -368,7 +370,7 @@ int runtime_exec_attach(struct runtime *runtime, const char *pod_id, const char 
     if (find_running(runtime, pod_id, container_name, &container, error) < 0)
         return -1;
     if (runtime->client == NULL)
-        return error_set(error, ERROR_UNAVAILABLE, "the keeper has gone");
+        return error_set(error, ERROR_UNAVAILABLE, "lost the connection to the shim");
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
         return error_set_errno(error, errno, "socketpair");
     struct runtime_exec *exec =

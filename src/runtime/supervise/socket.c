@@ -1,6 +1,6 @@
-/* Probes and hooks by TCP, HTTP and gRPC: from the agent to the pod's address. With a host of their
- * own they start in the pod's network namespace: so they reach what the pod reaches, and nothing
- * that only the node does (its loopback, its neighbours, a cloud's metadata service). */
+/* Runs TCP, HTTP and gRPC probes and hooks, connecting from the agent to the pod IP. An action with
+ * an explicit host connects from the pod's network namespace instead, so it cannot reach anything
+ * that only the node can (its loopback, its LAN, a cloud metadata service). */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -17,20 +17,21 @@
 #include "proxy/head.h"
 #include "tls/session.h"
 
-#define REQUEST_BYTES_MAX RUNTIME_POD_BYTES_MAX /* path and headers are part of the pod's */
-#define ANSWER_BYTES_MAX  65536 /* a server that sends no end of headers has failed */
+/* The path and headers are bounded by the pod spec. */
+#define REQUEST_BYTES_MAX RUNTIME_POD_BYTES_MAX
+#define ANSWER_BYTES_MAX  65536 /* Longer response headers fail the probe. */
 
-/* Outlives its action until libuv has closed the handle. */
+/* Outlives its action until libuv closes the handle. */
 struct socket_run {
     uv_tcp_t tcp;
     uv_connect_t connect;
     uv_write_t write;
-    struct action_run *run; /* NULL: cancelled */
+    struct action_run *run; /* NULL once canceled. */
     struct runtime *runtime;
     struct buf request;
-    struct tls_session *tls; /* NULL: in the clear */
-    bool tls_open;           /* the handshake is done */
-    struct buf response;     /* until its head is complete */
+    struct tls_session *tls; /* NULL without TLS. */
+    bool tls_open;           /* The handshake is complete. */
+    struct buf response;     /* Buffers the response until its headers are complete. */
     struct grpc_health health;
     size_t answer_bytes;
     char bytes[2048];
@@ -76,10 +77,10 @@ static void read_health(struct socket_run *socket, struct bytes data)
     if (verdict != GRPC_HEALTH_MORE)
         finish(socket, verdict == GRPC_HEALTH_SERVING, message);
     else if (socket->answer_bytes > ANSWER_BYTES_MAX)
-        finish(socket, false, "the answer is not gRPC");
+        finish(socket, false, "the response is not gRPC");
 }
 
-/* The status decides; the body is not read. */
+/* Parses the status code and ignores the body. */
 static void read_http(struct socket_run *socket, struct bytes data)
 {
     struct buf *response = &socket->response;
@@ -90,16 +91,16 @@ static void read_http(struct socket_run *socket, struct bytes data)
     while ((verdict = http_read_response_as_client(
                 (struct bytes){response->data, response->size_bytes}, &head)) == HTTP_COMPLETE &&
            head.status < 200 && !head.upgrades)
-        buf_consume(response, head.size_bytes); /* an interim response */
+        buf_consume(response, head.size_bytes); /* Skip a 1xx response. */
     if (verdict == HTTP_COMPLETE) {
         snprintf(message, sizeof(message), "HTTP status %u", head.status);
         finish(socket, head.status >= 200 && head.status < 400, message);
     } else if (verdict == HTTP_REFUSED || socket->answer_bytes > ANSWER_BYTES_MAX) {
-        finish(socket, false, "the answer is not HTTP");
+        finish(socket, false, "the response is not HTTP");
     }
 }
 
-/* ---- by TLS: as the kubelet, whatever certificate the pod shows */
+/* ---- HTTPS. Like the kubelet, probes do not verify the certificate. */
 
 struct sealed_write {
     uv_write_t write;
@@ -109,7 +110,7 @@ struct sealed_write {
 static void on_sealed_written(uv_write_t *request, int status)
 {
     struct sealed_write *sealed = request->data;
-    (void)status; /* a connection that broke is noticed by reading */
+    (void)status; /* The read side detects a broken connection. */
     buf_fini(&sealed->data);
     mem_free(sealed);
 }
@@ -126,7 +127,7 @@ static void send_sealed(struct socket_run *socket)
         on_sealed_written(&sealed->write, 0);
 }
 
-/* Goes on with the handshake; at its end the request goes out. */
+/* Continues the TLS handshake and sends the request once it completes. */
 static void shake(struct socket_run *socket)
 {
     enum tls_state state = tls_session_shake(socket->tls);
@@ -136,7 +137,7 @@ static void shake(struct socket_run *socket)
                                 (struct bytes){socket->request.data, socket->request.size_bytes});
     send_sealed(socket);
     if (state != TLS_OPEN && state != TLS_WAITING)
-        finish(socket, false, "the answer is not TLS");
+        finish(socket, false, "the TLS handshake failed");
 }
 
 static void read_sealed(struct socket_run *socket, struct bytes data)
@@ -151,7 +152,7 @@ static void read_sealed(struct socket_run *socket, struct bytes data)
     if (plain.size_bytes > 0)
         read_http(socket, (struct bytes){plain.data, plain.size_bytes});
     else if (state != TLS_OPEN)
-        finish(socket, false, "the connection was closed without an answer");
+        finish(socket, false, "the connection was closed without a response");
     buf_fini(&plain);
 }
 
@@ -161,7 +162,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     if (count == 0 || socket->run == NULL)
         return;
     if (count < 0) {
-        finish(socket, false, "the connection was closed without an answer");
+        finish(socket, false, "the connection was closed without a response");
         return;
     }
     const struct bytes data = {(const uint8_t *)buffer->base, (size_t)count};
@@ -225,7 +226,7 @@ static void on_connected(uv_connect_t *request, int status)
     if (socket->run->action->tls) {
         socket->tls = tls_session_new_client();
         if (uv_read_start((uv_stream_t *)&socket->tcp, on_alloc, on_read) < 0)
-            finish(socket, false, "cannot read the answer");
+            finish(socket, false, "cannot read the response");
         else
             shake(socket);
         return;
@@ -244,7 +245,7 @@ static int target_of(const struct action_run *run, struct sockaddr_storage *ret_
     struct address address = run->container->pod->record.ip;
     const char *wanted = run->action->host;
     if (wanted == NULL && !ip_is_set(&address))
-        wanted = "127.0.0.1"; /* a pod without a network */
+        wanted = "127.0.0.1"; /* The pod has only a loopback interface. */
     if (wanted != NULL && address_parse(wanted, 0, &address, error) < 0)
         return -1;
     char text[IP_TEXT_BYTES_MAX];
@@ -262,7 +263,7 @@ static int target_of(const struct action_run *run, struct sockaddr_storage *ret_
     return wanted != NULL;
 }
 
-/* A socket in the pod's network namespace. */
+/* Creates a socket in the pod's network namespace. */
 static int open_inside(const struct pod_life *pod, int family, struct error *error)
 {
     int netns_fd = netns_open(pod->pause_pid, pod->spec.id, error);
@@ -279,7 +280,7 @@ static void report_failure(void *user)
     action_finish(run, false, run->failure.message);
 }
 
-/* Never from inside the call that started it. */
+/* Defers the failure, so that the callback does not run inside socket_start(). */
 static void fail_soon(struct action_run *run)
 {
     run->deadline.expired = report_failure;
@@ -314,6 +315,6 @@ void socket_start(struct action_run *run)
         ask_http(socket, host);
     else if (run->action->kind == RUNTIME_ACTION_GRPC)
         ask_health(socket, host);
-    /* A refusal comes through the callback as well. */
+    /* Connection errors are reported through the callback. */
     (void)uv_tcp_connect(&socket->connect, &socket->tcp, (struct sockaddr *)&to, on_connected);
 }

@@ -1,5 +1,4 @@
-/* Snapshots of pods for the outside, and the telling of changes: once a turn of the loop, never
- * from inside a call. */
+/* Builds pod status snapshots and reports changes, at most once per event loop iteration. */
 #include <stdio.h>
 #include <string.h>
 
@@ -21,7 +20,7 @@ void status_flush(void *user)
 {
     struct runtime *runtime = user;
     struct pod_life *pod;
-    /* Changes made by the callbacks are for the next turn. */
+    /* Changes made by the callbacks are reported in the next iteration. */
     struct pod_dirty now = TAILQ_HEAD_INITIALIZER(now);
     TAILQ_CONCAT(&now, &runtime->dirty, in_dirty);
     while ((pod = TAILQ_FIRST(&now)) != NULL) {
@@ -92,7 +91,8 @@ static void fill_waiting(const struct container_life *container,
              container->message[0] ? container->message : pod->message);
 }
 
-/* Another reason for the end, such as an eviction, stands above what the program said. */
+/* Returns the full termination message, unless another one, such as an eviction's, has replaced
+ * it. */
 static const char *said_of(const struct container_life *container)
 {
     const struct runtime_termination *last = &container_record(container)->last;

@@ -1,5 +1,5 @@
-/* How one container is made to end: preStop, its stop signal, and after the grace period SIGKILL.
- */
+/* Stops a container: runs preStop, sends the stop signal, and sends SIGKILL after the grace
+ * period. */
 #include <signal.h>
 #include <stdio.h>
 
@@ -19,7 +19,7 @@ static void arm(struct container_life *container)
     deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
 }
 
-/* Comes again while a server keeps the container from dying. */
+/* Sends SIGKILL. Repeats on a timer while an NFS server keeps the container from exiting. */
 static void send_kill(struct container_life *container)
 {
     struct runtime *runtime = container->pod->runtime;
@@ -47,8 +47,8 @@ static void send_term(struct container_life *container)
 static void on_hook_done(void *user, const struct action_result *result)
 {
     struct container_life *container = user;
-    (void)result; /* a failed preStop does not keep the container (Kubernetes, container lifecycle
-                     hooks) */
+    /* A failed preStop hook does not prevent the stop (Kubernetes, container lifecycle hooks). */
+    (void)result;
     container->hook = NULL;
     send_term(container);
 }
@@ -58,7 +58,7 @@ static void begin(struct container_life *container, uint32_t grace_ms)
     const struct runtime_action *hook = &container_spec(container)->pre_stop;
     container->stop_deadline_ms = now_ms(container) + grace_ms;
     probes_stop(container);
-    action_cancel(container->hook); /* a postStart that still runs */
+    action_cancel(container->hook); /* Cancel any running postStart hook. */
     container->hook = NULL;
     if (grace_ms == 0) {
         send_kill(container);

@@ -1,5 +1,5 @@
-/* Removes what pods left behind, in short jobs: a million files take minutes on a slow disk, and
- * neither other work in the background nor the end of the agent waits so long. */
+/* Deletes the files of removed pods in short jobs. A million files take minutes on a slow disk,
+ * which must not delay other background work or the agent's exit. */
 #include <fcntl.h>
 #include <stdio.h>
 

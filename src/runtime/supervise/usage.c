@@ -1,7 +1,5 @@
-/*
- * What containers and the machine use, from the kernel's counters. Every METER_STEP_MS each running
- * container is read, a few pods at a time: some 30 us each on the loop's thread.
- */
+/* Samples container and node resource usage from kernel counters. Each running container is read
+ * every METER_STEP_MS, a few pods at a time, at about 30 us each on the event loop thread. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +9,7 @@
 #include "../common/fs.h"
 #include "runtime_internal.h"
 
-/* A counter file of the container's leaf; false when it is not there. */
+/* Reads a file in the container's cgroup. Returns false if it is missing. */
 static bool read_counter(const struct container_life *container, const char *controller,
                          const char *v1_file, const char *v2_file, char *text, size_t size_bytes,
                          bool *ret_v2)
@@ -39,7 +37,7 @@ static uint64_t read_cpu_ns(const struct container_life *container)
 {
     char text[1024];
     bool v2;
-    /* In v2 cpu.stat is there without any controller, and "cpuacct" is no controller of its own. */
+    /* In v2, cpu.stat always exists and there is no separate cpuacct controller. */
     if (read_counter(container, "cpuacct", "cpuacct.usage", "cpu.stat", text, sizeof(text), &v2) &&
         !v2)
         return strtoull(text, NULL, 10);
@@ -48,7 +46,7 @@ static uint64_t read_cpu_ns(const struct container_life *container)
     return 0;
 }
 
-/* As the kubelet's working set: what is in use, without file pages that can go at any time. */
+/* Returns the working set as the kubelet defines it: usage minus inactive file pages. */
 static uint64_t read_memory_bytes(const struct container_life *container)
 {
     char text[8192];
@@ -73,14 +71,13 @@ static uint64_t read_processes_count(const struct container_life *container)
     return strtoull(text, NULL, 10);
 }
 
-/* ---- networks */
+/* ---- Network traffic */
 
 struct traffic {
     uint64_t received_bytes, sent_bytes;
 };
 
-/* What its network namespace has received and sent but for the loopback device. With the node's
- * network it has no traffic of its own. */
+/* Sums the pod's interface counters, except loopback. Returns zero for host-network pods. */
 static struct traffic read_pod_traffic(const struct pod_life *pod)
 {
     struct traffic traffic = {.sent_bytes = 0};
@@ -109,7 +106,8 @@ static uint64_t read_interface(const char *name, const char *file)
     return fs_read_text(path, text, sizeof(text)) > 0 ? strtoull(text, NULL, 10) : 0;
 }
 
-/* Of the interface with the default route: bridges, tunnels and pods would count twice. */
+/* Reads only the default route's interface, because bridges, tunnels and pods would count traffic
+ * twice. */
 static struct traffic read_machine_traffic(void)
 {
     char text[4096], name[64];
@@ -125,9 +123,9 @@ static struct traffic read_machine_traffic(void)
     return (struct traffic){.sent_bytes = 0};
 }
 
-/* ---- the machine */
+/* ---- Node usage */
 
-/* All that its processors did but wait: proc(5), /proc/stat. */
+/* Returns the busy time of all CPUs (proc(5), /proc/stat). */
 static uint64_t read_machine_cpu_ns(void)
 {
     char text[512];
@@ -150,9 +148,9 @@ static uint64_t read_machine_memory_bytes(void)
     return total_kib > available_kib ? (total_kib - available_kib) << 10 : 0;
 }
 
-/* ---- readings */
+/* ---- Sampling */
 
-/* So many pods in one turn of the loop. */
+/* Pods sampled per event loop iteration. */
 #define PODS_AT_ONCE 8
 
 static uint64_t wall_now_ms(void)
@@ -162,7 +160,7 @@ static uint64_t wall_now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* Its running containers, or `unread` ones alone. */
+/* Samples the pod's running containers or, with `unread`, only those that have no rate yet. */
 static void read_pod(struct pod_life *pod, bool unread)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
@@ -185,7 +183,7 @@ static void read_machine(struct runtime *runtime)
         .memory_bytes = read_machine_memory_bytes(),
     };
     uint64_t now_ms = wall_now_ms();
-    /* The rate since the machine started tells nothing of today: the first window is a moment. */
+    /* The average since boot is not useful, so the first sample is only a baseline. */
     if (runtime->meter.last_ms == 0) {
         runtime->meter.last = reading;
         runtime->meter.last_ms = now_ms;
@@ -194,7 +192,7 @@ static void read_machine(struct runtime *runtime)
     }
 }
 
-/* All that runs of it together, as it was read just now. */
+/* Adds the sum of the pod's latest container samples to its history. */
 static void remember_pod(struct pod_life *pod)
 {
     struct hour_reading reading = {.cpu_milli = 0};
@@ -231,7 +229,7 @@ static void remember_machine(struct runtime *runtime)
         hour_add(&runtime->hour, wall_now_ms(), &reading);
 }
 
-/* In order of id, from the one behind the last that was read. */
+/* Continues in ID order after the last pod that was sampled. */
 void usage_on_turn(void *user)
 {
     struct runtime *runtime = user;
@@ -252,11 +250,11 @@ void usage_on_turn(void *user)
         snprintf(runtime->metered_id, sizeof(runtime->metered_id), "%s", pod->spec.id);
     }
     if (pod == NULL)
-        runtime->metered_id[0] = '\0'; /* all were read: from the beginning */
+        runtime->metered_id[0] = '\0'; /* Start a new pass. */
     deadline_set(&runtime->deadlines, &runtime->usage_turn, runtime->usage_look_ms / turns_count);
 }
 
-/* ---- for others */
+/* ---- Queries */
 
 static struct usage usage_of(const struct meter *meter)
 {
@@ -312,7 +310,7 @@ size_t runtime_usage_hour(const struct runtime *runtime, const char *namespace_n
                           const char *name, uint32_t since_s,
                           struct usage_point ret_points[static USAGE_POINTS_MAX])
 {
-    struct pod_lives pods = runtime->pods; /* RB_FOREACH only reads */
+    struct pod_lives pods = runtime->pods; /* RB_FOREACH does not modify the tree. */
     struct pod_life *pod = NULL;
     if (name == NULL)
         return hour_copy(&runtime->hour, since_s, ret_points);

@@ -1,4 +1,4 @@
-/* Pods with users of their own: whether this machine can have them, and which ids they get. */
+/* Checks host support for user namespaces and allocates their ID ranges. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,19 +15,20 @@
 #include "base/memory.h"
 #include "runtime_internal.h"
 
-/* The first with layers of overlayfs that have other ids. */
+/* The first kernel that supports ID-mapped overlayfs layers. */
 #define KERNEL_MAJOR_MIN   5
 #define KERNEL_MINOR_MIN   19
 #define ACCOUNTS_BYTES_MAX ((size_t)1 << 20)
 
-/* `users_fd` is closed. */
+/* Tests an ID-mapped mount of `data_dir`. Closes `users_fd`. */
 static int try_files(const char *data_dir, int users_fd, struct error *error)
 {
     int dir_fd = open(data_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int tree_fd = dir_fd < 0 ? -1 : tree_copy(dir_fd, 0);
     int result = tree_fd < 0 ? -1 : users_map_tree(tree_fd, users_fd, false);
     if (result < 0)
-        error_set_errno(error, errno, "the file system of %s cannot show other ids", data_dir);
+        error_set_errno(error, errno, "the file system of %s does not support ID-mapped mounts",
+                        data_dir);
     const int fds[] = {dir_fd, tree_fd, users_fd};
     for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
         if (fds[i] >= 0)
@@ -45,7 +46,7 @@ int runtime_try_users(const char *data_dir, struct error *error)
                          KERNEL_MAJOR_MIN, KERNEL_MINOR_MIN);
     int users_fd = users_make(ID_RANGES_FIRST, 0);
     if (users_fd < 0)
-        return error_set_errno(error, errno, "the kernel makes no user namespace");
+        return error_set_errno(error, errno, "cannot create a user namespace");
     return try_files(data_dir, users_fd, error);
 }
 
@@ -85,8 +86,7 @@ int runtime_choose_users(struct runtime *runtime, const char *pod_id, uint32_t *
     uint32_t base = id_ranges_choose(ranges, hash64(pod_id, strlen(pod_id), 0));
     mem_free(ranges);
     if (base == 0)
-        return error_set(error, ERROR_LIMIT,
-                         "all %u ranges of ids for pods with users of their own are taken",
+        return error_set(error, ERROR_LIMIT, "all %u ID ranges for user namespaces are in use",
                          ID_RANGES_MAX);
     *ret_base = base;
     return 0;

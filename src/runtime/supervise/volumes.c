@@ -14,7 +14,7 @@
 #include "launch_build.h"
 
 #define RESOLV_CONF_BYTES_MAX ((size_t)64 << 10)
-#define HOSTS_BYTES_MAX       ((size_t)8 << 20) /* lists that block advertisers have 100,000 lines */
+#define HOSTS_BYTES_MAX       ((size_t)8 << 20) /* Ad-blocking lists can have 100,000 lines. */
 
 static int make_own(const struct pod_life *pod, const struct runtime_volume *volume,
                     struct error *error)
@@ -25,8 +25,8 @@ static int make_own(const struct pod_life *pod, const struct runtime_volume *vol
     pod_life_path(pod, path, text);
     if (mkdir(path, 0777) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "volume %s", volume->name);
-    /* Any user of the pod may write there (Kubernetes, emptyDir). With an fsGroup all files get
-     * that group, whoever makes them. */
+    /* An emptyDir is writable by every user, as in Kubernetes. With an fsGroup, new files inherit
+     * that group. */
     if ((pod->spec.has_fs_group && chown(path, (uid_t)-1, pod->spec.fs_group) < 0) ||
         chmod(path, pod->spec.has_fs_group ? 02777 : 0777) < 0)
         return error_set_errno(error, errno, "volume %s", volume->name);
@@ -46,7 +46,7 @@ static int check_host_path(const struct runtime_volume *volume, struct error *er
 {
     static const struct {
         mode_t mode;
-        const char *name; /* NULL: any will do */
+        const char *name; /* NULL accepts any type. */
     } kinds[] = {
         [RUNTIME_HOST_PATH_ANY] = {0, NULL},
         [RUNTIME_HOST_PATH_DIRECTORY] = {S_IFDIR, "a directory"},
@@ -77,8 +77,8 @@ int volumes_make(const struct pod_life *pod, struct error *error)
 {
     for (size_t i = 0; i < pod->spec.volumes_count; i++) {
         const struct runtime_volume *volume = &pod->spec.volumes[i];
-        /* Both are made in the pod (child/nfs.c, child/images.c). Nobody of the agent touches an
-         * NFS volume: its server may be gone. */
+        /* The pause process mounts these (child/nfs.c, child/images.c). The agent never touches an
+         * NFS volume, because its server may be down. */
         if (volume->kind == RUNTIME_VOLUME_NFS || volume->kind == RUNTIME_VOLUME_IMAGE)
             continue;
         int result = volume->kind == RUNTIME_VOLUME_HOST_PATH ? check_host_path(volume, error)
@@ -99,8 +99,8 @@ static int write_etc(const struct pod_life *pod, const char *name, const char *t
     return 0;
 }
 
-/* On the node's network the node's names hold (Kubernetes, hostAliases); a node without the file,
- * or with one that is too large, gives what every pod has. */
+/* Copies the host's /etc/hosts for a host-network pod (Kubernetes, hostAliases). Returns false if
+ * the default contents apply, as when the file is missing or too large. */
 static bool copy_host_names(const struct pod_life *pod, struct buf *text)
 {
     struct error ignored;
@@ -136,8 +136,9 @@ static int write_hosts(const struct pod_life *pod, const struct address *address
     return result;
 }
 
-/* The machine's file; or the list behind a resolver on the machine's loopback (systemd-resolved,
- * NetworkManager with dnsmasq). Empty when there is no name server that the pod reaches. */
+/* Reads the host's resolv.conf or, behind a loopback resolver (systemd-resolved, NetworkManager
+ * with dnsmasq), its upstream list. The result is empty if the pod can reach none of the
+ * servers. */
 static void read_resolver(bool host_network, struct buf *ret_text)
 {
     static const char *const paths[] = {
@@ -186,7 +187,7 @@ int volumes_write_etc(const struct pod_life *pod, const struct address *address,
     return result;
 }
 
-/* Renaming takes no time; what is in there is removed by another thread. */
+/* Moves a directory to the trash, where another thread deletes it. */
 static void discard(const struct pod_life *pod, const char *place)
 {
     char from[RUNTIME_PATH_BYTES_MAX];

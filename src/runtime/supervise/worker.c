@@ -10,7 +10,8 @@
 static void work(void *user)
 {
     struct worker *worker = user;
-    /* Of this thread alone (setpriority(2), "C library/kernel differences"). */
+    /* On Linux this affects only the calling thread (setpriority(2), "C library/kernel
+     * differences"). */
     if (worker->niceness != 0)
         (void)setpriority(PRIO_PROCESS, 0, worker->niceness);
     uv_mutex_lock(&worker->mutex);
@@ -73,7 +74,7 @@ void worker_post(struct worker *worker, struct worker_job *job)
     uv_mutex_unlock(&worker->mutex);
 }
 
-/* Lives on until the loop has taken note of it. */
+/* Wraps a synchronous job. The event loop frees the wrapper later. */
 struct turn_job {
     struct worker_job job;
     struct worker_job *inner;

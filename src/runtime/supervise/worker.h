@@ -1,7 +1,5 @@
-/*
- * A thread beside the loop's: jobs run there in the order they were posted, one at a time, and are
- * handed back to the loop. A job owns what it needs; nothing else is shared.
- */
+/* A worker thread that runs jobs one at a time, in order, and returns them to the event loop. Each
+ * job owns its data. */
 #ifndef SHOAL_RUNTIME_WORKER_H
 #define SHOAL_RUNTIME_WORKER_H
 
@@ -13,12 +11,13 @@
 
 struct worker_job {
     STAILQ_ENTRY(worker_job) next;
-    void (*run)(struct worker_job *job); /* on the worker thread */
-    /* On the loop's thread; frees the job. `closing`: the runtime is going away, only free. */
+    void (*run)(struct worker_job *job); /* Runs on the worker thread. */
+    /* Runs on the event loop thread and frees the job. If `closing` is set, it must do nothing
+     * else. */
     void (*done)(struct worker_job *job, bool closing);
 };
 
-/* The struct whose member `job` that is. */
+/* Returns the struct that embeds `pointer` as its `job` field. */
 #define WORKER_JOB_OWNER(pointer, type) ((type *)(void *)((char *)(pointer)-offsetof(type, job)))
 
 STAILQ_HEAD(worker_jobs, worker_job);
@@ -34,13 +33,13 @@ struct worker {
     bool stop;
 };
 
-/* `niceness` as in nice(2), for processor and disk. */
+/* `niceness` (nice(2)) affects both CPU and disk priority. */
 void worker_init(struct worker *worker, uv_loop_t *loop, int niceness);
 void worker_post(struct worker *worker, struct worker_job *job);
-/* Runs a job and waits for it; `done` is not called. */
+/* Runs a job synchronously on the worker. Does not call `done`. */
 void worker_run_now(struct worker *worker, struct worker_job *job);
-/* Finishes what was posted, ends the thread, frees the jobs, and closes the handle; `on_closed`
- * comes from the loop. */
+/* Runs the remaining jobs, joins the thread and closes the handle. The event loop then calls
+ * `on_closed`. */
 void worker_close(struct worker *worker, uv_close_cb on_closed);
 
 #endif

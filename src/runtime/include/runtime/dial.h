@@ -1,7 +1,5 @@
-/*
- * Connections to what listens in a pod, also on its loopback alone. Callbacks come from the loop,
- * never from inside a call.
- */
+/* Opens TCP connections to a port in a pod, even one bound only to loopback. Callbacks run from the
+ * event loop, never from inside a call. */
 #ifndef SHOAL_RUNTIME_DIAL_H
 #define SHOAL_RUNTIME_DIAL_H
 
@@ -13,7 +11,7 @@
 #include "base/error.h"
 #include "runtime/runtime.h"
 
-/* Open connections to the pods of one namespace, and to all pods. Each takes one of the agent's
+/* Limits on open connections, per namespace and in total. Each connection uses one of the agent's
  * 16,384 file descriptors. */
 #define RUNTIME_NAMESPACE_DIALS_MAX 512
 #define RUNTIME_DIALS_MAX           4096
@@ -23,22 +21,23 @@ struct runtime_dial;
 struct runtime_dial_callbacks {
     void *user;
     void (*on_data)(void *user, struct bytes data);
-    void (*on_writable)(void *user); /* what was written is on its way */
-    /* The last one; the dial is gone. `error` NULL: the pod closed the connection. */
+    void (*on_writable)(void *user); /* The write queue has drained. */
+    /* The last callback; the dial is freed. `error` is NULL if the pod closed the connection. */
     void (*on_ended)(void *user, const struct error *error);
 };
 
-/* To 127.0.0.1 as the pod sees it. Writing is possible at once; ERROR_NOT_FOUND: no such pod;
- * ERROR_CONFLICT: it does not run; ERROR_LIMIT: one of the limits above is reached. */
+/* Connects to 127.0.0.1 in the pod's network namespace. The caller may write immediately. Fails
+ * with ERROR_NOT_FOUND (no such pod), ERROR_CONFLICT (pod not running) or ERROR_LIMIT (too many
+ * connections). */
 int runtime_dial_open(struct runtime *runtime, const char *pod_id, uint16_t port,
                       const struct runtime_dial_callbacks *callbacks,
                       struct runtime_dial **ret_dial, struct error *error);
-void runtime_dial_write(struct runtime_dial *dial, struct bytes data); /* copies */
+void runtime_dial_write(struct runtime_dial *dial, struct bytes data); /* Copies `data`. */
 size_t runtime_dial_queued_bytes(const struct runtime_dial *dial);
-/* Nothing more will be written. */
+/* Closes the write side of the connection. */
 void runtime_dial_shutdown(struct runtime_dial *dial);
-void runtime_dial_pause(struct runtime_dial *dial, bool paused); /* no on_data meanwhile */
-/* No callback any more. Before runtime_close. */
+void runtime_dial_pause(struct runtime_dial *dial, bool paused); /* Suspends `on_data`. */
+/* Closes the connection without further callbacks. Call before runtime_close(). */
 void runtime_dial_close(struct runtime_dial *dial);
 
 #endif

@@ -1,17 +1,15 @@
-/*
- * The keeper: one tiny single-threaded process a node that forks containers, reaps them, holds
- * their log pipes and outlives the agent. It is this same executable, run from a sealed memory file
- * as `<argv0> keeper ...`.
- */
+/* Entry point of the shim, a small single-threaded process (one per node) that forks and reaps
+ * containers, holds their log pipes and outlives the agent. The shim is this executable, run from a
+ * sealed memfd as `<argv0> keeper ...`. */
 #ifndef SHOAL_RUNTIME_KEEPER_H
 #define SHOAL_RUNTIME_KEEPER_H
 
 #include <stdbool.h>
 
-/* True when this process was started to be a keeper. Ask before anything else in main(): no thread,
- * no library initialised, no output. */
+/* Returns true if this process was started as the shim. Call first in main(), before starting
+ * threads, initializing libraries or printing. */
 bool keeper_wanted(int argc, char **argv);
-/* The whole life of the keeper; main() returns its result. */
+/* Runs the shim and returns its exit code. */
 int keeper_main(int argc, char **argv);
 
 #endif

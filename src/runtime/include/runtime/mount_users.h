@@ -3,8 +3,8 @@
 
 #include "runtime/runtime.h"
 
-/* Visits the pods that have this host path as a volume, unless they have finished or are stopping.
- * The visitor may stop the pod. O(pods). */
+/* Visits the pods that use `host_path` as a volume, except finished and stopping ones. `visit` may
+ * stop the pod. O(pods). */
 void runtime_each_user(struct runtime *runtime, const char *host_path,
                        void (*visit)(void *context, const char *id, uint32_t grace_ms),
                        void *context);

@@ -1,8 +1,5 @@
-/*
- * Paths inside a container's root filesystem, which its image fills with whatever symbolic links it
- * likes. Nothing here ever leaves `root_fd`: the kernel resolves (openat2(2), RESOLVE_IN_ROOT), not
- * we.
- */
+/* Resolves paths inside a container's root filesystem, whose symbolic links are untrusted. The
+ * kernel does the resolution (openat2(2) with RESOLVE_IN_ROOT), so no path escapes `root_fd`. */
 #ifndef SHOAL_RUNTIME_ROOT_H
 #define SHOAL_RUNTIME_ROOT_H
 
@@ -11,18 +8,19 @@
 
 #define FD_PATH_BYTES_MAX 32
 
-/* An O_PATH descriptor, or -1 with errno. `no_links`: ELOOP when any component is a symbolic link.
- */
+/* Returns an O_PATH descriptor, or -1 with errno set. With `no_links`, fails with ELOOP if any
+ * component is a symbolic link. */
 int root_open(int root_fd, const char *path, bool no_links);
-/* The same, making what is missing (0755 directories, as root), also where a symbolic link leads to
- * what is missing. */
+/* Like root_open(), but creates missing directories (mode 0755, owned by root), including the
+ * targets of dangling symbolic links. */
 int root_open_dir(int root_fd, const char *path, bool no_links);
-/* The same, following links, with another mode for directories that are missing. */
+/* Like root_open_dir(), but always follows links and creates directories with `mode`. */
 int root_make_dir(int root_fd, const char *path, mode_t mode);
-/* A file to mount on; made empty, where it or the target of its link is missing. */
+/* Opens a file to use as a mount point. Creates an empty one if the file or its link target is
+ * missing. */
 int root_open_file(int root_fd, const char *path);
 
-/* "/proc/self/fd/N", for calls that want a path and get a descriptor. Returns `text`. */
+/* Formats "/proc/self/fd/N" for system calls that need a path. Returns `text`. */
 const char *fd_path(int fd, char text[static FD_PATH_BYTES_MAX]);
 
 #endif
