@@ -1,8 +1,6 @@
-/*
- * Pods and their interfaces. A pod has a veth pair, one end in its namespace. There is no bridge
- * between pods: what a pod sends is routed by the node, so the rules of this machine see all of it
- * whatever `bridge-nf-call-iptables` says, and no pod can answer for another's address.
- */
+/* Attaches pods to the network with a veth pair each. There is no bridge between pods. The node
+ * routes all their traffic, so its rules see every packet regardless of `bridge-nf-call-iptables`,
+ * and no pod can answer ARP for another's address. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -20,17 +18,15 @@
 
 #define POD_INTERFACE "eth0"
 
-/*
- * A netlink socket belongs to the namespace its maker was in: enter, open, come back. Failing to
- * come back would leave this thread in the pod; there is nothing sane to do then.
- */
+/* Opens a netlink socket inside the pod's namespace. Aborts if the thread cannot return to its own
+ * namespace. */
 static struct nl_sock *open_inside(int netns_fd, struct error *error)
 {
     struct nl_sock *socket = nl_socket_alloc();
     int own_fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
     ASSERT(socket != NULL);
     if (own_fd < 0 || setns(netns_fd, CLONE_NEWNET) < 0) {
-        error_set_errno(error, errno, "enter the pod's network namespace");
+        error_set_errno(error, errno, "cannot enter the pod's network namespace");
         if (own_fd >= 0)
             close(own_fd);
         nl_socket_free(socket);
@@ -40,17 +36,17 @@ static struct nl_sock *open_inside(int netns_fd, struct error *error)
     ASSERT(setns(own_fd, CLONE_NEWNET) == 0);
     close(own_fd);
     if (code < 0) {
-        podnet_nl_error(error, code, "netlink in the pod");
+        podnet_nl_error(error, code, "cannot open netlink in the pod");
         nl_socket_free(socket);
         return NULL;
     }
     return socket;
 }
 
-/* ---- the two ends */
+/* ---- The veth pair */
 
-/* The same for a pod each time, so that a leftover of its last sandbox is found. 52 bits tell a
- * node's pods apart. */
+/* Derives the name from the pod ID, so that a leftover from an earlier sandbox can be found. 52
+ * bits suffice for one node. */
 static void name_link(const char *pod_id, char name[static IFNAMSIZ])
 {
     uint64_t hash = hash64(pod_id, strlen(pod_id), 0);
@@ -84,7 +80,7 @@ static int make_pair(struct podnet *podnet, int netns_fd, const struct podnet_at
     }
     int code = rtnl_link_add(podnet->socket, link, NLM_F_CREATE | NLM_F_EXCL);
     if (code == -NLE_EXIST) {
-        /* The namespace of the pod's last sandbox is still being taken down. */
+        /* The pod's previous network namespace is still being destroyed. */
         struct rtnl_link *old = rtnl_link_alloc();
         ASSERT(old != NULL);
         rtnl_link_set_name(old, pod->link);
@@ -94,15 +90,15 @@ static int make_pair(struct podnet *podnet, int netns_fd, const struct podnet_at
     }
     rtnl_link_put(peer);
     rtnl_link_put(link);
-    return code < 0 ? podnet_nl_error(error, code, "interface %s", pod->link) : 0;
+    return code < 0 ? podnet_nl_error(error, code, "cannot create interface %s", pod->link) : 0;
 }
 
 int podnet_connect_link(struct podnet *podnet, const struct podnet_attached *pod,
                         struct error *error)
 {
     int index;
-    /* For ports published on 127.0.0.1, whose answers come back by this interface. The table drops
-     * what a pod itself sends there. */
+    /* Replies to ports published on 127.0.0.1 arrive on this interface. The table drops packets
+     * that the pod itself sends to loopback. */
     const char *route_localnet = podnet_publishes_loopback(podnet, pod->ip) ? "1" : "0";
     if (podnet_restrict_link(pod->link, error) < 0 ||
         podnet_sysctl("ipv4", pod->link, "route_localnet", route_localnet, error) < 0 ||
@@ -134,9 +130,9 @@ static int configure_inside(const struct podnet *podnet, struct nl_sock *inside,
     return podnet_add_route(inside, &to_all, error);
 }
 
-/* ---- pods */
+/* ---- Pods */
 
-/* The offset that the pod gets; 0 with `error` filled. */
+/* Allocates an address and returns its offset in the subnet, or 0 with `error` set. */
 static uint32_t choose(struct podnet *podnet, const struct address *wanted, struct error *error)
 {
     static const uint8_t none[sizeof(wanted->ip)] = {0};
@@ -151,7 +147,7 @@ static uint32_t choose(struct podnet *podnet, const struct address *wanted, stru
     offset = podnet_ip_of(wanted) - podnet->network;
     if (address_is_ipv4(wanted) && pool_reserve(&podnet->pool, offset))
         return offset;
-    error_set(error, ERROR_EXISTS, "the address is taken or not of the pod subnet");
+    error_set(error, ERROR_EXISTS, "the address is in use or outside the pod subnet");
     return 0;
 }
 
@@ -201,13 +197,14 @@ int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
     if (podnet_check_ports(pod, error) < 0)
         return -1;
     pthread_mutex_lock(&podnet->lock);
-    /* The first packet of a connection decides how the others are translated. */
+    /* Install the rules first, because a connection's first packet determines its NAT. */
     if (!podnet->settled && !podnet->unsupported)
         (void)podnet_settle_all(podnet, error);
     uint32_t offset = choose(podnet, wanted, error);
     int result = offset != 0 ? attach(podnet, netns_fd, pod, podnet->network + offset, error) : -1;
     if (result < 0 && offset != 0 && podnet_make_gateway(podnet, error) == 0 &&
-        pool_reserve(&podnet->pool, offset)) /* somebody has removed it, and we did not hear yet */
+        /* Retry in case the gateway was deleted and the event has not been read yet. */
+        pool_reserve(&podnet->pool, offset))
         result = attach(podnet, netns_fd, pod, podnet->network + offset, error);
     if (result == 0)
         podnet_address_of(podnet->network + offset, ret_address);
@@ -218,7 +215,7 @@ int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
 void podnet_adopt(struct podnet *podnet, const struct podnet_pod *pod,
                   const struct address *address)
 {
-    struct error ignored = ERROR_INIT; /* the table is written when all are adopted */
+    struct error ignored = ERROR_INIT; /* The table is written after all pods are adopted. */
     pthread_mutex_lock(&podnet->lock);
     uint32_t ip = podnet_ip_of(address);
     if (address_is_ipv4(address) && pool_reserve(&podnet->pool, ip - podnet->network)) {

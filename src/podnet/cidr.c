@@ -58,7 +58,7 @@ int podnet_parse_cidr(const char *text, struct address *ret_subnet, uint8_t *ret
                          text, network, bits);
     }
     if (ip >> 28 >= 14 || ip >> 24 == 0 || ip >> 24 == 127)
-        return error_set(error, ERROR_INVALID, "\"%s\" holds no addresses for hosts", text);
+        return error_set(error, ERROR_INVALID, "\"%s\" is not a usable unicast range", text);
     podnet_address_of(ip, ret_subnet);
     *ret_prefix_bits = (uint8_t)bits;
     return 0;

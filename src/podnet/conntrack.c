@@ -1,8 +1,5 @@
-/*
- * Connections that the kernel remembers (conntrack). How packets are translated is decided by the
- * first of a connection; a UDP client that goes on sending keeps its decision alive for ever, and
- * would never reach the pod that has the port now.
- */
+/* Deletes stale UDP conntrack entries. The first packet of a flow determines its NAT, so a client
+ * that keeps sending would otherwise never reach the port's new pod. */
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -19,8 +16,8 @@
 #include "base/assert.h"
 #include "podnet_internal.h"
 
-/* Bits of CTA_FILTER_ORIG_FLAGS (net/netfilter/nf_internals.h in the kernel): what the dump is
- * limited to. Linux 5.8. */
+/* CTA_FILTER_ORIG_FLAGS bits that limit a dump (the kernel's net/netfilter/nf_internals.h, since
+ * Linux 5.8). */
 #define FILTER_PROTOCOL         (1u << 3)
 #define FILTER_DESTINATION_PORT (1u << 5)
 
@@ -82,8 +79,8 @@ static bool is_of_machine(uint32_t ip)
     return is;
 }
 
-/* To a pod by a published port, or to the machine, from before the port was published. What others
- * ask a server elsewhere goes on. */
+/* Returns true for flows to a pod's host port, and to the host itself from before the port was
+ * published. Flows to external servers are left alone. */
 static bool is_published(const struct podnet *podnet, struct nlattr *original, struct nlattr *reply)
 {
     uint32_t to = address_in(original, CTA_IP_V4_DST);
@@ -111,7 +108,7 @@ static bool is_stale(const struct podnet *podnet, const struct frontend *fronten
     return true;
 }
 
-/* `frontend` NULL: a published port. */
+/* `frontend` is NULL for a host port. */
 static void forget_flow(struct podnet *podnet, const struct frontend *frontend,
                         struct nlmsghdr *header)
 {
@@ -127,7 +124,8 @@ static void forget_flow(struct podnet *podnet, const struct frontend *frontend,
     nlmsg_free(message);
 }
 
-/* False at the end of the answer. Deletions that came too late are told here as errors. */
+/* Processes one part of the dump and returns false at its end. Errors from deleting expired flows
+ * are ignored. */
 static bool read_flows(struct podnet *podnet, const struct frontend *frontend)
 {
     _Alignas(struct nlmsghdr) uint8_t answer[DUMP_BYTES_MAX];
@@ -147,8 +145,7 @@ static void forget(struct podnet *podnet, uint16_t port, const struct frontend *
 {
     if (podnet->flows_socket == NULL || ask_for_flows(podnet->flows_socket, port) < 0)
         return;
-    /* The kernel fills the next part of a dump while the last is being read: nothing to wait for.
-     */
+    /* The kernel queues the next part of a dump during each read, so there is no need to wait. */
     while (read_flows(podnet, frontend)) {
     }
 }

@@ -1,23 +1,22 @@
-/*
- * The table for NetworkPolicies, which exists while the cluster has any. As `nft list ruleset`
- * shows it for the pod 10.1.2.7, which only some peers may reach on ports 80 and 443:
+/* Builds the nftables table for NetworkPolicies, which exists while the cluster has any. This
+ * example, in `nft list ruleset` syntax, lets only some peers reach pod 10.1.2.7 on ports 80 and
+ * 443:
  *
- *     chain forward { type filter hook forward priority filter - 3;
- *         ct state established,related accept
- *         ip saddr . ip daddr @selves accept
- *         ip saddr @unknown drop               # new pods, and those of isolated namespaces
- *         ip saddr @pods-0 jump fence-0       # one rule for each outbound fence
- *         ip saddr @machines accept           # gateways: probes, Ingress
- *         ip daddr @unknown drop
- *         ip daddr 10.1.2.7 jump fence-1 }    # and for each inbound fence
- *     chain fence-1 {
- *         ip saddr @peers-0 tcp dport @ports-1 return     # one rule for each grant
- *         drop }
+ *   chain forward { type filter hook forward priority filter - 3;
+ *       ct state established,related accept
+ *       ip saddr . ip daddr @selves accept
+ *       ip saddr @unknown drop             # new pods and isolated namespaces
+ *       ip saddr @pods-0 jump fence-0      # one per outbound policy rule
+ *       ip saddr @machines accept          # gateways: probes, Ingress
+ *       ip daddr @unknown drop
+ *       ip daddr 10.1.2.7 jump fence-1 }   # one per inbound policy rule
+ *   chain fence-1 {
+ *       ip saddr @peers-0 tcp dport @ports-1 return   # one per grant
+ *       drop }
  *
- * Every rule has the same small size, whatever a policy lists: lists are sets. A set of single
- * values is a hash table, and any other is an interval set. The whole table is replaced in one
- * transaction, so no packet meets half of it.
- */
+ * Lists are stored in sets, so every rule has a small fixed size. A set of single values is a hash
+ * table, and any other is an interval set. The table is replaced in one transaction, so no packet
+ * sees a partial update. */
 #include <stdio.h>
 #include <string.h>
 
@@ -45,7 +44,7 @@ struct writing {
     struct podnet *podnet;
     const struct podnet_policies *policies;
     struct nft nft;
-    bool *written; /* KEY_KINDS for each of the policies' sets */
+    bool *written; /* KEY_KINDS flags per policy set. */
     size_t fences_count;
 };
 
@@ -61,7 +60,7 @@ bool podnet_is_fences_table(const struct podnet *podnet, const char *table)
     return strcmp(name, table) == 0;
 }
 
-/* ---- sets */
+/* ---- Sets */
 
 static void declare_set(struct nft *nft, const char *name, enum key_kind kind, bool ranges)
 {
@@ -80,8 +79,8 @@ static void put_key(struct nft *nft, const char *set, enum key_kind kind, uint32
                         .key = &key, .key_bytes = keys[kind].size_bytes, .range_end = range_end});
 }
 
-/* The kernel ends a range with the first key after it, so adjacent ranges are joined, and a range
- * that includes the largest key has no end. */
+/* The kernel marks the end of a range with the first key after it. Adjacent ranges are therefore
+ * merged, and a range that includes the largest key has no end marker. */
 static void put_intervals(struct nft *nft, const char *name, enum key_kind kind,
                           const struct number_set *set)
 {
@@ -108,8 +107,8 @@ static void put_set(struct nft *nft, const char *name, enum key_kind kind,
         put_key(nft, name, kind, set->ranges[i].first, false);
 }
 
-/* Returns one of the policies' sets, or NULL for PODNET_ANY. If it has several ranges, it is in the
- * table under `name` afterwards. */
+/* Returns a policy set, or NULL for PODNET_ANY. A set with several ranges is also added to the
+ * table as `name`. */
 static const struct number_set *use_set(struct writing *writing, uint32_t index, enum key_kind kind,
                                         char name[static NAME_BYTES])
 {
@@ -125,7 +124,7 @@ static const struct number_set *use_set(struct writing *writing, uint32_t index,
     return set;
 }
 
-/* Pods on the host's network have an address outside the subnet, and are not fenced. */
+/* Host-network pods have addresses outside the subnet, and policies do not apply to them. */
 static bool is_own(const struct podnet *podnet, uint32_t ip)
 {
     return (ip ^ podnet->network) >> (32 - podnet->prefix_bits) == 0;
@@ -175,7 +174,7 @@ static void put_unknown(struct writing *writing)
             put_own_pods(writing, "unknown", &policies->tenants[i].pods);
 }
 
-/* Connections that a machine itself begins to pods elsewhere have its gateway's address. */
+/* Connections from a node to remote pods use that node's gateway IP as their source. */
 static void put_machines(struct writing *writing)
 {
     const struct podnet *podnet = writing->podnet;
@@ -186,7 +185,7 @@ static void put_machines(struct writing *writing)
                     false);
 }
 
-/* ---- rules */
+/* ---- Rules */
 
 static void match_addresses(struct nft *nft, enum nft_end end, const struct number_set *set,
                             const char *name)
@@ -288,19 +287,19 @@ static void put_forward(struct writing *writing)
     put_fences(writing, false);
 }
 
-/* ---- the table */
+/* ---- Table */
 
 static int commit(struct podnet *podnet, struct nft *nft, struct error *error)
 {
     int result = podnet->rules_socket == NULL
-                     ? error_set(error, ERROR_UNSUPPORTED, "the kernel has no nf_tables")
+                     ? error_set(error, ERROR_UNSUPPORTED, "the kernel does not support nf_tables")
                      : nft_commit(nft, podnet->rules_socket, error);
     nft_fini(nft);
     return result < 0 ? error_prefix(error, "NetworkPolicies") : 0;
 }
 
-/* A trial creates and deletes a table of another name in one transaction: it only shows whether the
- * kernel accepts the policies. */
+/* Writes the table. A `trial` creates and deletes a scratch table in one transaction, to test
+ * whether the kernel accepts the policies. */
 static int write_table(struct podnet *podnet, const struct podnet_policies *policies, bool trial,
                        struct error *error)
 {
@@ -327,7 +326,7 @@ static int write_table(struct podnet *podnet, const struct podnet_policies *poli
     return commit(podnet, &writing.nft, error);
 }
 
-/* Isolates the tenants whose fences the kernel rejects, or all tenants if that is not enough. */
+/* Isolates the tenants whose rules the kernel rejects, or all tenants if that is not enough. */
 static int write_without_rejected(struct podnet *podnet, const struct podnet_policies *policies,
                                   struct error *error)
 {
@@ -371,7 +370,7 @@ void podnet_keep_apart(struct podnet *podnet, uint32_t ip)
 {
     char name[TABLE_NAME_BYTES];
     struct nft nft;
-    struct error ignored = ERROR_INIT; /* there is no table */
+    struct error ignored = ERROR_INIT; /* The table may not exist. */
     if (!podnet->fenced || podnet->rules_socket == NULL)
         return;
     name_table(podnet, name);

@@ -1,9 +1,7 @@
-/*
- * Frontends: addresses and ports that stand for several pods (Services). Each has buckets, of which
- * a connection takes one at random, or by its client's address. A backend has its even share of
- * them, and keeps them when others come and go: one changed pod costs a few elements of the table,
- * whatever the number of Services.
- */
+/* Assigns Service backends to load-balancing buckets and applies changes incrementally. A
+ * connection picks a bucket at random or by client IP. Each backend has an even share of the
+ * buckets and keeps them as other backends come and go, so one pod change updates only a few map
+ * elements, regardless of the number of Services. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -11,21 +9,21 @@
 #include "nft.h"
 #include "podnet_internal.h"
 
-/* ---- buckets */
+/* ---- Buckets */
 
 static bool is_same_backend(const struct podnet_backend *a, const struct podnet_backend *b)
 {
     return a->ip == b->ip && a->port == b->port;
 }
 
-/* Each target gets its share, and as few buckets as possible another target. */
+/* Gives each backend an even share while reassigning as few buckets as possible. */
 static void spread(const struct podnet_frontend *wanted, const struct podnet_backend *before,
                    struct podnet_backend *buckets, uint32_t count)
 {
     uint32_t n = (uint32_t)(wanted->backends_count < count ? wanted->backends_count : count);
     uint32_t *held = MEM_NEW_ARRAY(uint32_t, n + 1);
     bool *filled = MEM_NEW_ARRAY(bool, count + 1);
-    uint32_t larger = count % n; /* so many have one more than the others */
+    uint32_t larger = count % n; /* This many backends get one extra bucket. */
     for (uint32_t i = 0; i < count && before != NULL; i++)
         for (uint32_t j = 0; j < n; j++) {
             if (!is_same_backend(&before[i], &wanted->backends[j]))
@@ -50,7 +48,7 @@ static void spread(const struct podnet_frontend *wanted, const struct podnet_bac
     mem_free(filled);
 }
 
-/* ---- changing */
+/* ---- Updates */
 
 void podnet_free_frontends(struct podnet *podnet)
 {
@@ -59,7 +57,7 @@ void podnet_free_frontends(struct podnet *podnet)
     mem_free(podnet->frontends);
 }
 
-/* Where those of the owner begin. */
+/* Returns the index of the owner's first frontend. */
 static size_t place_of(const struct podnet *podnet, const uint8_t owner[static 16])
 {
     size_t low = 0, high = podnet->frontends_count;
@@ -82,7 +80,7 @@ static size_t count_of(const struct podnet *podnet, size_t place, const uint8_t 
     return count;
 }
 
-/* NULL: there is none for this address and port. */
+/* Returns the frontend with this address and port, or NULL. */
 static const struct frontend *find(const struct frontend *frontends, size_t count, uint32_t ip,
                                    uint8_t protocol, uint16_t port)
 {
@@ -116,7 +114,7 @@ static struct frontend make(const uint8_t owner[static 16], const struct podnet_
     return frontend;
 }
 
-/* Its bucket `index` stays as it is. */
+/* Returns true if bucket `index` is unchanged. */
 static bool keeps_bucket(const struct frontend *before, const struct frontend *after,
                          uint32_t index)
 {
@@ -125,7 +123,7 @@ static bool keeps_bucket(const struct frontend *before, const struct frontend *a
            is_same_backend(&before->buckets[index], &after->buckets[index]);
 }
 
-/* Makes room for `count` in place of the `old_count` at `place`. */
+/* Resizes the `old_count` entries at `place` to `count` entries. */
 static void resize(struct podnet *podnet, size_t place, size_t old_count, size_t count)
 {
     size_t rest = podnet->frontends_count - place - old_count;
@@ -149,13 +147,14 @@ static bool takes_place_of_machine(const struct podnet *podnet,
            podnet_is_port_held(podnet, wanted->protocol, wanted->port);
 }
 
-/* What one owner had and what it gets; of both arrays, and of the buckets in `old`, it is owner. */
+/* An owner's old and new frontends. Owns both arrays and the buckets in `old`. */
 struct change {
     struct frontend *old, *new;
     size_t old_count, new_count;
 };
 
-/* Elements are deleted before any are added: an address may go from one owner to another. */
+/* Computes a change and queues its deletions. All deletions precede all additions, because an
+ * address may move between owners. */
 static struct change begin(const struct podnet *podnet, struct nft *nft,
                            const struct podnet_owner *owner)
 {
@@ -203,7 +202,7 @@ static void finish(struct podnet *podnet, struct nft *nft, const uint8_t id[stat
         memcpy(&podnet->frontends[place], change->new, change->new_count * sizeof(change->new[0]));
 }
 
-/* UDP clients whose backend is gone begin anew. */
+/* Deletes the UDP flows of removed backends. */
 static void forget_flows(struct podnet *podnet, const struct change *change)
 {
     for (size_t i = 0; i < change->new_count; i++)
@@ -240,9 +239,10 @@ int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owner
         changes[i] = begin(podnet, &nft, &owners[i]);
     for (size_t i = 0; i < owners_count; i++)
         finish(podnet, &nft, owners[i].id, &changes[i]);
-    if (!podnet->frontends_settled) /* podnet_settle_frontends will write them */
+    if (!podnet->frontends_settled) /* podnet_sync_frontends() writes them later. */
         nft_fini(&nft);
-    else if (podnet_commit_frontends(podnet, &nft, error) < 0) /* somebody has changed the table */
+    /* Another program has modified the table. */
+    else if (podnet_commit_frontends(podnet, &nft, error) < 0)
         result = podnet_write_frontends(podnet, error);
     for (size_t i = 0; i < owners_count; i++) {
         if (podnet->frontends_settled && result == 0)

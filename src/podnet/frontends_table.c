@@ -1,29 +1,27 @@
-/*
- * The table of Services, beside that of rules.c: an agent that restarts does not know all pods at
- * once, and until it does, the table of the one before it stands. As `nft list ruleset` shows it,
- * with the virtual network 10.96.0.0/12:
+/* Builds the nftables rules for Services. They have their own table, separate from that of rules.c,
+ * so that the previous agent's rules stay in effect until a restarted agent knows all pods. In `nft
+ * list ruleset` syntax, with the Service range 10.96.0.0/12:
  *
- *     chain virtual {            # one rule for each number of buckets in `spreads`; here 16
- *         dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16
- *             map @buckets }
- *     chain machine {            # ports of all addresses of the machine stand under 0.0.0.0
- *         ip daddr 10.1.2.1 th dport 53 return      # the name server at the gateway; TCP and UDP
- *         dnat ip to 0.0.0.0 . meta l4proto . th dport . numgen random ... map @buckets }
- *     chain inside { the same with 0.0.0.1 }      # ports only for the machine and its pods
- *     chain prerouting { type nat hook prerouting priority dstnat + 1;
- *         ip daddr 10.96.0.0/12 jump virtual
- *         ip daddr != 127.0.0.0/8 fib daddr type local jump machine
- *         iifname "sh*" ip daddr != 127.0.0.0/8 fib daddr type local jump inside }
- *     chain output { type nat hook output priority -99; the same, without iifname }
- *     chain postrouting { type nat hook postrouting priority srcnat + 1; # behind that of rules.c
- *         ct status dnat ct original ip daddr . meta l4proto . ct original proto-dst @masqueraded
- *             masquerade
- *         ct status dnat 0.0.0.0 . meta l4proto . ct original proto-dst @masqueraded masquerade }
- *     chain forward { type filter hook forward priority filter - 2;
- *         oifname "shoal0" ip daddr 10.96.0.0/12 jump refuse }      # nobody is behind it
- *     chain outgoing { type filter hook output priority filter; the same }
- *     chain refuse { meta l4proto tcp reject with tcp reset; reject }
- */
+ *   chain virtual {   # one rule per bucket count in `spreads`; here 16
+ *       dnat ip to ip daddr . meta l4proto . th dport . numgen random mod 16 offset 16
+ *           map @buckets }
+ *   chain machine {   # node-wide ports use the key 0.0.0.0
+ *       ip daddr 10.1.2.1 th dport 53 return   # DNS on the gateway, TCP and UDP
+ *       dnat ip to 0.0.0.0 . meta l4proto . th dport . numgen random ... map @buckets }
+ *   chain inside { the same with 0.0.0.1 }     # ports only for the host and its pods
+ *   chain prerouting { type nat hook prerouting priority dstnat + 1;
+ *       ip daddr 10.96.0.0/12 jump virtual
+ *       ip daddr != 127.0.0.0/8 fib daddr type local jump machine
+ *       iifname "sh*" ip daddr != 127.0.0.0/8 fib daddr type local jump inside }
+ *   chain output { type nat hook output priority -99; the same, without iifname }
+ *   chain postrouting { type nat hook postrouting priority srcnat + 1;   # after rules.c
+ *       ct status dnat ct original ip daddr . meta l4proto . ct original proto-dst
+ *           @masqueraded masquerade
+ *       ct status dnat 0.0.0.0 . meta l4proto . ct original proto-dst @masqueraded masquerade }
+ *   chain forward { type filter hook forward priority filter - 2;
+ *       oifname "shoal0" ip daddr 10.96.0.0/12 jump refuse }   # no backends
+ *   chain outgoing { type filter hook output priority filter; the same }
+ *   chain refuse { meta l4proto tcp reject with tcp reset; reject } */
 #include <stdio.h>
 #include <string.h>
 
@@ -37,18 +35,18 @@
 #include "podnet_internal.h"
 
 #define LOOPBACK_NETWORK 0x7f000000u
-/* In keys of buckets these stand for every address of the machine. No Service has either. */
+/* Bucket keys that mean "any host address". No Service has either IP. */
 #define MACHINE_KEY 0u
 #define INSIDE_KEY  1u
 
-/* How many buckets an address has, by its number of backends: enough that none gets a quarter more
- * than another. A bucket's number is at the same time the beginning of its count's numbers, so that
- * the rule for one count never finds another's. */
+/* Bucket counts by number of backends, chosen so that no backend gets over 25% more than another.
+ * Bucket numbers start at their count, so the rule for one count never matches the buckets of
+ * another. */
 static const struct {
     uint32_t backends_max, buckets;
 } spreads[] = {{1, 1}, {4, 16}, {32, 128}, {UINT32_MAX, 1024}};
 #define SPREADS_COUNT (sizeof(spreads) / sizeof(spreads[0]))
-/* Numbers of those that a client's address chooses. */
+/* Added to the bucket numbers of frontends with client IP affinity. */
 #define STICKY_OFFSET 4096u
 
 static const struct nft_set buckets_map = {
@@ -92,7 +90,7 @@ uint32_t podnet_buckets_for(size_t backends_count)
     return backends_count == 0 ? 0 : spreads[i].buckets;
 }
 
-/* ---- rules */
+/* ---- Rules */
 
 static void put_spread(struct nft *nft, const char *chain, uint32_t buckets, bool sticky)
 {
@@ -133,7 +131,7 @@ static void put_name_server(const struct podnet *podnet, struct nft *nft, const 
     }
 }
 
-/* `input`: how the name of the packet's interface begins; NULL: any. */
+/* `input` is an input interface prefix, or NULL to match any interface. */
 static void put_local_jump(struct nft *nft, const char *chain, const char *input, const char *to)
 {
     nft_rule_begin(nft, chain);
@@ -207,13 +205,13 @@ static void put_rules(const struct podnet *podnet, struct nft *nft)
     nft_rule_end(nft);
 }
 
-/* ---- elements */
+/* ---- Map elements */
 
 struct bucket_element {
     uint32_t ip;
     uint8_t protocol[4];
     uint16_t port[2];
-    uint32_t number; /* as the kernel counts: host order */
+    uint32_t number; /* Host byte order, like the kernel's numgen. */
     struct {
         uint32_t ip;
         uint16_t port[2];
@@ -255,7 +253,7 @@ void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bo
         nft_element_delete(nft, masqueraded_set.name, &element);
 }
 
-/* ---- the table */
+/* ---- Table */
 
 void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTENDS_NAME_BYTES])
 {
@@ -265,7 +263,7 @@ void podnet_name_frontends(const struct podnet *podnet, char name[static FRONTEN
 int podnet_commit_frontends(struct podnet *podnet, struct nft *nft, struct error *error)
 {
     int result = podnet->rules_socket == NULL
-                     ? error_set(error, ERROR_UNSUPPORTED, "the kernel has no nf_tables")
+                     ? error_set(error, ERROR_UNSUPPORTED, "the kernel does not support nf_tables")
                      : nft_commit(nft, podnet->rules_socket, error);
     nft_fini(nft);
     return result < 0 ? error_prefix(error, "Services") : 0;

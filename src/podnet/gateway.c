@@ -1,8 +1,6 @@
-/*
- * The gateway: an address of the node that its pods send everything to, and that the node's own
- * services for pods listen on. It is on a bridge without ports, because a kernel that runs
- * containers has bridges, and not always dummy devices.
- */
+/* Creates the gateway, the node address that pods route through and that node services listen on.
+ * It lives on a bridge without ports, because kernels that run containers always have bridges but
+ * may lack dummy devices. */
 #include <string.h>
 
 #include <netlink/route/addr.h>
@@ -34,10 +32,10 @@ static int check_type(struct podnet *podnet, struct error *error)
     rtnl_link_put(link);
     return is_bridge
                ? 0
-               : error_set(error, ERROR_EXISTS, "%s is there, but is no bridge", podnet->name);
+               : error_set(error, ERROR_EXISTS, "%s exists but is not a bridge", podnet->name);
 }
 
-/* Removes addresses that an earlier agent with another subnet left. */
+/* Removes addresses left by a previous agent with another subnet. */
 static int remove_others(struct podnet *podnet, struct error *error)
 {
     struct nl_cache *cache;
@@ -45,7 +43,7 @@ static int remove_others(struct podnet *podnet, struct error *error)
     int code = rtnl_addr_alloc_cache(podnet->socket, &cache);
     if (code < 0) {
         nl_addr_put(own);
-        return podnet_nl_error(error, code, "addresses of %s", podnet->name);
+        return podnet_nl_error(error, code, "cannot list the addresses of %s", podnet->name);
     }
     for (struct nl_object *object = nl_cache_get_first(cache); object != NULL && code >= 0;
          object = nl_cache_get_next(object)) {
@@ -58,12 +56,15 @@ static int remove_others(struct podnet *podnet, struct error *error)
     }
     nl_cache_free(cache);
     nl_addr_put(own);
-    return code < 0 ? podnet_nl_error(error, code, "old address of %s", podnet->name) : 0;
+    return code < 0
+               ? podnet_nl_error(error, code, "cannot remove an old address of %s", podnet->name)
+               : 0;
 }
 
 int podnet_make_gateway(struct podnet *podnet, struct error *error)
 {
-    /* What no pod has is refused at once, and not sent to the machine's own gateway. */
+    /* Reject unassigned pod IPs immediately instead of sending them to the host's default
+     * gateway. */
     const struct podnet_route subnet = {.network = podnet->network,
                                         .prefix_bits = podnet->prefix_bits,
                                         .source = podnet_gateway_ip(podnet),
@@ -74,8 +75,8 @@ int podnet_make_gateway(struct podnet *podnet, struct error *error)
         podnet_add_address(podnet->socket, podnet->gateway_index, podnet_gateway_ip(podnet),
                            error) < 0)
         return -1;
-    /* So that the machine itself has a way there, and an address that pods answer; what nobody is
-     * behind is refused by the table. */
+    /* Give the host a route to Service IPs, with a source address that pods can reply to. The table
+     * rejects Services without backends. */
     const struct podnet_route virtuals = {.network = podnet->virtual_network,
                                           .prefix_bits = podnet->virtual_bits,
                                           .index = podnet->gateway_index,

@@ -1,29 +1,27 @@
-/*
- * Keeps pods away from the ports on which nodes talk to each other. A packet that a pod sends to
- * another node is masqueraded, so that node would take it for this node's. As `nft list ruleset`
- * shows it, with one rule for each protocol and port:
+/* Builds the nftables rules that keep pods away from the node-to-node ports. Pod traffic to another
+ * node is masqueraded, so that node would otherwise mistake it for this node's. In `nft list
+ * ruleset` syntax, with one rule per protocol and port:
  *
- *     chain guard { type filter hook prerouting priority raw;
- *         iifname "sh*" ip daddr 127.0.0.0/8 drop
- *         udp dport 7601 fib daddr type local ip saddr != @nodes drop } # VXLAN, if it is used
- *     chain guard-input { type filter hook input priority filter - 4;
- *         ct state established,related accept
- *         iifname "sh*" jump own-ports
- *         ct status dnat jump own-ports
- *         ip daddr 10.1.2.1 jump own-ports }                            # pods of other nodes
- *     chain own-ports { th dport { 7600, 7601, 7602 } drop }
- *     chain guard-forward { type filter hook forward priority filter - 4;
- *         ct state established,related accept
- *         ip daddr @pods accept
- *         iifname "sh*" jump other-ports
- *         ct status dnat jump other-ports }
- *     chain other-ports { ip daddr . th dport @gossip drop; th dport { 7600, 7601, 7602 } drop }
+ *   chain guard { type filter hook prerouting priority raw;
+ *       iifname "sh*" ip daddr 127.0.0.0/8 drop
+ *       udp dport 7601 fib daddr type local ip saddr != @nodes drop }   # if VXLAN is used
+ *   chain guard-input { type filter hook input priority filter - 4;
+ *       ct state established,related accept
+ *       iifname "sh*" jump own-ports
+ *       ct status dnat jump own-ports
+ *       ip daddr 10.1.2.1 jump own-ports }   # pods of other nodes
+ *   chain own-ports { th dport { 7600, 7601, 7602 } drop }
+ *   chain guard-forward { type filter hook forward priority filter - 4;
+ *       ct state established,related accept
+ *       ip daddr @pods accept
+ *       iifname "sh*" jump other-ports
+ *       ct status dnat jump other-ports }
+ *   chain other-ports { ip daddr . th dport @gossip drop; th dport { 7600, 7601, 7602 } drop }
  *
- * Input and forward come after DNAT, so they see where a Service really leads. Only one address of
- * each node is known, so the default ports are closed on every address outside the pod network. A
- * custom gossip port could be 443, so it is closed only on known addresses. IPv6 is disabled on the
- * interfaces of pods (sysctl.c).
- */
+ * The input and forward hooks run after DNAT, so they see a Service's real backend. Only one
+ * address of each node is known, so the default ports are blocked on every address outside the pod
+ * network. A custom gossip port could be 443, so it is blocked only on known addresses. IPv6 is
+ * disabled on pod interfaces (sysctl.c). */
 #include <arpa/inet.h>
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter_ipv4.h>
@@ -95,7 +93,7 @@ static void accept_established(struct nft *nft, const char *chain)
     end_rule(nft, NF_ACCEPT, NULL);
 }
 
-/* Jumps for what a tenant controls: the packets of a pod, and the backends of a Service. */
+/* Jumps to `target` for tenant-controlled traffic: packets from a pod or to a Service backend. */
 static void jump_for_tenants(struct nft *nft, const char *chain, const char *target)
 {
     nft_rule_begin(nft, chain);

@@ -1,5 +1,5 @@
-/* The steps of which a network is made, each one netlink message, in whatever namespace the socket
- * belongs to. */
+/* rtnetlink helpers for links, addresses, neighbors and routes. Each sends one message in the
+ * socket's namespace. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -13,9 +13,9 @@
 #include "base/assert.h"
 #include "podnet_internal.h"
 
-/* The queue is worked off at least once a second. */
+/* The kernel processes carrier changes at least once per second. */
 #define CARRIER_MS_MAX 1500
-/* IF_OPER_UP of linux/if.h, which cannot be included beside net/if.h. */
+/* IF_OPER_UP from linux/if.h, which conflicts with net/if.h. */
 #define OPERSTATE_UP 6
 
 int podnet_nl_error(struct error *error, int code, const char *format, ...)
@@ -60,12 +60,12 @@ int podnet_link_up(struct nl_sock *socket, const char *name, int *ret_index, str
     *ret_index = rtnl_link_get_ifindex(link);
     rtnl_link_put(change);
     rtnl_link_put(link);
-    return code < 0 ? podnet_nl_error(error, code, "bring up %s", name) : 0;
+    return code < 0 ? podnet_nl_error(error, code, "cannot bring up %s", name) : 0;
 }
 
-/* An interface that was up before its other end sends nothing until the kernel has taken note of
- * the carrier, which it does later, in a queue of its own: the pod's first connection would take a
- * second longer. Newer kernels (6.9) do it when they are asked. */
+/* Waits until the kernel has processed the carrier change, which it does asynchronously. Until then
+ * the interface sends nothing, which would delay the pod's first connection by a second. Since
+ * Linux 6.9, the query itself triggers the update. */
 void podnet_await_carrier(struct nl_sock *socket, const char *name)
 {
     for (int waited_ms = 0; waited_ms < CARRIER_MS_MAX; waited_ms++) {
@@ -92,7 +92,9 @@ int podnet_add_address(struct nl_sock *socket, int index, uint32_t ip, struct er
     nl_addr_put(local);
     rtnl_addr_put(address);
     podnet_format(ip, text);
-    return code < 0 && code != -NLE_EXIST ? podnet_nl_error(error, code, "address %s", text) : 0;
+    return code < 0 && code != -NLE_EXIST
+               ? podnet_nl_error(error, code, "cannot add address %s", text)
+               : 0;
 }
 
 int podnet_add_neighbour(struct nl_sock *socket, int index, uint32_t ip, struct error *error)
@@ -113,7 +115,7 @@ int podnet_add_neighbour(struct nl_sock *socket, int index, uint32_t ip, struct 
     nl_addr_put(address);
     rtnl_neigh_put(neighbour);
     podnet_format(ip, text);
-    return code < 0 ? podnet_nl_error(error, code, "neighbour %s", text) : 0;
+    return code < 0 ? podnet_nl_error(error, code, "cannot add neighbor %s", text) : 0;
 }
 
 static void set_next_hop(struct rtnl_route *route, const struct podnet_route *wanted)

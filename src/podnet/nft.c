@@ -1,4 +1,4 @@
-/* Batches of nf_tables: the table's objects, and what the kernel answers. */
+/* Builds and commits nf_tables batches of tables, chains, sets and counters. */
 #include "nft.h"
 
 #include <endian.h>
@@ -14,13 +14,13 @@
 #include "base/assert.h"
 #include "nft_internal.h"
 
-/* Larger than any message here: a rule of a dozen expressions takes half of it. */
+/* A rule with a dozen expressions needs about half of this. */
 #define MESSAGE_BYTES_MAX 4096
-/* One element with its attributes: key, data and their heads. */
+/* One element, including its attribute headers. */
 #define ELEMENT_BYTES_MAX 96
-/* One batch: 20 million elements, and well below the INT_MAX of a socket's buffer. */
+/* Fits 20 million elements and stays below the INT_MAX limit of a socket buffer. */
 #define BATCH_BYTES_MAX ((size_t)1000 << 20)
-/* Answers to one batch: an acknowledgement, or an error for each message that is refused. */
+/* Buffer for a batch's replies: an acknowledgment, or one error per rejected message. */
 #define ANSWER_BYTES_MAX 16384
 
 void nft_put_u32(struct nl_msg *message, int type, uint32_t value)
@@ -52,7 +52,7 @@ void nft_put_data(struct nl_msg *message, int type, const void *value, size_t si
     nft_unnest(message, nest);
 }
 
-/* ---- messages */
+/* ---- Messages */
 
 static void end(struct nft *nft);
 
@@ -122,7 +122,7 @@ void nft_fini(struct nft *nft)
     buf_fini(&nft->messages);
 }
 
-/* ---- objects */
+/* ---- Objects */
 
 void nft_table(struct nft *nft)
 {
@@ -170,7 +170,7 @@ void nft_set(struct nft *nft, const struct nft_set *set)
     nft_end(nft);
 }
 
-/* Many elements share a message: its head is longer than one of them. */
+/* Packs many elements into one message, whose header is larger than an element. */
 static void open_elements(struct nft *nft, int type, int flags, const char *set)
 {
     if (nft->elements != NULL && nft->elements_type == type &&
@@ -236,7 +236,7 @@ void nft_counter(struct nft *nft, const char *name)
     nft_end(nft);
 }
 
-/* ---- committing */
+/* ---- Committing */
 
 static int refused(int errnum, struct error *error)
 {
@@ -247,7 +247,7 @@ static int refused(int errnum, struct error *error)
     case EAFNOSUPPORT:
         error->code = ERROR_UNSUPPORTED;
         break;
-    case ENOENT: /* also of an expression or a chain type whose module is missing */
+    case ENOENT: /* Also returned if the module for an expression or chain type is missing. */
         error->code = ERROR_NOT_FOUND;
         break;
     case EEXIST:
@@ -257,8 +257,8 @@ static int refused(int errnum, struct error *error)
     return -1;
 }
 
-/* The kernel has answered before sendmsg returns: an error for each message that it refused, and
- * an acknowledgement of the last one, which asks for it. */
+/* Reads the replies, which the kernel queues before send() returns: one error per rejected message,
+ * and an acknowledgment of the last message. */
 static int read_answers(int fd, uint32_t sequence_first, struct error *error)
 {
     _Alignas(struct nlmsghdr) uint8_t answer[ANSWER_BYTES_MAX];
@@ -267,7 +267,7 @@ static int read_answers(int fd, uint32_t sequence_first, struct error *error)
     for (;;) {
         ssize_t size_bytes = recv(fd, answer, sizeof(answer), MSG_DONTWAIT);
         if (size_bytes < 0 && errno == ENOBUFS)
-            continue; /* there were more than fit; the first are still there */
+            continue; /* The queue overflowed, but the first replies remain. */
         if (size_bytes <= 0)
             break;
         int rest_bytes = (int)size_bytes;
@@ -282,7 +282,7 @@ static int read_answers(int fd, uint32_t sequence_first, struct error *error)
         }
     }
     if (!acknowledged)
-        return error_set(error, ERROR_IO, "nf_tables: no answer from the kernel");
+        return error_set(error, ERROR_IO, "nf_tables: no response from the kernel");
     return errnum == 0 ? 0 : refused(errnum, error);
 }
 
@@ -304,14 +304,14 @@ static int send_batch(struct nft *nft, int fd, struct error *error)
 int nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
 {
     close_elements(nft);
-    if (nft->last_offset_bytes == 0) /* only the beginning, which Linux answers since 6.10 */
+    if (nft->last_offset_bytes == 0) /* The batch is empty. */
         return 0;
     int result = send_batch(nft, nl_socket_get_fd(socket), error);
     start_batch(nft);
     return result;
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 int nft_read_counter(struct nl_sock *socket, const char *table, const char *name,
                      uint64_t *ret_packets_count, struct error *error)
@@ -328,14 +328,14 @@ int nft_read_counter(struct nl_sock *socket, const char *table, const char *name
         size_bytes = recv(fd, answer, sizeof(answer), MSG_DONTWAIT);
     struct nlmsghdr *header = (struct nlmsghdr *)(void *)answer;
     if (size_bytes <= 0 || !nlmsg_ok(header, (int)size_bytes))
-        return error_set(error, ERROR_IO, "nf_tables: no answer from the kernel");
+        return error_set(error, ERROR_IO, "nf_tables: no response from the kernel");
     if (header->nlmsg_type == NLMSG_ERROR)
         return refused(-((const struct nlmsgerr *)nlmsg_data(header))->error, error);
     struct nlattr *data = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_OBJ_DATA);
     struct nlattr *packets =
         data != NULL ? nla_find(nla_data(data), nla_len(data), NFTA_COUNTER_PACKETS) : NULL;
     if (packets == NULL)
-        return error_set(error, ERROR_IO, "nf_tables: a counter without a count");
+        return error_set(error, ERROR_IO, "nf_tables: the counter has no packet count");
     *ret_packets_count = be64toh(nla_get_u64(packets));
     return 0;
 }

@@ -1,4 +1,4 @@
-/* Rules of nf_tables: each function adds one expression, or the few that a match takes. */
+/* Builds nf_tables rules. Each function adds one expression, or the few that a match needs. */
 #include <netinet/ip.h>
 #include <string.h>
 
@@ -12,7 +12,7 @@
 #include "nft_internal.h"
 
 #define REG_COUNT 16u
-/* Matches that leave nothing to later expressions use the last register. */
+/* Scratch register for self-contained matches. */
 #define REG_SCRATCH 15u
 
 static uint32_t register_number(uint32_t reg)
@@ -56,7 +56,7 @@ static void end(struct nft *nft, struct expression expression)
     nft_unnest(nft->message, expression.element);
 }
 
-/* ---- loading registers */
+/* ---- Loading registers */
 
 static void load_payload(struct nft *nft, uint32_t base, uint32_t offset_bytes, uint32_t size_bytes,
                          uint32_t reg)
@@ -140,12 +140,13 @@ void nft_load_source_hash(struct nft *nft, uint32_t count, uint32_t offset, uint
     nft_put_u32(nft->message, NFTA_HASH_LEN, 4);
     nft_put_u32(nft->message, NFTA_HASH_DREG, register_number(reg));
     nft_put_u32(nft->message, NFTA_HASH_MODULUS, count);
-    nft_put_u32(nft->message, NFTA_HASH_SEED, 0); /* the same pod on all machines */
+    /* A fixed seed picks the same backend on every node. */
+    nft_put_u32(nft->message, NFTA_HASH_SEED, 0);
     nft_put_u32(nft->message, NFTA_HASH_OFFSET, offset);
     end(nft, expression);
 }
 
-/* ---- matching */
+/* ---- Matches */
 
 static void compare(struct nft *nft, uint32_t operation, const void *value, size_t size_bytes)
 {
@@ -211,7 +212,7 @@ void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t
 
 void nft_match_input(struct nft *nft, const char *name_prefix)
 {
-    /* A name takes 16 bytes, so its first register is not the last. */
+    /* A name needs 16 bytes, so it does not fit in the scratch register. */
     struct expression expression;
     load_meta(nft, NFT_META_IIFNAME, 0);
     expression = begin(nft, "cmp");
@@ -223,7 +224,7 @@ void nft_match_input(struct nft *nft, const char *name_prefix)
 
 void nft_match_output(struct nft *nft, const char *name)
 {
-    char padded[16] = ""; /* a name is compared with all its bytes */
+    char padded[16] = ""; /* An exact match compares all 16 bytes. */
     struct expression expression;
     ASSERT(strlen(name) < sizeof(padded));
     memcpy(padded, name, strlen(name));
@@ -286,7 +287,7 @@ void nft_look_up(struct nft *nft, const char *map, uint32_t reg, uint32_t data_r
     end(nft, expression);
 }
 
-/* ---- what becomes of the packet */
+/* ---- Actions */
 
 void nft_count(struct nft *nft, const char *counter)
 {
@@ -315,8 +316,8 @@ void nft_translate_source(struct nft *nft, uint32_t address_reg)
     end(nft, expression);
 }
 
-/* With ports at random: two pods that send from the same port at the same moment (DNS does) would
- * else be given the same one, and one of the packets is dropped. */
+/* Uses fully random ports. Otherwise two pods that send from the same port at once, as DNS clients
+ * do, could get the same mapping and lose a packet. */
 void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port_reg)
 {
     struct expression expression = begin(nft, "masq");

@@ -1,8 +1,5 @@
-/*
- * The other machines of the cluster and the subnets of their pods: who may reach pods here, and by
- * which way packets get there. A machine on one link with this one is the next hop itself; to
- * others there is WireGuard (wireguard.c) or, without it, VXLAN (tunnel.c).
- */
+/* Tracks the other nodes and routes to their pod subnets. A node on the same link is the next hop
+ * itself. Others are reached through WireGuard (wireguard.c) or, failing that, VXLAN (tunnel.c). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,9 +10,10 @@
 #include "base/memory.h"
 #include "podnet_internal.h"
 
-/* ---- the way to one of them */
+/* ---- Routing to one peer */
 
-/* False: there is no route. `ret_on_link`: no router is in between. */
+/* Returns false if there is no route to `node`. `ret_on_link` is true if no router is in
+ * between. */
 static bool look_up(struct podnet *podnet, uint32_t machine, int *ret_index, bool *ret_on_link)
 {
     struct rtnl_route *route = NULL;
@@ -44,7 +42,7 @@ static int remove_route(struct podnet *podnet, const struct podnet_peer *peer, s
     rtnl_route_set_table(route, PODNET_ROUTE_TABLE);
     rtnl_route_set_protocol(route, PODNET_ROUTE_ORIGIN);
     rtnl_route_set_dst(route, destination);
-    rtnl_route_set_scope(route, RT_SCOPE_NOWHERE); /* of any scope */
+    rtnl_route_set_scope(route, RT_SCOPE_NOWHERE); /* Matches any scope. */
     int code = rtnl_route_delete(podnet->socket, route, 0);
     nl_addr_put(destination);
     rtnl_route_put(route);
@@ -66,7 +64,7 @@ static enum podnet_way choose_way(const struct podnet *podnet, const struct podn
     return peer->may_tunnel && !encrypts ? PODNET_WAY_VXLAN : PODNET_WAY_NONE;
 }
 
-/* `index`: of the interface that leads to its machine. */
+/* `index` is the interface that leads to the peer. */
 static int open_way(struct podnet *podnet, const struct podnet_peer *peer, enum podnet_way way,
                     int index, struct podnet_route *route, struct error *error)
 {
@@ -90,7 +88,7 @@ static int open_way(struct podnet *podnet, const struct podnet_peer *peer, enum 
     case PODNET_WAY_NONE:
         break;
     }
-    return error_set(error, ERROR_INTERNAL, "no way to the pods of a machine");
+    return error_set(error, ERROR_INTERNAL, "no route to the pods of a node");
 }
 
 static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct error *error)
@@ -121,11 +119,11 @@ int podnet_repair_peers(struct podnet *podnet, struct error *error)
     for (size_t i = 0; i < podnet->peers_count; i++)
         if (podnet->peers[i].prefix_bits != 0 && podnet->peers[i].doubted &&
             connect_peer(podnet, &podnet->peers[i], error) < 0)
-            result = -1; /* the others get their routes all the same */
+            result = -1; /* Continue with the other peers. */
     return result;
 }
 
-/* ---- the list */
+/* ---- The peer list */
 
 static uint32_t last_of(const struct podnet_peer *peer)
 {
@@ -140,7 +138,7 @@ static int compare(const void *a, const void *b)
     return x->rank < y->rank ? -1 : x->rank > y->rank;
 }
 
-/* Where subnets overlap, the one named first counts, and its own before all. */
+/* Resolves overlapping subnets. This node's subnet wins, then that of the node listed first. */
 static void drop_overlapping(struct podnet *podnet, struct podnet_peer *peers, size_t count)
 {
     const struct podnet_peer own = {.network = podnet->network, .prefix_bits = podnet->prefix_bits};
@@ -198,7 +196,8 @@ static bool is_same(const struct podnet_peer *a, const struct podnet_peer *b)
            memcmp(a->key, b->key, sizeof(a->key)) == 0;
 }
 
-/* Both lists are sorted. What stays as it is keeps its way; routes to what is gone are removed. */
+/* Merges the old and new sorted lists. Unchanged peers keep their state, and routes to departed
+ * peers are removed. */
 static size_t take_over(struct podnet *podnet, struct podnet_peer *peers, size_t count)
 {
     size_t old = 0, same_count = 0;

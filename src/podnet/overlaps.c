@@ -1,4 +1,4 @@
-/* Finds routes of the machine that overlap subnets of the cluster. */
+/* Detects host routes that overlap the cluster's subnets. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,10 +9,11 @@
 #include "base/buf.h"
 #include "podnet_internal.h"
 
-/* A wider route counts as a default route: VPNs split that into 0.0.0.0/1 and 128.0.0.0/1. */
+/* Wider routes count as default routes, because VPNs split the default into 0.0.0.0/1 and
+ * 128.0.0.0/1. */
 #define ROUTE_PREFIX_BITS_MIN 8
 
-/* An IPv4 network; host order. */
+/* An IPv4 network in host byte order. */
 struct podnet_subnet {
     uint32_t network;
     uint8_t prefix_bits;
@@ -20,11 +21,11 @@ struct podnet_subnet {
 
 struct machine_route {
     struct podnet_subnet to;
-    uint32_t via; /* 0: no router */
-    int index;    /* of the interface; 0: none */
+    uint32_t via; /* 0 if directly connected. */
+    int index;    /* Interface index; 0 if none. */
 };
 
-/* ---- the machine's routes */
+/* ---- Reading host routes */
 
 static uint32_t number_of(const struct nl_addr *address)
 {
@@ -66,7 +67,7 @@ static bool decode(struct nl_object *object, struct machine_route *ret_route)
     return true;
 }
 
-/* Returns true unless an agent made the route. The table `local` has the gateways of agents. */
+/* Returns true unless an agent added the route. The `local` table holds the agents' gateway IPs. */
 static bool is_foreign(struct nl_object *object)
 {
     struct rtnl_route *route = (struct rtnl_route *)object;
@@ -80,7 +81,7 @@ static bool overlaps(const struct machine_route *route, uint32_t network, uint8_
     return common > 0 && route->to.network >> (32 - common) == network >> (32 - common);
 }
 
-/* Appends "10.1.2.0/24 overlaps the machine's route ...". `machine`: the subnet's node, or 0. */
+/* Appends "10.1.2.0/24 overlaps the host route ...". `node` owns the subnet, or is 0. */
 static void describe(struct buf *text, uint32_t network, uint8_t prefix_bits, uint32_t machine,
                      const struct machine_route *route)
 {
@@ -91,7 +92,7 @@ static void describe(struct buf *text, uint32_t network, uint8_t prefix_bits, ui
     if (machine != 0)
         buf_printf(text, " of %s", ip);
     podnet_format(route->to.network, ip);
-    buf_printf(text, " overlaps the machine's route %s/%u", ip, (unsigned)route->to.prefix_bits);
+    buf_printf(text, " overlaps the host route %s/%u", ip, (unsigned)route->to.prefix_bits);
     podnet_format(route->via, ip);
     if (route->via != 0)
         buf_printf(text, " via %s", ip);
@@ -99,7 +100,7 @@ static void describe(struct buf *text, uint32_t network, uint8_t prefix_bits, ui
         buf_printf(text, " dev %s", link);
 }
 
-/* ---- before pods get a subnet */
+/* ---- Checks before choosing a subnet */
 
 bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits)
 {
@@ -133,9 +134,9 @@ int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struc
     return -1;
 }
 
-/* ---- while the agent runs */
+/* ---- Checks while the agent runs */
 
-/* The first overlap in words, and how many there are. */
+/* A description of the first overlap, and the total count. */
 struct report {
     struct buf first;
     size_t count;

@@ -1,4 +1,4 @@
-/* The life of a struct podnet. */
+/* Opens, closes, moves and destroys the pod network. */
 #include <stdio.h>
 #include <string.h>
 
@@ -23,7 +23,7 @@ static int open_socket(int protocol, struct nl_sock **ret_socket, struct error *
 static int check(const struct podnet_config *config, const char *name, struct error *error)
 {
     if (strlen(name) >= IFNAMSIZ || name[0] == 0 || strpbrk(name, "/ \t\n") != NULL)
-        return error_set(error, ERROR_INVALID, "\"%s\" is no name for a bridge", name);
+        return error_set(error, ERROR_INVALID, "\"%s\" is not a valid bridge name", name);
     if (!address_is_ipv4(&config->subnet) || config->prefix_bits < PODNET_PREFIX_BITS_MIN ||
         config->prefix_bits > PODNET_PREFIX_BITS_MAX)
         return error_set(error, ERROR_INVALID, "the pod subnet must be IPv4, /%d to /%d",
@@ -57,7 +57,7 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet, 
         return error_prefix(error, "pod network");
     }
     if (podnet_open_wireguard(podnet, error) < 0)
-        *error = ERROR_INIT; /* there is VXLAN */
+        *error = ERROR_INIT; /* Fall back to VXLAN. */
     *ret_podnet = podnet;
     return 0;
 }
@@ -87,8 +87,9 @@ static int remove_gateway(struct podnet *podnet, struct error *error)
     rtnl_link_set_name(link, podnet->name);
     int code = rtnl_link_delete(podnet->socket, link);
     rtnl_link_put(link);
-    return code < 0 && code != -NLE_NODEV ? podnet_nl_error(error, code, "remove %s", podnet->name)
-                                          : 0;
+    return code < 0 && code != -NLE_NODEV
+               ? podnet_nl_error(error, code, "cannot remove %s", podnet->name)
+               : 0;
 }
 
 int podnet_destroy(struct podnet *podnet, struct error *error)
@@ -116,7 +117,7 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
     pthread_mutex_lock(&podnet->lock);
     int result = 0;
     if (podnet->attached_count > 0)
-        result = error_set(error, ERROR_CONFLICT, "%zu pods have addresses of the old subnet",
+        result = error_set(error, ERROR_CONFLICT, "%zu pods still have addresses in the old subnet",
                            podnet->attached_count);
     else
         result = podnet_forget_routes(podnet, true, error);
@@ -127,9 +128,9 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
         pool_init(&podnet->pool, UINT32_C(1) << (32 - prefix_bits));
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].doubted = true;
-        podnet->frontends_doubted = true; /* their table names the gateway */
+        podnet->frontends_doubted = true; /* The Services table contains the gateway IP. */
         result = podnet_make_gateway(podnet, error);
-        if (podnet->wireguard_index != 0 && result == 0) /* its address is that of the gateway */
+        if (podnet->wireguard_index != 0 && result == 0) /* The device has the gateway IP. */
             result = podnet_remove_wireguard(podnet, error) < 0 ||
                              podnet_open_wireguard(podnet, error) < 0
                          ? -1

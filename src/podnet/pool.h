@@ -1,9 +1,6 @@
-/*
- * The addresses of a pod subnet: which are taken. Hands out the next free one after the last, so
- * that an address rests as long as possible before it is another pod's. Pure. Offsets count from
- * the network address; the network address itself, the gateway (1) and the broadcast address are
- * never handed out.
- */
+/* Allocates pod IPs from a subnet, round-robin, so that a freed address stays unused for as long as
+ * possible. Addresses are offsets from the network address. The network, gateway (offset 1) and
+ * broadcast addresses are never allocated. */
 #ifndef SHOAL_PODNET_POOL_H
 #define SHOAL_PODNET_POOL_H
 
@@ -13,21 +10,21 @@
 #define POOL_GATEWAY 1u
 
 struct pool {
-    uint64_t *taken; /* bit by offset */
-    uint32_t size;   /* addresses of the subnet, a power of two >= 4 */
+    uint64_t *taken; /* One bit per offset. */
+    uint32_t size;   /* Addresses in the subnet; a power of two, at least 4. */
     uint32_t taken_count;
     uint32_t last;
 };
 
 void pool_init(struct pool *pool, uint32_t size);
 void pool_fini(struct pool *pool);
-/* The offset, or 0: none is free. */
+/* Returns a free offset, or 0 if the pool is full. */
 uint32_t pool_take(struct pool *pool);
-/* False: out of range or taken already. */
+/* Returns false if `offset` is out of range or taken. */
 bool pool_reserve(struct pool *pool, uint32_t offset);
-/* Nothing happens when it was not taken. */
+/* Does nothing if `offset` is not taken. */
 void pool_release(struct pool *pool, uint32_t offset);
-/* Whether the invariant (counts match the bits, nothing reserved is handed out) holds. */
+/* Returns true if the count matches the bitmap and no reserved address is allocated. */
 bool pool_validate(const struct pool *pool);
 
 #endif

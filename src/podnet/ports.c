@@ -1,4 +1,4 @@
-/* Published ports: elements of the table's maps. */
+/* Publishes host ports by adding elements to the nftables port maps. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <ifaddrs.h>
@@ -9,9 +9,9 @@
 #include "nft.h"
 #include "podnet_internal.h"
 
-/* Key and data of a published port, in the form of both maps: each part fills a register. */
+/* A host port's key and value for either map. Each part is padded to a register. */
 struct port_element {
-    uint32_t ip; /* not in the key of "ports" */
+    uint32_t ip; /* Not part of the key in the "ports" map. */
     uint8_t protocol[4];
     uint16_t port[2];
     struct {
@@ -101,8 +101,7 @@ void podnet_put_ports(const struct podnet *podnet, struct nft *nft)
         put_hairpin(nft, podnet->attached[i].ip, true);
 }
 
-/* Whoever listens on the machine itself keeps its port: else a pod could take over the machine's
- * ssh or the agent's own port. */
+/* Host processes keep their ports. Otherwise a pod could take over SSH or the agent's own port. */
 int podnet_check_port(const struct podnet_port *port, struct error *error)
 {
     const int on = 1;
@@ -112,20 +111,20 @@ int podnet_check_port(const struct podnet_port *port, struct error *error)
     at.sin_addr.s_addr = all ? htonl(INADDR_ANY) : htonl(podnet_ip_of(&port->host));
     if (!tcp && port->protocol != IPPROTO_UDP)
         return 0;
-    /* A tunnel is created when it is first needed, so nobody may be listening yet. */
+    /* Tunnels are created on demand, so their ports may still be unbound. */
     if (!tcp && (port->host.port == PODNET_TUNNEL_PORT || port->host.port == PODNET_WIREGUARD_PORT))
         return error_set(error, ERROR_UNAVAILABLE,
-                         "hostPort %u: reserved for the tunnels between nodes; use another port",
+                         "hostPort %u is reserved for tunnels between nodes; use another port",
                          port->host.port);
     int fd = socket(AF_INET, (tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return error_set_errno(error, errno, "look at port %u", port->host.port);
-    if (tcp) /* connections that have ended do not count */
+        return error_set_errno(error, errno, "cannot check port %u", port->host.port);
+    if (tcp) /* Ignore connections in TIME_WAIT. */
         (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     int errnum = bind(fd, (const struct sockaddr *)&at, sizeof(at)) == 0 ? 0 : errno;
     close(fd);
     if (errnum == EADDRINUSE)
-        return error_set(error, ERROR_UNAVAILABLE, "hostPort %u: a program of the node uses it",
+        return error_set(error, ERROR_UNAVAILABLE, "hostPort %u is in use by a process on the node",
                          port->host.port);
     if (errnum == EADDRNOTAVAIL)
         return error_set(error, ERROR_UNAVAILABLE, "hostIP: the node does not have this address");
@@ -173,9 +172,9 @@ int podnet_publish(struct podnet *podnet, const struct podnet_pod *pod, uint32_t
     if (podnet->unsupported && pod->ports_count == 0)
         return 0;
     if (podnet->unsupported)
-        return error_set(error, ERROR_UNSUPPORTED,
-                         "the kernel of this node lacks nf_tables or a module of it, which a "
-                         "hostPort needs");
+        return error_set(
+            error, ERROR_UNSUPPORTED,
+            "hostPort requires nf_tables and its NAT modules, which this node's kernel lacks");
     nft_init(&nft, podnet->name);
     for (size_t i = 0; i < pod->ports_count; i++) {
         for (size_t j = podnet->published_count; j > 0; j--)
@@ -198,7 +197,7 @@ int podnet_publish(struct podnet *podnet, const struct podnet_pod *pod, uint32_t
 void podnet_unpublish(struct podnet *podnet, uint32_t ip)
 {
     struct nft nft;
-    struct error ignored = ERROR_INIT; /* podnet_repair will do it */
+    struct error ignored = ERROR_INIT; /* podnet_repair() fixes any failure. */
     uint16_t *udp_ports = MEM_NEW_ARRAY(uint16_t, podnet->published_count + 1);
     size_t udp_ports_count = 0;
     nft_init(&nft, podnet->name);

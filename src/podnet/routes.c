@@ -1,4 +1,4 @@
-/* Removes routes that this agent or an earlier one has made. */
+/* Removes stale routes that this or a previous agent added. */
 #include <arpa/inet.h>
 #include <string.h>
 
@@ -6,27 +6,29 @@
 
 #include "podnet_internal.h"
 
-/* To a machine that there still is; or without a next hop, to this one's own pods and Services. */
+/* Returns true for routes to current peers, and for routes without a next hop (local pods and
+ * Services). */
 static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
 {
     struct nl_addr *to = rtnl_route_get_dst(route);
     struct rtnl_nexthop *hop = rtnl_route_nexthop_n(route, 0);
     uint32_t network = 0;
     if (rtnl_route_get_priority(route) != PODNET_ROUTE_METRIC)
-        return false; /* of an older version: it would hide the route that took its place */
+        return false; /* A route from an older version would hide its replacement. */
     if (hop == NULL || (rtnl_route_nh_get_gateway(hop) == NULL &&
                         rtnl_route_nh_get_ifindex(hop) != podnet->wireguard_index))
         return true;
     if (nl_addr_get_len(to) == sizeof(network))
         memcpy(&network, nl_addr_get_binary_addr(to), sizeof(network));
     for (size_t i = 0; i < podnet->peers_count; i++)
-        if (podnet->peers[i].way != PODNET_WAY_NONE && podnet->peers[i].network == ntohl(network) &&
+        if (podnet->peers[i].way != PODNET_WAY_NONE &&
+            podnet->peers[i].network == ntohl(network) &&
             podnet->peers[i].prefix_bits == nl_addr_get_prefixlen(to))
             return true;
     return false;
 }
 
-/* Those of another agent of this machine have another gateway as their source. */
+/* Matches on the source address, since other agents on this host have different gateways. */
 int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error)
 {
     struct nl_cache *cache;
@@ -50,5 +52,5 @@ int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error)
     }
     nl_cache_free(cache);
     nl_addr_put(own);
-    return code < 0 ? podnet_nl_error(error, code, "remove an old route") : 0;
+    return code < 0 ? podnet_nl_error(error, code, "cannot remove a stale route") : 0;
 }

@@ -1,37 +1,36 @@
-/*
- * The table of this node's pods, as `nft list ruleset` shows it; 10.1.2.0/24 is the pod subnet:
+/* Builds the nftables table for this node's pods: host ports, source NAT and forwarding. In `nft
+ * list ruleset` syntax, with the pod subnet 10.1.2.0/24:
  *
- *     chain published {                # ports of the machine that lead to pods
- *         fib daddr type local dnat ip to meta l4proto . th dport map @ports
- *         fib daddr type local dnat ip to ip daddr . meta l4proto . th dport map @address_ports }
- *     chain prerouting { type nat hook prerouting priority dstnat; jump published }
- *     chain output     { type nat hook output priority -100; jump published }
- *     chain postrouting { type nat hook postrouting priority srcnat;
- *         # A pod to itself, by a published port or a Service:
- *         ip saddr . ip daddr @hairpins snat to 10.1.2.1
- *         # 127.0.0.1 to a published port:
- *         ip saddr 127.0.0.0/8 ip daddr 10.1.2.0/24 snat to 10.1.2.1
- *         # NetworkPolicies must see the pod, also behind a Service that is masqueraded:
- *         ct status dnat ip saddr @pods ip daddr @pods snat to ip saddr
- *         # Nor may they take a client for this node. A tunnel would lend it the gateway's address:
- *         ct status dnat oifname { "wgshoal0", "vxshoal0" } snat to 10.1.2.0
- *         # Who came in by a port of this machine to a pod of another gets the answers from here:
- *         ct status dnat ip daddr != 10.1.2.0/24 ip daddr @pods ip saddr != @pods masquerade
- *         # Out to the world:
- *         ip saddr 10.1.2.0/24 ip saddr != 10.1.2.1 ip daddr != @pods counter left masquerade }
- *     chain forward { type filter hook forward priority filter - 1;
- *         iifname "sh*" ct state new ip daddr != @pods counter name tried
- *         ip daddr != 10.1.2.0/24 accept
- *         ct state established,related accept
- *         ct status dnat accept
- *         iifname "sh*" accept         # pods of this machine
- *         ip saddr @pods accept        # and of other nodes
- *         ip saddr @nodes accept
- *         drop }                       # a neighbour who has found a route
+ *   chain published {   # host ports
+ *       fib daddr type local dnat ip to meta l4proto . th dport map @ports
+ *       fib daddr type local dnat ip to ip daddr . meta l4proto . th dport map @address_ports }
+ *   chain prerouting { type nat hook prerouting priority dstnat; jump published }
+ *   chain output { type nat hook output priority -100; jump published }
+ *   chain postrouting { type nat hook postrouting priority srcnat;
+ *       # A pod reaches itself through a host port or a Service:
+ *       ip saddr . ip daddr @hairpins snat to 10.1.2.1
+ *       # 127.0.0.1 reaches a host port:
+ *       ip saddr 127.0.0.0/8 ip daddr 10.1.2.0/24 snat to 10.1.2.1
+ *       # NetworkPolicies must see the pod IP, even through a masqueraded Service:
+ *       ct status dnat ip saddr @pods ip daddr @pods snat to ip saddr
+ *       # A tunneled client must not get the gateway IP, which policies trust:
+ *       ct status dnat oifname { "wgshoal0", "vxshoal0" } snat to 10.1.2.0
+ *       # Replies from a remote pod to an outside client must return through this node:
+ *       ct status dnat ip daddr != 10.1.2.0/24 ip daddr @pods ip saddr != @pods masquerade
+ *       # Traffic that leaves the cluster:
+ *       ip saddr 10.1.2.0/24 ip saddr != 10.1.2.1 ip daddr != @pods counter left masquerade }
+ *   chain forward { type filter hook forward priority filter - 1;
+ *       iifname "sh*" ct state new ip daddr != @pods counter name tried
+ *       ip daddr != 10.1.2.0/24 accept
+ *       ct state established,related accept
+ *       ct status dnat accept
+ *       iifname "sh*" accept    # local pods
+ *       ip saddr @pods accept   # remote pods
+ *       ip saddr @nodes accept
+ *       drop }                  # other hosts that route to the pod subnet
  *
- * guard.c adds the chains that protect the node's own ports.
- * Only elements of sets and maps change while pods come and go.
- */
+ * guard.c adds the chains that protect the node's own ports. Only set and map elements change as
+ * pods come and go. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,14 +78,14 @@ static const struct nft_chain chains[] = {
      .type = "nat",
      .hook = NF_INET_POST_ROUTING,
      .priority = NF_IP_PRI_NAT_SRC},
-    /* Before the filters of others, to see what they drop. */
+    /* Runs before other filters, to count the packets that they drop. */
     {.name = "forward",
      .type = "filter",
      .hook = NF_INET_FORWARD,
      .priority = NF_IP_PRI_FILTER - 1},
 };
 
-/* ---- rules */
+/* ---- Rules */
 
 static void put_published(struct nft *nft)
 {
@@ -99,7 +98,7 @@ static void put_published(struct nft *nft)
     nft_rule_end(nft);
 
     nft_rule_begin(nft, "published");
-    nft_match_local_destination(nft); /* nobody publishes the address of another machine */
+    nft_match_local_destination(nft); /* A pod must not capture another host's address. */
     nft_load_address(nft, NFT_DESTINATION, 0);
     nft_load_protocol(nft, 1);
     nft_load_port(nft, NFT_DESTINATION, 2);
@@ -115,7 +114,7 @@ static void put_published(struct nft *nft)
     nft_rule_end(nft);
 }
 
-/* Of the ports between the doors it takes the longest row. */
+/* Uses the longest port range that contains no reserved port. */
 void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
 {
     const uint32_t doors[] = {1023, podnet->agents_port, PODNET_TUNNEL_PORT, PODNET_WIREGUARD_PORT};
@@ -138,7 +137,8 @@ void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
     nft_masquerade(nft, 0, 1);
 }
 
-/* NetworkPolicies let a node's gateway through, so no Service may lend that address to a client. */
+/* NetworkPolicies trust a node's gateway IP, so a Service must never give that source address to a
+ * client. */
 static void put_honest_sources(const struct podnet *podnet, struct nft *nft)
 {
     char tunnels[2][IFNAMSIZ];
@@ -250,7 +250,7 @@ static void put_forward(const struct podnet *podnet, struct nft *nft)
     nft_rule_end(nft);
 }
 
-/* ---- elements */
+/* ---- Set elements */
 
 static void put_range(struct nft *nft, const char *set, uint64_t begin, uint64_t end)
 {
@@ -261,7 +261,7 @@ static void put_range(struct nft *nft, const char *set, uint64_t begin, uint64_t
         &(struct nft_element){.key = &behind, .key_bytes = sizeof(behind), .range_end = true});
 }
 
-/* Adjacent subnets are one range: no key is an end and a beginning. */
+/* Adjacent subnets are merged, because one key cannot both end and start a range. */
 struct range {
     uint64_t begin, end;
 };
@@ -298,7 +298,7 @@ static void put_machines(const struct podnet *podnet, struct nft *nft)
     mem_free(machines);
 }
 
-/* Machines, and the subnets of all pods, our own included. */
+/* Adds the node addresses and all pod subnets, including this node's. */
 static void put_peers(const struct podnet *podnet, struct nft *nft)
 {
     struct range range = {.end = 0};
@@ -320,12 +320,12 @@ static void put_peers(const struct podnet *podnet, struct nft *nft)
     put_range(nft, "pods", range.begin, range.end);
 }
 
-/* ---- the whole table */
+/* ---- Table */
 
 int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error)
 {
     int result = podnet->rules_socket == NULL
-                     ? error_set(error, ERROR_UNSUPPORTED, "the kernel has no nf_tables")
+                     ? error_set(error, ERROR_UNSUPPORTED, "the kernel does not support nf_tables")
                      : nft_commit(nft, podnet->rules_socket, error);
     nft_fini(nft);
     return result < 0 ? error_prefix(error, "table %s", podnet->name) : 0;
@@ -334,7 +334,7 @@ int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error)
 static void begin_table(struct nft *nft, const char *name)
 {
     nft_init(nft, name);
-    nft_table(nft); /* so that there is one to delete */
+    nft_table(nft); /* Create the table first, so that the deletion cannot fail. */
     nft_table_delete(nft);
     nft_table(nft);
     for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++)
@@ -349,14 +349,14 @@ static void put_elements(const struct podnet *podnet, struct nft *nft)
     podnet_put_ports(podnet, nft);
 }
 
-/* While the kernel commits changed ranges of a set, rules do not find them for a moment (before
- * "netfilter: nf_tables: call set ops .commit when building new ruleset blob"). A connection that
- * begins then would leave with its client's address, and never get an answer. So a second table
- * translates sources until `uncover`. */
+/* Installs a temporary table that performs source NAT during an update. While the kernel commits
+ * changes to an interval set, lookups briefly fail (before "netfilter: nf_tables: call set ops
+ * .commit when building new ruleset blob"). A connection that starts then would leave untranslated
+ * and never get a reply. */
 static void cover(struct podnet *podnet, char name[static COVER_NAME_BYTES])
 {
     struct nft nft;
-    struct error ignored = ERROR_INIT; /* then there is that moment */
+    struct error ignored = ERROR_INIT; /* A failure only leaves the brief gap. */
     (void)snprintf(name, COVER_NAME_BYTES, "%s-cover", podnet->name);
     begin_table(&nft, name);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
@@ -392,7 +392,7 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
     put_elements(podnet, &nft);
     int result = podnet_commit(podnet, &nft, error);
     uncover(podnet, name);
-    /* Everything that the rules name is in the batch: what is not found is a module. */
+    /* The batch defines everything that the rules use, so "not found" means a missing module. */
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         error->code = ERROR_UNSUPPORTED;
     return result;
@@ -410,10 +410,10 @@ int podnet_remove_rules(struct podnet *podnet, struct error *error)
     return podnet_commit(podnet, &nft, error);
 }
 
-/* Somebody may have removed the table, or elements of it: then it is written as a whole. */
+/* Rewrites the whole table if the update fails, as when another program has removed part of it. */
 int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error *error)
 {
-    if (!podnet->settled) { /* podnet_settle will write them */
+    if (!podnet->settled) { /* podnet_sync() writes them later. */
         nft_fini(nft);
         return 0;
     }
@@ -424,7 +424,7 @@ int podnet_write_peers(struct podnet *podnet, struct error *error)
 {
     char name[COVER_NAME_BYTES];
     struct nft nft;
-    if (!podnet->settled) /* podnet_settle will write them */
+    if (!podnet->settled) /* podnet_sync() writes them later. */
         return 0;
     cover(podnet, name);
     nft_init(&nft, podnet->name);

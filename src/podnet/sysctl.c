@@ -1,4 +1,4 @@
-/* Settings that the kernel has no netlink message for, or a clumsy one. */
+/* Network sysctls: IP forwarding and pod interface hardening. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -29,11 +29,12 @@ int podnet_sysctl(const char *family, const char *interface, const char *name, c
     return write_setting(path, value, error);
 }
 
-/* ---- forwarding */
+/* ---- Forwarding */
 
 #define FORWARDING "/proc/sys/net/ipv4/ip_forward"
 #define REDIRECTS  "/proc/sys/net/ipv4/conf/all/accept_redirects"
-/* What the gateway's device says of them, for the agent that removes it one day. */
+/* The gateway's interface alias records the original settings, for the agent that later restores
+ * them. */
 #define NOTE_FORWARDING "ip_forward was 0"
 #define NOTE_REDIRECTS  ", accept_redirects was 0"
 
@@ -48,7 +49,7 @@ static bool is_off(const char *path)
     return value == '0';
 }
 
-/* Adopts the note of an earlier agent, or writes this one's. */
+/* Reads a previous agent's saved settings, or saves this agent's. */
 static int keep_note(struct podnet *podnet, struct error *error)
 {
     struct rtnl_link *link, *noted = rtnl_link_alloc();
@@ -67,7 +68,8 @@ static int keep_note(struct podnet *podnet, struct error *error)
         rtnl_link_put(link);
     }
     rtnl_link_put(noted);
-    return code < 0 ? podnet_nl_error(error, code, "alias of %s", podnet->name) : 0;
+    return code < 0 ? podnet_nl_error(error, code, "cannot update the alias of %s", podnet->name)
+                    : 0;
 }
 
 int podnet_enable_forwarding(struct podnet *podnet, struct error *error)
@@ -79,8 +81,8 @@ int podnet_enable_forwarding(struct podnet *podnet, struct error *error)
     return keep_note(podnet, error) < 0 ? -1 : write_setting(FORWARDING, "1", error);
 }
 
-/* Docker, libvirt, a VPN or another agent may have come later and found it on: they would lose
- * their network. Each has a device of one of these types. */
+/* Returns true if Docker, libvirt, a VPN or another agent may now depend on forwarding. Each of
+ * them has a device of one of these types. */
 static bool is_needed_by_others(const struct podnet *podnet)
 {
     static const char *const types[] = {"bridge", "tun", "wireguard", "macvlan", "ipvlan"};
@@ -100,7 +102,8 @@ static bool is_needed_by_others(const struct podnet *podnet)
     return needed;
 }
 
-/* The kernel sets accept_redirects to the opposite each time (inet_forward_change). */
+/* Also restores accept_redirects, which the kernel resets whenever forwarding changes
+ * (inet_forward_change). */
 int podnet_restore_forwarding(const struct podnet *podnet, struct error *error)
 {
     if (!podnet->forwarding_was_off || is_needed_by_others(podnet))
@@ -119,10 +122,10 @@ int podnet_restrict_link(const char *link, struct error *error)
          * check stays strict even with conf.all.rp_filter=2. */
         {"ipv4", "rp_filter", "1"},
         {"ipv4", "accept_redirects", "0"},
-        /* A pod is no router: else one advertisement would make it the node's. */
+        /* A router advertisement from a pod must not reroute the host. */
         {"ipv6", "accept_ra", "0"},
         {"ipv6", "accept_redirects", "0"},
-        /* The rules cover IPv4 only, and a link-local address would lead to every listener. */
+        /* The rules cover only IPv4, and a link-local address would reach every listener. */
         {"ipv6", "disable_ipv6", "1"},
     };
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
@@ -130,7 +133,7 @@ int podnet_restrict_link(const char *link, struct error *error)
             0)
             continue;
         if (strcmp(settings[i].family, "ipv6") != 0 || error->errnum != ENOENT)
-            return -1; /* a kernel without IPv6 has no routers of it either */
+            return -1; /* Ignore a kernel without IPv6. */
     }
     return 0;
 }

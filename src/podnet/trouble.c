@@ -1,11 +1,11 @@
-/* Finds out whether pods reach other machines, from what the table's rules count. */
+/* Detects from nftables counters whether a host firewall blocks outgoing pod traffic. */
 #include "nft.h"
 #include "podnet_internal.h"
 
-/* So many packets tried to leave, and none did. */
+/* Pods count as blocked if this many packets tried to leave and none did. */
 #define TRIED_MIN 3
 
-/* No other table can overrule a filter that drops a packet: all that is left is to say it. */
+/* No table can override another table's drop, so the problem can only be reported. */
 static void look_for_block(struct podnet *podnet)
 {
     struct error ignored;
@@ -32,8 +32,8 @@ const char *podnet_trouble(struct podnet *podnet)
         trouble = "the kernel lacks one of: nf_tables, nft_chain_nat, nft_nat, nft_masq, nft_ct, "
                   "nft_fib_ipv4, nft_objref; host ports do not work either";
     else if (podnet->blocked)
-        trouble = "a firewall of the machine drops what they send (Docker's does: see "
-                  "docs/operating.md, The network of pods)";
+        trouble = "a host firewall, such as Docker's, drops pod traffic; allow forwarding from the "
+                  "pod subnet";
     pthread_mutex_unlock(&podnet->lock);
     return trouble;
 }

@@ -1,9 +1,6 @@
-/*
- * Pods of machines behind a router, where a kernel has no WireGuard: one VXLAN device (RFC 7348),
- * which knows for each node the machine to send to. Nothing is learnt or flooded; all entries come
- * from podnet_set_nodes. It neither encrypts nor authenticates: whoever is on the way can read and
- * forge what it carries.
- */
+/* VXLAN tunnel (RFC 7348) to nodes behind a router, used when a kernel lacks WireGuard. One device
+ * serves all peers. There is no learning or flooding, and all entries come from podnet_set_nodes().
+ * VXLAN neither encrypts nor authenticates, so anyone on the path can read and forge traffic. */
 #include <stdio.h>
 
 #include <linux/neighbour.h>
@@ -38,7 +35,7 @@ unsigned podnet_mtu_of(struct podnet *podnet, int index)
     return mtu;
 }
 
-/* `index`: of the interface by which the packets leave. */
+/* `index` is the outgoing interface. */
 static int make_device(struct podnet *podnet, const char *name, int index, struct error *error)
 {
     struct rtnl_link *link = rtnl_link_vxlan_alloc();
@@ -54,17 +51,18 @@ static int make_device(struct podnet *podnet, const char *name, int index, struc
     int code = rtnl_link_add(podnet->socket, link, NLM_F_CREATE | NLM_F_EXCL);
     rtnl_link_put(link);
     return code < 0 && code != -NLE_EXIST
-               ? podnet_nl_error(error, code, "VXLAN device %s (kernel module vxlan)", name)
+               ? podnet_nl_error(error, code, "cannot create VXLAN device %s (kernel module vxlan)",
+                                 name)
                : 0;
 }
 
 void podnet_name_tunnel(const struct podnet *podnet, char name[static IFNAMSIZ])
 {
-    /* Not by the prefix of pods' interfaces, which rules match. */
+    /* Avoid the pod interface prefix, which rules match. */
     (void)snprintf(name, IFNAMSIZ, "vx%.13s", podnet->name);
 }
 
-/* Frames for the node's gateway go to its machine. */
+/* Adds the FDB entry that sends frames for the peer's gateway to the peer. */
 static int add_forwarding(struct podnet *podnet, const struct podnet_peer *peer,
                           struct error *error)
 {
@@ -75,7 +73,7 @@ static int add_forwarding(struct podnet *podnet, const struct podnet_peer *peer,
     struct nl_addr *hardware = nl_addr_build(AF_LLC, mac, sizeof(mac));
     ASSERT(entry != NULL && hardware != NULL);
     rtnl_neigh_set_ifindex(entry, podnet->tunnel_index);
-    rtnl_neigh_set_dst(entry, machine); /* before the family, which is another one */
+    rtnl_neigh_set_dst(entry, machine); /* Must precede setting the family to AF_BRIDGE. */
     rtnl_neigh_set_lladdr(entry, hardware);
     rtnl_neigh_set_family(entry, AF_BRIDGE);
     rtnl_neigh_set_flags(entry, NTF_SELF);
@@ -84,7 +82,7 @@ static int add_forwarding(struct podnet *podnet, const struct podnet_peer *peer,
     nl_addr_put(hardware);
     nl_addr_put(machine);
     rtnl_neigh_put(entry);
-    return code < 0 ? podnet_nl_error(error, code, "VXLAN entry") : 0;
+    return code < 0 ? podnet_nl_error(error, code, "cannot add a VXLAN forwarding entry") : 0;
 }
 
 int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, int index,
@@ -96,10 +94,10 @@ int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, in
     if (make_device(podnet, name, index, error) < 0 ||
         podnet_link_up(podnet->socket, name, &podnet->tunnel_index, error) < 0 ||
         podnet_add_neighbour(podnet->socket, podnet->tunnel_index, peer->network + POOL_GATEWAY,
-                             error) < 0 ||
+                            error) < 0 ||
         add_forwarding(podnet, peer, error) < 0)
         return -1;
-    /* Rules keep packets of others out of it. */
+    /* Add the rule that drops VXLAN packets from unknown hosts. */
     return is_new && podnet->settled ? podnet_write_rules(podnet, error) : 0;
 }
 
@@ -113,5 +111,6 @@ int podnet_remove_tunnel(struct podnet *podnet, struct error *error)
     int code = rtnl_link_delete(podnet->socket, link);
     rtnl_link_put(link);
     podnet->tunnel_index = 0;
-    return code < 0 && code != -NLE_NODEV ? podnet_nl_error(error, code, "remove %s", name) : 0;
+    return code < 0 && code != -NLE_NODEV ? podnet_nl_error(error, code, "cannot remove %s", name)
+                                          : 0;
 }

@@ -1,8 +1,6 @@
-/*
- * What others do to the pod network, as the kernel tells it, and putting it right. Two netlink
- * sockets hear of links, addresses and routes, and of nf_tables. A message only says what has to be
- * looked at: by then it may be old, and much of what it tells was done by this module itself.
- */
+/* Watches for external changes to the pod network and repairs them. Two netlink sockets receive
+ * link, address, route and nf_tables events. An event only marks something dirty, because it may be
+ * outdated or caused by this module. */
 #include <errno.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -20,10 +18,10 @@
 #include "base/assert.h"
 #include "podnet_internal.h"
 
-/* One message of nf_tables or of a link with all its attributes. */
+/* Fits one nf_tables or link message with all its attributes. */
 #define MESSAGE_BYTES_MAX 32768
 
-/* ---- opening */
+/* ---- Subscribing */
 
 static int subscribe(struct nl_sock **ret_socket, int protocol, const int *groups,
                      size_t groups_count, struct error *error)
@@ -37,27 +35,28 @@ static int subscribe(struct nl_sock **ret_socket, int protocol, const int *group
         code = nl_socket_set_nonblocking(socket);
     if (code < 0) {
         nl_socket_free(socket);
-        return podnet_nl_error(error, code, "watch the network");
+        return podnet_nl_error(error, code, "cannot watch for network changes");
     }
     *ret_socket = socket;
     return 0;
 }
 
-/* The kernel tells each element of a table that this module writes, many more than the socket
- * holds: what others do would be lost among them. Drops them before they are queued. */
+/* Filters out events for this module's own changes. There is one per element, so they would
+ * overflow the socket and hide external changes. */
 static int leave_out_own(const struct podnet *podnet, struct error *error)
 {
     uint32_t own = nl_socket_get_local_port(podnet->rules_socket);
     struct sock_filter code[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct nlmsghdr, nlmsg_pid)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ntohl(own), 0, 1), /* it loads in network order */
+        /* BPF loads in network byte order. */
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ntohl(own), 0, 1),
         BPF_STMT(BPF_RET | BPF_K, 0),
         BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
     };
     const struct sock_fprog filter = {.len = sizeof(code) / sizeof(code[0]), .filter = code};
     if (setsockopt(nl_socket_get_fd(podnet->rules_news), SOL_SOCKET, SO_ATTACH_FILTER, &filter,
                    sizeof(filter)) < 0)
-        return error_set_errno(error, errno, "watch the network");
+        return error_set_errno(error, errno, "cannot watch for network changes");
     return 0;
 }
 
@@ -65,7 +64,7 @@ static int add_to_set(const struct podnet *podnet, struct nl_sock *socket, struc
 {
     struct epoll_event event = {.events = EPOLLIN};
     if (epoll_ctl(podnet->watch_fd, EPOLL_CTL_ADD, nl_socket_get_fd(socket), &event) < 0)
-        return error_set_errno(error, errno, "watch the network");
+        return error_set_errno(error, errno, "cannot watch for network changes");
     return 0;
 }
 
@@ -102,7 +101,7 @@ int podnet_watch_fd(const struct podnet *podnet)
     return podnet->watch_fd;
 }
 
-/* ---- reading: what has to be looked at */
+/* ---- Reading events */
 
 static void doubt_all(struct podnet *podnet)
 {
@@ -116,11 +115,12 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
     const struct ifinfomsg *link = nlmsg_data(header);
     const struct nlattr *name = nlmsg_find_attr(header, sizeof(*link), IFLA_IFNAME);
     bool gone = header->nlmsg_type == RTM_DELLINK;
-    bool down = (link->ifi_flags & IFF_UP) == 0 && link->ifi_change != UINT32_MAX; /* not new */
+    /* A new link is not "down". */
+    bool down = (link->ifi_flags & IFF_UP) == 0 && link->ifi_change != UINT32_MAX;
     bool enslaved = nlmsg_find_attr(header, sizeof(*link), IFLA_MASTER) != NULL;
     if (link->ifi_index == podnet->gateway_index && (gone || down))
         doubt_all(podnet);
-    /* The kernel does not tell of the routes that went with it. */
+    /* The kernel sends no events for the routes that disappear with a link. */
     for (size_t i = 0; i < podnet->peers_count && (gone || down); i++)
         podnet->peers[i].doubted |=
             link->ifi_index == podnet->tunnel_index || link->ifi_index == podnet->wireguard_index;
@@ -148,7 +148,7 @@ static void read_address(struct podnet *podnet, struct nlmsghdr *header,
     if (header->nlmsg_type == RTM_NEWADDR && address->ifa_family == AF_INET6)
         doubt_pod_at(podnet, address->ifa_index);
     if (podnet->wireguard_index != 0 && (int)address->ifa_index == podnet->wireguard_index)
-        return; /* that of the gateway, once more */
+        return; /* The WireGuard device repeats the gateway IP. */
     if ((int)address->ifa_index != podnet->gateway_index)
         ret_news->machine_moved |= address->ifa_scope < RT_SCOPE_LINK;
     else if (header->nlmsg_type == RTM_DELADDR && address->ifa_family == AF_INET)
@@ -187,7 +187,7 @@ static void read_setting(struct podnet *podnet, struct nlmsghdr *header)
         podnet->gateway_doubted = true;
 }
 
-/* In all messages of nf_tables the first attribute is the table's name. */
+/* The first attribute of every nf_tables message is the table name. */
 static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
 {
     const struct nlattr *table = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_TABLE_NAME);
@@ -238,7 +238,7 @@ static void read_all(struct podnet *podnet, struct nl_sock *socket, struct podne
     _Alignas(struct nlmsghdr) uint8_t buffer[MESSAGE_BYTES_MAX];
     while (socket != NULL) {
         ssize_t size_bytes = recv(nl_socket_get_fd(socket), buffer, sizeof(buffer), MSG_DONTWAIT);
-        if (size_bytes < 0 && errno == ENOBUFS) { /* some were lost */
+        if (size_bytes < 0 && errno == ENOBUFS) { /* Events were lost. */
             doubt_all(podnet);
             podnet->rules_doubted = podnet->frontends_doubted = ret_news->machine_moved = true;
             podnet->fences_lost |= podnet->fenced;
@@ -253,9 +253,9 @@ static void read_all(struct podnet *podnet, struct nl_sock *socket, struct podne
     }
 }
 
-/* ---- putting right */
+/* ---- Repairing */
 
-/* Whose link is gone has ended, or is about to. */
+/* Reconfigures a pod's interface. A missing link means that the pod is exiting. */
 static int repair_pod(struct podnet *podnet, struct podnet_attached *pod, struct error *error)
 {
     struct rtnl_link *link;
@@ -294,7 +294,7 @@ int podnet_attend(struct podnet *podnet, struct podnet_news *ret_news, struct er
     read_all(podnet, podnet->rules_news, ret_news);
     ret_news->repaired =
         podnet->gateway_doubted || podnet->rules_doubted || podnet->frontends_doubted;
-    if (ret_news->machine_moved) /* the way to others may be another one */
+    if (ret_news->machine_moved) /* Routes to peers may have changed. */
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].doubted = true;
     int result = podnet_repair(podnet, error);

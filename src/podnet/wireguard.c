@@ -1,9 +1,6 @@
-/*
- * Pods of other machines by WireGuard: one device, on which each machine is a peer with its pods'
- * subnet. The private key is made here and never leaves the kernel and this process; an agent that
- * restarts finds it in the device. The kernel replaces the keys of sessions every two minutes.
- * Interface: linux/wireguard.h, by generic netlink.
- */
+/* WireGuard tunnel to other nodes: one device, with one peer and pod subnet per node. The private
+ * key exists only in the kernel and this process, and a restarted agent reads it from the device.
+ * The kernel rotates session keys every two minutes. Uses generic netlink (linux/wireguard.h). */
 #include "podnet_internal.h"
 
 #include <stdio.h>
@@ -18,18 +15,18 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* Of a packet by IPv6, so that it fits whichever way it goes. */
+/* The overhead over IPv6, which also covers IPv4. */
 #define WIREGUARD_HEADERS_BYTES 80
-#define IPV6_MTU_MIN            1280 /* RFC 8200 5: also for what goes through */
+#define IPV6_MTU_MIN            1280 /* RFC 8200 5; also applies inside the tunnel. */
 
-_Static_assert(PODNET_KEY_BYTES == WG_KEY_LEN, "one size of keys");
+_Static_assert(PODNET_KEY_BYTES == WG_KEY_LEN, "key sizes must match");
 
 void podnet_name_wireguard(const struct podnet *podnet, char name[static IFNAMSIZ])
 {
     (void)snprintf(name, IFNAMSIZ, "wg%.13s", podnet->name);
 }
 
-/* ---- messages */
+/* ---- Messages */
 
 static int open_socket(struct nl_sock **ret_socket, int *ret_family, struct error *error)
 {
@@ -55,7 +52,7 @@ static struct nl_msg *begin(const struct podnet *podnet, int family, uint8_t com
     return message;
 }
 
-/* Adds to the device what `fill` puts into the message. */
+/* Sends a WG_CMD_SET_DEVICE message that `fill` completes. */
 static int change(const struct podnet *podnet,
                   void (*fill)(struct nl_msg *message, const void *context), const void *context,
                   struct error *error)
@@ -66,12 +63,12 @@ static int change(const struct podnet *podnet,
         return -1;
     struct nl_msg *message = begin(podnet, family, WG_CMD_SET_DEVICE, NLM_F_ACK);
     fill(message, context);
-    int code = nl_send_sync(socket, message); /* frees the message */
+    int code = nl_send_sync(socket, message); /* Frees the message. */
     nl_socket_free(socket);
     return code < 0 ? podnet_nl_error(error, code, "WireGuard") : 0;
 }
 
-/* ---- keys */
+/* ---- Keys */
 
 struct keys {
     uint8_t private[PODNET_KEY_BYTES], public[PODNET_KEY_BYTES];
@@ -92,7 +89,7 @@ static int take_keys(struct nl_msg *message, void *context)
     return NL_OK;
 }
 
-/* `take` gets one message or more. */
+/* Dumps the device and calls `take` for each message. */
 static int read_device(const struct podnet *podnet, int (*take)(struct nl_msg *, void *),
                        void *context, struct error *error)
 {
@@ -107,10 +104,10 @@ static int read_device(const struct podnet *podnet, int (*take)(struct nl_msg *,
         code = nl_recvmsgs_default(socket);
     nlmsg_free(message);
     nl_socket_free(socket);
-    return code < 0 ? podnet_nl_error(error, code, "read WireGuard") : 0;
+    return code < 0 ? podnet_nl_error(error, code, "cannot read the WireGuard device") : 0;
 }
 
-/* All zero: it has none. */
+/* Returns all zeros if the device has no key. */
 static int read_keys(const struct podnet *podnet, struct keys *ret_keys, struct error *error)
 {
     *ret_keys = (struct keys){.private = {0}};
@@ -123,7 +120,8 @@ static void put_private_key(struct nl_msg *message, const void *context)
            nla_put_u16(message, WGDEVICE_A_LISTEN_PORT, PODNET_WIREGUARD_PORT) == 0);
 }
 
-/* That of an earlier device or agent, or else a new one. The kernel makes it a Curve25519 key. */
+/* Reuses the key of a previous device or agent, or generates one. The kernel clamps it to a
+ * Curve25519 key. */
 static int settle_keys(struct podnet *podnet, struct error *error)
 {
     static const uint8_t none[PODNET_KEY_BYTES] = {0};
@@ -146,7 +144,7 @@ static int settle_keys(struct podnet *podnet, struct error *error)
     return result;
 }
 
-/* ---- the device */
+/* ---- Device */
 
 static int make_device(struct podnet *podnet, const char *name, struct error *error)
 {
@@ -157,7 +155,7 @@ static int make_device(struct podnet *podnet, const char *name, struct error *er
     int code = rtnl_link_add(podnet->socket, link, NLM_F_CREATE | NLM_F_EXCL);
     rtnl_link_put(link);
     return code < 0 && code != -NLE_EXIST
-               ? podnet_nl_error(error, code, "WireGuard device %s", name)
+               ? podnet_nl_error(error, code, "cannot create WireGuard device %s", name)
                : 0;
 }
 
@@ -169,7 +167,7 @@ int podnet_open_wireguard(struct podnet *podnet, struct error *error)
     if (make_device(podnet, name, error) < 0)
         return -1;
     podnet->wireguard_index = (int)if_nametoindex(name);
-    /* An address for what this machine itself sends, which peers expect from the subnet. */
+    /* The host's own traffic needs a source address in the pod subnet, or peers would drop it. */
     if (settle_keys(podnet, error) < 0 ||
         podnet_link_up(podnet->socket, name, &podnet->wireguard_index, error) < 0 ||
         podnet_add_address(podnet->socket, podnet->wireguard_index, podnet_gateway_ip(podnet),
@@ -191,10 +189,11 @@ int podnet_remove_wireguard(struct podnet *podnet, struct error *error)
     int code = rtnl_link_delete(podnet->socket, link);
     rtnl_link_put(link);
     podnet->wireguard_index = 0;
-    return code < 0 && code != -NLE_NODEV ? podnet_nl_error(error, code, "remove %s", name) : 0;
+    return code < 0 && code != -NLE_NODEV ? podnet_nl_error(error, code, "cannot remove %s", name)
+                                          : 0;
 }
 
-/* Packets must fit the interface that they leave by. */
+/* Lowers the MTU so that packets fit the outgoing interface. */
 static void limit_mtu(struct podnet *podnet, int index)
 {
     unsigned outer = podnet_mtu_of(podnet, index);
@@ -211,7 +210,7 @@ static void limit_mtu(struct podnet *podnet, int index)
     rtnl_link_put(wanted);
 }
 
-/* ---- peers */
+/* ---- Peers */
 
 struct change_of_peer {
     const struct podnet_peer *peer;
@@ -256,7 +255,7 @@ int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *p
                               struct error *error)
 {
     const struct change_of_peer addition = {.peer = peer};
-    if (podnet_mtu_of(podnet, podnet->wireguard_index) == 0 && /* somebody has removed it */
+    if (podnet_mtu_of(podnet, podnet->wireguard_index) == 0 && /* The device was deleted. */
         podnet_open_wireguard(podnet, error) < 0)
         return -1;
     limit_mtu(podnet, index);
@@ -266,16 +265,16 @@ int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *p
 void podnet_remove_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer)
 {
     const struct change_of_peer removal = {.peer = peer, .removed = true};
-    struct error ignored = ERROR_INIT; /* it went with its device */
+    struct error ignored = ERROR_INIT; /* The peer may be gone with its device. */
     if (podnet->wireguard_index != 0)
         (void)change(podnet, put_peer, &removal, &ignored);
 }
 
-/* ---- peers of an earlier agent */
+/* ---- Peers left by a previous agent */
 
 struct leftovers {
     const struct podnet *podnet;
-    struct podnet_peer *peers; /* only their keys */
+    struct podnet_peer *peers; /* Only `key` is set. */
     size_t count, capacity;
 };
 

@@ -22,7 +22,7 @@ _leaves_after_its_last_request() {
 
 # _pod_cidr_is_refused CIDR REASON
 _pod_cidr_is_refused() {
-    expect_match "--pod-cidr $1" "--pod-cidr: $1 $2.*leave the option out" \
+    expect_match "--pod-cidr $1" "--pod-cidr: $1 $2.*omit the option" \
         "$(machine_exec m6 timeout 5 shoal agent --pod-cidr "$1" 2>&1 </dev/null)"
 }
 
@@ -33,7 +33,7 @@ case_a_machine_that_leaves_is_as_it_was() {
     machine_exec m6 sh -c 'nft add table ip mine; nft add chain ip mine own; nft add rule ip mine own counter accept
         echo 0 >/proc/sys/net/ipv4/ip_forward; echo 0 >/proc/sys/net/ipv4/conf/all/accept_redirects'
     before=$(network_of m6)
-    _pod_cidr_is_refused 10.77.0.0/24 "overlaps the machine's route 10.77.0.0/24 dev eth0"
+    _pod_cidr_is_refused 10.77.0.0/24 "overlaps the host route 10.77.0.0/24 dev eth0"
     _pod_cidr_is_refused 10.100.0.0/24 "is in the Service range"
     machine_agent_start m6 --join "$(machine_address m1)" --token-file /etc/shoal/token
     cluster_await_members m1 6

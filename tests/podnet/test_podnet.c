@@ -145,7 +145,7 @@ START_TEST(what_is_no_bridge_is_left_alone)
     ck_assert_int_eq(podnet_parse_cidr("10.77.3.0/24", &config.subnet, &config.prefix_bits, &error),
                      0);
     ck_assert_int_eq(podnet_open(&config, &podnet, &error), -1);
-    ck_assert_ptr_nonnull(strstr(error.message, "is no bridge"));
+    ck_assert_ptr_nonnull(strstr(error.message, "is not a bridge"));
     config.name = "a-name-that-is-too-long";
     ck_assert_int_eq(podnet_open(&config, &podnet, &error), -1);
     ck_assert_int_eq(error.code, ERROR_INVALID);

@@ -113,9 +113,9 @@ static const struct {
     {"10.0.0.0/8", 0, "must be /16 to /30"},
     {"10.0.0.0/31", 0, "must be /16 to /30"},
     {"10.0.0.0/99999999999999999999", 0, "is not an IPv4 subnet"},
-    {"127.0.0.0/16", 0, "no addresses for hosts"},
-    {"224.0.0.0/16", 0, "no addresses for hosts"},
-    {"0.0.0.0/16", 0, "no addresses for hosts"},
+    {"127.0.0.0/16", 0, "not a usable unicast range"},
+    {"224.0.0.0/16", 0, "not a usable unicast range"},
+    {"0.0.0.0/16", 0, "not a usable unicast range"},
 };
 
 START_TEST(subnets_are_parsed)

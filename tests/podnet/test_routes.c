@@ -86,15 +86,15 @@ static const struct {
     const char *route, *text;
 } overlaps[] = {
     {"10.96.7.0/24 via 10.77.0.1",
-     "the Service range 10.96.0.0/16 overlaps the machine's route 10.96.7.0/24 via 10.77.0.1 "
+     "the Service range 10.96.0.0/16 overlaps the host route 10.96.7.0/24 via 10.77.0.1 "
      "dev lan"},
     {PEER_SUBNET " dev lan table 52",
-     "the pod subnet 10.200.2.0/24 of 10.77.0.12 overlaps the machine's route 10.200.2.0/24 "
+     "the pod subnet 10.200.2.0/24 of 10.77.0.12 overlaps the host route 10.200.2.0/24 "
      "dev lan"},
     {"blackhole 10.200.1.128/25",
-     "the pod subnet 10.200.1.0/24 overlaps the machine's route 10.200.1.128/25"},
+     "the pod subnet 10.200.1.0/24 overlaps the host route 10.200.1.128/25"},
     {"10.0.0.0/8 via 10.77.0.1",
-     "the Service range 10.96.0.0/16 overlaps the machine's route 10.0.0.0/8 via 10.77.0.1 "
+     "the Service range 10.96.0.0/16 overlaps the host route 10.0.0.0/8 via 10.77.0.1 "
      "dev lan (and 2 more)"},
     {"10.200.3.0/24 via 10.77.0.1", ""},
     {"0.0.0.0/1 via 10.77.0.1", ""},
@@ -119,10 +119,10 @@ END_TEST
 static const struct {
     const char *subnet, *message;
 } choices[] = {
-    {"10.77.0.0/24", "10.77.0.0/24 overlaps the machine's route 10.77.0.0/24 dev lan"},
-    {"10.77.0.128/25", "10.77.0.128/25 overlaps the machine's route 10.77.0.0/24 dev lan"},
-    {"10.77.0.0/16", "10.77.0.0/16 overlaps the machine's route 10.77.0.0/24 dev lan"},
-    {"10.5.0.0/16", "10.5.0.0/16 overlaps the machine's route 10.5.0.0/16 via 10.77.0.1 dev lan"},
+    {"10.77.0.0/24", "10.77.0.0/24 overlaps the host route 10.77.0.0/24 dev lan"},
+    {"10.77.0.128/25", "10.77.0.128/25 overlaps the host route 10.77.0.0/24 dev lan"},
+    {"10.77.0.0/16", "10.77.0.0/16 overlaps the host route 10.77.0.0/24 dev lan"},
+    {"10.5.0.0/16", "10.5.0.0/16 overlaps the host route 10.5.0.0/16 via 10.77.0.1 dev lan"},
     {"10.5.1.0/24", ""}, /* a part of what is behind the router */
     {"10.77.1.0/24", ""},
     {OWN_SUBNET, ""}, /* the agent starts again */

@@ -240,7 +240,7 @@ START_TEST(the_machine_keeps_its_own_ports)
         int own = place_listen(scene.node, &scene.node_address, types[i], 7600);
         ck_assert_int_eq(podnet_attach(scene.network, place_new(), &thief, &any, &ignored, &error),
                          -1);
-        ck_assert_str_eq(error.message, "hostPort 7600: a program of the node uses it");
+        ck_assert_str_eq(error.message, "hostPort 7600 is in use by a process on the node");
         close(own);
         ck_assert_int_eq(podnet_attach(scene.network, place_new(), &thief, &any, &ignored, &error),
                          0);

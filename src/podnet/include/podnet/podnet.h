@@ -1,15 +1,13 @@
-/*
- * The network of this node's pods, in the agent's network namespace.
+/* Manages the network of this node's pods, in the agent's network namespace.
  *
- * Each pod has a veth pair of its own and one address of the node's pod subnet (a /32, with the
- * gateway as its only route), so all that it sends is routed by the node, also to its neighbour.
- * The gateway's address is on a device without ports. One table of nf_tables translates what leaves
- * the machine, forwards published ports and keeps others away from what is not published. Whatever
- * of this somebody removes is made again: podnet_watch_fd, podnet_attend.
+ * Each pod has a veth pair and a /32 address from the node's pod subnet, with the gateway as its
+ * only route. The node therefore routes all pod traffic, even between local pods. The gateway IP is
+ * on a bridge without ports. An nftables table masquerades outgoing traffic, forwards host ports
+ * and blocks outside access to other ports. If another program removes any of this,
+ * podnet_reconcile() restores it.
  *
- * Calls block for well under a millisecond unless said otherwise. They may come from several
- * threads (one lock inside), all of them in the network namespace of podnet_open.
- */
+ * Calls block for well under a millisecond unless noted. They are thread-safe, but every thread
+ * must be in the network namespace of podnet_open(). */
 #ifndef SHOAL_PODNET_PODNET_H
 #define SHOAL_PODNET_PODNET_H
 
@@ -25,59 +23,60 @@
 #define PODNET_PREFIX_BITS_MAX   30
 #define PODNET_NAME_DEFAULT      "shoal0"
 #define PODNET_NAME_BYTES_MAX    16
-#define PODNET_OVERLAP_BYTES_MAX 161  /* what `overlap` of proto/gossip.toml holds, and a NUL */
-#define PODNET_KEY_BYTES         32   /* of WireGuard: Curve25519 */
-#define PODNET_GOSSIP_PORT       7600 /* the default of the agents: TCP and UDP */
-#define PODNET_TUNNEL_PORT       7601 /* of VXLAN: UDP, beside that of the agents */
+#define PODNET_OVERLAP_BYTES_MAX 161  /* `overlap` in proto/gossip.toml, plus a NUL. */
+#define PODNET_KEY_BYTES         32   /* A WireGuard (Curve25519) key. */
+#define PODNET_GOSSIP_PORT       7600 /* The agent's default port, TCP and UDP. */
+#define PODNET_TUNNEL_PORT       7601 /* VXLAN, over UDP. */
 #define PODNET_WIREGUARD_PORT    7602 /* UDP */
 
 struct podnet;
 
 struct podnet_config {
-    /* Of the gateway's device and of the table; NULL: PODNET_NAME_DEFAULT; at most 15 bytes. Every
-     * agent of a machine needs its own. */
+    /* Name of the gateway device and the nftables table, at most 15 bytes and unique per agent on a
+     * host. NULL means PODNET_NAME_DEFAULT. */
     const char *name;
-    struct address subnet; /* IPv4 network address; the first host address is the gateway's */
-    uint8_t prefix_bits;   /* PODNET_PREFIX_BITS_MIN.. _MAX */
-    uint32_t mtu;          /* 0: the kernel's default */
-    /* IPv4 network whose addresses stand for pods (podnet_set_frontends); not set: none. */
+    struct address subnet; /* IPv4 network address. The gateway gets the first host address. */
+    uint8_t prefix_bits;   /* From PODNET_PREFIX_BITS_MIN to PODNET_PREFIX_BITS_MAX. */
+    uint32_t mtu;          /* 0 for the kernel's default. */
+    /* The IPv4 range of Service IPs (podnet_set_frontends()); may be unset. */
     struct address virtual_network;
     uint8_t virtual_bits;
-    /* This agent's gossip port, which pods must not reach. 0: none. */
+    /* This agent's gossip port, which pods must not reach; 0 if none. */
     uint16_t agents_port;
-    /* What pods of other machines are sent goes by WireGuard also on one link, or not at all. */
+    /* Require WireGuard for pod traffic to other nodes, even on the same link. */
     bool encrypts;
 };
 
-/* "10.42.7.0/24" -> subnet and prefix; ERROR_INVALID says what is wrong (host bits set, not IPv4,
- * range). */
+/* Parses a subnet such as "10.42.7.0/24". Fails with ERROR_INVALID if it is not IPv4, has host bits
+ * set or is out of range. */
 int podnet_parse_cidr(const char *text, struct address *ret_subnet, uint8_t *ret_prefix_bits,
                       struct error *error);
 
-/* Makes or adopts the gateway's device and switches IPv4 forwarding on. An existing device of that
- * name with another subnet loses the old address. The table and the routes of an earlier agent stay
- * as they are until podnet_settle. */
+/* Creates or adopts the gateway device and enables IPv4 forwarding. An existing device loses any
+ * address from another subnet. A previous agent's table and routes stay unchanged until
+ * podnet_sync(). */
 int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
                 struct error *error);
-/* The machine has a route into the subnet, or to a part of it, beside its default route.
- * Milliseconds where there are thousands. */
+/* Returns true if the host has a route, other than the default, to any part of the subnet. Takes
+ * milliseconds with thousands of routes. */
 bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits);
-/* Checks a subnet that a user chose for pods. ERROR_CONFLICT, naming the route: it overlaps a
- * network that the machine is on, or a route leads to it or to a part of it. A wider route by a
- * router, such as 10.0.0.0/8, passes. Costs as much as podnet_is_routed. */
+/* Checks a user-specified pod subnet. Fails with ERROR_CONFLICT, naming the route, if the subnet
+ * overlaps a directly connected network or a route leads to all or part of it. A wider route
+ * through a router, such as 10.0.0.0/8, is allowed. Costs as much as podnet_is_routed(). */
 int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struct error *error);
-/* From now on pods get addresses of another subnet. ERROR_CONFLICT: there are pods. */
+/* Switches to another pod subnet. Fails with ERROR_CONFLICT if any pod is attached. */
 int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t prefix_bits,
                 struct error *error);
-/* Leaves the network and pods as they are. NULL is fine. */
+/* Frees `podnet`, which may be NULL, and leaves the kernel state in place. */
 void podnet_close(struct podnet *podnet);
-/* Removes device, table and routes that this podnet added; for tests and for leaving a node for
- * good. */
+/* Removes the devices, tables and routes that were added. Used when a node leaves the cluster, and
+ * by tests. */
 int podnet_destroy(struct podnet *podnet, struct error *error);
 
-/* A port of the machine that leads to a pod. */
+/* A host port that is forwarded to a pod. */
 struct podnet_port {
-    struct address host; /* IPv4 and port; ip not set or 0.0.0.0: every address of the machine */
+    /* IPv4 address and port. An unset IP or 0.0.0.0 means all host addresses. */
+    struct address host;
     uint16_t pod_port;
     uint8_t protocol; /* IPPROTO_TCP, _UDP, _SCTP */
 };
@@ -88,145 +87,146 @@ struct podnet_pod {
     size_t ports_count;
 };
 
-/* Gives the pod's network namespace `lo` and `eth0` with an address of the subnet (`wanted` unset:
- * any free one), and publishes its ports. ERROR_LIMIT: the subnet is full; ERROR_EXISTS: `wanted`
- * is taken; ERROR_UNAVAILABLE: a program of the machine listens on one of the ports. */
+/* Sets up `lo` and `eth0` in the pod's network namespace and publishes its host ports. Picks any
+ * free IP if `wanted` is unset. Fails with ERROR_LIMIT (subnet full), ERROR_EXISTS (`wanted` is
+ * taken) or ERROR_UNAVAILABLE (a host process listens on one of the ports). */
 int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *pod,
                   const struct address *wanted, struct address *ret_address, struct error *error);
-/* A pod that an earlier agent attached has this address. Before podnet_settle and podnet_attach. */
+/* Registers a pod that a previous agent attached. Call before podnet_sync() and podnet_attach(). */
 void podnet_adopt(struct podnet *podnet, const struct podnet_pod *pod,
                   const struct address *address);
-/* The pod's namespace, and its interface with it, is gone. */
+/* Frees the IP and host ports of a pod whose namespace has been destroyed. */
 void podnet_release(struct podnet *podnet, const struct address *address);
-/* All pods of earlier agents are adopted, and the nodes are set: makes the whole network what it
- * has to be. Milliseconds. ERROR_UNSUPPORTED: the kernel has no nf_tables. Pods then reach each
- * other and the node only. */
+/* Applies the complete network state. Call after all pods are adopted and the nodes are set. Takes
+ * milliseconds. Fails with ERROR_UNSUPPORTED if the kernel lacks nf_tables, in which case pods
+ * reach only each other and the node. */
 int podnet_settle(struct podnet *podnet, struct error *error);
 
-/* Readable when somebody, this module included, has changed the machine's network: then call
- * podnet_attend. Belongs to the podnet. */
+/* Returns a descriptor, owned by `podnet`, that becomes readable when the host's network changes,
+ * even through this module. Call podnet_reconcile() then. */
 int podnet_watch_fd(const struct podnet *podnet);
 struct podnet_news {
-    bool repaired;      /* something of the pod network had to be made again */
-    bool machine_moved; /* the machine's addresses or its default route have changed */
-    bool fences_lost;   /* podnet_set_fences has to be called again */
+    bool repaired;      /* Part of the pod network had to be restored. */
+    bool machine_moved; /* The host's addresses or default route changed. */
+    bool fences_lost;   /* The caller must call podnet_set_policies() again. */
     bool overlap_changed;
-    /* Which route of the machine overlaps a subnet of the cluster, in words; "": none. */
+    /* Describes a host route that overlaps a cluster subnet; "" if there is none. */
     char overlap[PODNET_OVERLAP_BYTES_MAX];
 };
-/* Reads what has happened and makes again what was removed. Milliseconds, if all pods are
- * concerned: not for a loop's thread. After an error it tries again at the next call. */
+/* Reads network change events and restores anything that was removed. Can take milliseconds, so do
+ * not call it on an event loop thread. The next call retries after an error. */
 int podnet_attend(struct podnet *podnet, struct podnet_news *ret_news, struct error *error);
 
-/* Another machine of the cluster. It and its pods may reach pods on every port; others reach what
- * is published. */
+/* Another node. It and its pods may reach every port of local pods, while other hosts reach only
+ * published ports. */
 struct podnet_node {
-    struct address machine; /* with its gossip port; 0: the same as this agent's */
-    struct address subnet;  /* of its pods; not set: they have none */
+    struct address machine; /* IP and gossip port. Port 0 means the same as this agent's. */
+    struct address subnet;  /* The node's pod subnet; may be unset. */
     uint8_t prefix_bits;
-    bool may_tunnel;               /* by plain VXLAN, if it is not on one link with this machine */
-    bool encrypts;                 /* as in its podnet_config */
-    uint8_t key[PODNET_KEY_BYTES]; /* what podnet_key gave there; all zero: nothing */
+    bool may_tunnel; /* Unencrypted VXLAN is allowed if the node is not on the same link. */
+    bool encrypts;   /* The node's `podnet_config.encrypts`. */
+    uint8_t key[PODNET_KEY_BYTES]; /* The node's WireGuard public key; all zeros if it has none. */
 };
-/* In place of those named before. Where subnets overlap, the node that is named first has it.
- * Blocks for some 50 us for each new one. */
+/* Replaces the list of nodes. If subnets overlap, the node listed first wins. Takes about 50 us per
+ * new node. */
 int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, size_t nodes_count,
                      struct error *error);
 
-/* The public key of this machine's WireGuard, for the others. False: its kernel has none. */
+/* Returns this node's WireGuard public key, or false if the kernel lacks WireGuard. */
 bool podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES]);
 
 enum podnet_way {
-    PODNET_WAY_NONE, /* no route, or only by a tunnel that is not allowed */
+    PODNET_WAY_NONE, /* There is no route, or only a tunnel that is not allowed. */
     PODNET_WAY_LINK,
     PODNET_WAY_WIREGUARD,
     PODNET_WAY_VXLAN,
 };
-/* How packets get to the pods of this machine; false: it is not known. */
+/* Returns how packets reach the pods of `node`, or false if the node is unknown. */
 bool podnet_way(struct podnet *podnet, const struct address *machine, enum podnet_way *ret_way);
 
-/* Where connections to a frontend go. Host order. */
+/* A Service endpoint, in host byte order. */
 struct podnet_backend {
     uint32_t ip;
     uint16_t port;
 };
-/* An address and port that stands for several pods. */
+/* A Service address and port that is load-balanced across backends. */
 struct podnet_frontend {
-    /* Host order; 0: every address of this machine, except loopback, and the gateway for port 53.
-     */
+    /* Host byte order. 0 means every host address except loopback and, for port 53, the gateway. */
     uint32_t ip;
     uint8_t protocol;
     uint16_t port;
-    bool inside_only; /* with `ip` 0: only this machine and its pods are led to the backends */
-    bool sticky;      /* a client's address chooses the backend, until the backends change */
-    /* Backends see this machine in place of their clients. Needed for those that are no pods: their
-     * answers would take another way. */
+    bool inside_only; /* With `ip` 0, serve only this host and its pods. */
+    bool sticky;      /* Pick the backend by client IP, until the backends change. */
+    /* Masquerade the client. Required for backends that are not pods, whose replies would take
+     * another route. */
     bool masqueraded;
-    const struct podnet_backend *backends; /* none: connections are refused */
+    const struct podnet_backend *backends; /* If empty, connections are refused. */
     size_t backends_count;
-    bool refused; /* out: a program of the machine listens on this port */
+    bool refused; /* Output: a host process already listens on this port. */
 };
-/* Whose frontends are changed together, such as a Service. */
+/* A group of frontends that are updated together, such as those of one Service. */
 struct podnet_owner {
     uint8_t id[16];
-    struct podnet_frontend *frontends; /* in place of those it had; at most one for a port */
+    struct podnet_frontend *frontends; /* Replaces the previous list; at most one per port. */
     size_t frontends_count;
 };
-/* Changes all of them at once. No two owners have the same address and port afterwards. Connections
- * that exist go on; UDP clients whose backend is gone get another one. 0.2 ms for each changed
- * backend, whatever there is beside it. */
+/* Updates all `owners` atomically. Afterward, no two owners may share an address and port. Existing
+ * connections continue, and UDP clients of a removed backend get a new one. Takes 0.2 ms per
+ * changed backend, regardless of the total number. */
 int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owners,
                          size_t owners_count, struct error *error);
-/* All owners are named anew from now on, as after podnet_open: until podnet_settle_frontends, what
- * stands in the kernel stays as it is. */
+/* Forgets all owners, as after podnet_open(). The kernel's rules stay unchanged until
+ * podnet_sync_frontends(). */
 void podnet_begin_frontends(struct podnet *podnet);
-/* They were all named. Later calls do nothing. ERROR_UNSUPPORTED: the kernel lacks a part of
- * nf_tables. */
+/* Installs the frontends once all owners have been set. Later calls do nothing. Fails with
+ * ERROR_UNSUPPORTED if the kernel lacks a required nf_tables feature. */
 int podnet_settle_frontends(struct podnet *podnet, struct error *error);
 
-/* In place of the index of a set: no restriction. */
+/* A set index that matches everything. */
 #define PODNET_ANY UINT32_MAX
 
-/* Allows connections with some peers on some ports. Both are indexes of podnet_policies.sets. */
+/* Allows connections with `peers` on `ports`, both of which index `podnet_policies.sets`. */
 struct podnet_grant {
     uint32_t peers;
-    uint32_t ports;   /* PODNET_ANY: all ports of all protocols */
+    uint32_t ports;   /* PODNET_ANY allows all ports and protocols. */
     uint8_t protocol; /* IPPROTO_TCP, _UDP, _SCTP */
 };
-/* Pods of this node that open (`outbound`) or accept only the connections that a grant allows. */
+/* A policy rule, which limits the outbound or inbound connections of local pods to those that a
+ * grant allows. */
 struct podnet_fence {
     bool outbound;
-    struct number_set pods; /* single addresses, host order */
+    struct number_set pods; /* Single addresses in host byte order. */
     const struct podnet_grant *grants;
     size_t grants_count;
 };
-/* Fences that are installed together or not at all: those of one namespace. */
+/* The policy rules of one namespace, which are installed together or not at all. */
 struct podnet_tenant {
     struct number_set pods;
-    bool isolated; /* `pods` neither open nor accept connections; `fences` is ignored */
+    bool isolated; /* Block all connections of `pods` and ignore `rules`. */
     const struct podnet_fence *fences;
     size_t fences_count;
-    bool rejected; /* out: the kernel rejected the fences, so the tenant is isolated */
+    bool rejected; /* Output: the kernel rejected the rules, so the tenant is isolated. */
 };
 struct podnet_policies {
     struct podnet_tenant *tenants;
     size_t tenants_count;
-    const struct number_set *sets; /* none is empty */
+    const struct number_set *sets; /* No set is empty. */
     size_t sets_count;
-    struct number_set known; /* all other pods are cut off, including those attached later */
+    struct number_set known; /* All other pods are blocked, including those attached later. */
 };
-/* Replaces all fences atomically; NULL removes them. Existing connections continue. A pod always
- * reaches itself and its node, and the nodes of podnet_set_nodes always reach it. Takes
- * milliseconds, or a second for 500,000 ranges. After an error the previous fences still apply.
- * ERROR_UNSUPPORTED: the kernel lacks a part of nf_tables, and nothing is fenced. */
+/* Replaces all policy rules atomically, or removes them if `policies` is NULL. Existing connections
+ * continue. A pod can always reach itself and its node, and cluster nodes can always reach the pod.
+ * Takes milliseconds, or a second for 500,000 ranges. After an error the previous rules still
+ * apply. Fails with ERROR_UNSUPPORTED, enforcing nothing, if the kernel lacks a required nf_tables
+ * feature. */
 int podnet_set_fences(struct podnet *podnet, const struct podnet_policies *policies,
                       struct error *error);
 
-/* Returns why pods do not reach other machines, in a few words; NULL: they do, or have not tried
+/* Returns a short reason why pods cannot reach other hosts, or NULL if they can or have not tried
  * since the last call. */
 const char *podnet_trouble(struct podnet *podnet);
 
-/* The gateway's address: the node as its pods see it. */
+/* Returns the gateway IP, which is the node's address as seen from its pods. */
 void podnet_gateway(const struct podnet *podnet, struct address *ret_address);
 
 #endif
