@@ -1,8 +1,6 @@
-/*
- * Files of the Container Device Interface: JSON or YAML, each with the devices of one kind and what
- * a container needs for them ("containerEdits"). Hooks, which are programs of the vendor, are not
- * run: what NVIDIA's do (links to libraries) is done for every shared library here.
- */
+/* Reads Container Device Interface specs. Each JSON or YAML file lists the devices of one kind and
+ * their "containerEdits". Vendor hooks are not run. Instead, every shared library is mounted under
+ * all its names, which is what NVIDIA's hooks do. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
@@ -30,7 +28,7 @@ static uint32_t number_of(const json_t *json, const char *key, uint32_t otherwis
                                                                          : otherwise;
 }
 
-/* Type and numbers may be left out: then they are those of the machine's own file. */
+/* A missing type or device number is taken from the host's device file. */
 static int add_node(struct device_table *table, struct device_edits *edits, const char *root,
                     const json_t *json, struct error *error)
 {
@@ -39,12 +37,12 @@ static int add_node(struct device_table *table, struct device_edits *edits, cons
     const char *target = field_text(json, "path"), *host = field_text(json, "hostPath");
     const char *type = field_text(json, "type");
     if (strncmp(target, "/dev/", 5) != 0 || !podrules_is_mount_path(target))
-        return error_set(error, ERROR_INVALID, "the device file \"%s\" is not below /dev", target);
+        return error_set(error, ERROR_INVALID, "device file \"%s\" is not under /dev", target);
     (void)snprintf(path, sizeof(path), "%s%s", root, host[0] != '\0' ? host : target);
     bool complete = type[0] != '\0' && json_object_get(json, "major") != NULL;
     if (!complete &&
         (stat(path, &status) < 0 || !(S_ISCHR(status.st_mode) || S_ISBLK(status.st_mode))))
-        return error_set(error, ERROR_INVALID, "%s is not there, or no device file", path);
+        return error_set(error, ERROR_INVALID, "%s does not exist or is not a device file", path);
     device_edits_node(table, edits,
                       &(struct device_node){
                           .path = target,
@@ -90,7 +88,7 @@ static int add_mount(struct device_table *table, struct device_edits *edits, con
     }
     (void)snprintf(path, sizeof(path), "%s%s", root, source);
     if (realpath(path, found) == NULL)
-        return error_set(error, ERROR_INVALID, "%s is not there", path);
+        return error_set(error, ERROR_INVALID, "%s does not exist", path);
     device_edits_file(table, edits,
                       &(struct device_file){
                           .source = found, .target = target, .writable = has_option(json, "rw")});
@@ -131,7 +129,7 @@ static int add_edits(struct device_table *table, struct device_edits *edits, con
     return result;
 }
 
-/* One device often has several names, such as its number and its UUID; "all" is several. */
+/* Returns true for "all" and for a second name of a known device, such as its index and UUID. */
 static bool is_alias(const struct device_kind *kind, const struct device *device)
 {
     const struct device_edits *own = &device->edits;
@@ -166,14 +164,13 @@ static int add_devices(struct device_table *table, const char *root, const json_
     json_t *item = NULL;
     if (strchr(name, '/') == NULL || strlen(name) > DEVICE_KIND_CHARS_MAX)
         return error_set(error, ERROR_INVALID, "kind: \"%s\" is not VENDOR/CLASS", name);
-    /* What was found on the machine itself is right; the file may be older than the driver. */
+    /* Prefer direct discovery, because the spec may be older than the driver. */
     const struct device_kind *known = device_table_get(table, name);
     if (known != NULL && !known->described)
         return 0;
     struct device_kind *kind = device_kind_add(table, name);
     if (kind == NULL)
-        return error_set(error, ERROR_LIMIT, "there are more than %d kinds of devices",
-                         DEVICE_KINDS_MAX);
+        return error_set(error, ERROR_LIMIT, "more than %d kinds of devices", DEVICE_KINDS_MAX);
     kind->described = true;
     int result =
         add_edits(table, &kind->common, root, json_object_get(json, "containerEdits"), error);
@@ -198,11 +195,11 @@ static int read_file(struct device_table *table, const char *root, const char *p
     char *text = mem_alloc(1, FILE_BYTES_MAX);
     FILE *file = fopen(path, "re");
     size_t size_bytes = file != NULL ? fread(text, 1, FILE_BYTES_MAX, file) : 0;
-    int result = file == NULL ? error_set_errno(error, errno, "cannot be read") : 0;
+    int result = file == NULL ? error_set_errno(error, errno, "cannot read the file") : 0;
     if (file != NULL)
         (void)fclose(file);
     if (result == 0 && size_bytes == FILE_BYTES_MAX)
-        result = error_set(error, ERROR_LIMIT, "is larger than %zu bytes", FILE_BYTES_MAX);
+        result = error_set(error, ERROR_LIMIT, "the file is larger than %zu bytes", FILE_BYTES_MAX);
     if (result == 0)
         result = spec_documents_parse(text, size_bytes, &limits, &documents, error);
     for (size_t i = 0; i < documents.count && result == 0; i++)
@@ -221,7 +218,7 @@ static int is_spec(const struct dirent *entry)
 
 void device_find_cdi(struct device_table *table, const char *root)
 {
-    /* What is made anew at each start comes before what an administrator wrote once (SPEC.md). */
+    /* Generated specs take precedence over static ones (SPEC.md). */
     static const char *const dirs[] = {"/run/cdi", "/etc/cdi"};
     char path[DEVICE_PATH_BYTES_MAX];
     for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {

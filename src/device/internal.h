@@ -6,18 +6,18 @@
 #define DEVICE_PATH_BYTES_MAX 4096
 
 const char *device_keep(struct device_table *table, const char *text);
-/* The kind of that name, new if need be; NULL: the table is full. */
+/* Finds or adds a kind. Returns NULL if the table is full. */
 struct device_kind *device_kind_add(struct device_table *table, const char *name);
 struct device *device_add(struct device_table *table, struct device_kind *kind, const char *name);
 
-/* Beyond DEVICE_EDITS_MAX nothing is added. Texts are copied. */
+/* These copy their strings and ignore entries beyond DEVICE_EDITS_MAX. */
 void device_edits_node(struct device_table *table, struct device_edits *edits,
                        const struct device_node *node);
 void device_edits_file(struct device_table *table, struct device_edits *edits,
                        const struct device_file *file);
 void device_edits_variable(struct device_table *table, struct device_edits *edits, const char *name,
                            const char *value);
-/* The library `stem`.so* in `dir` below `root`, under all of its names. False: it is not there. */
+/* Adds every `stem`.so* file in `dir` under `root`. Returns false if there is none. */
 bool device_edits_library(struct device_table *table, struct device_edits *edits, const char *root,
                           const char *dir, const char *stem);
 

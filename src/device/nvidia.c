@@ -1,8 +1,6 @@
-/*
- * NVIDIA's GPUs as the driver itself describes them. What a container needs is what
- * libnvidia-container gives it for the capabilities "compute, utility, video": the GPU's device
- * file and those that all share, the libraries of the driver's very version, and nvidia-smi.
- */
+/* Discovers NVIDIA GPUs from the driver. A container gets what libnvidia-container provides for the
+ * capabilities "compute, utility, video": the GPU's device file, the shared device files, the
+ * libraries that match the driver version, and nvidia-smi. */
 #include <ctype.h>
 #include <dirent.h>
 #include <inttypes.h>
@@ -21,7 +19,7 @@
 #define MINOR_MODESET      254
 #define VERSION_CHARS_MAX  31
 #define NO_MAJOR           UINT32_MAX
-#define DEVICE_PERMISSIONS 0666 /* as the driver makes them: whoever is in the container may */
+#define DEVICE_PERMISSIONS 0666 /* Same as the driver: any user in the container has access. */
 
 struct gpu {
     char uuid[64];
@@ -35,7 +33,8 @@ static FILE *open_file(const char *root, const char *path)
     return fopen(full, "re");
 }
 
-/* "GPU UUID: \t GPU-..." and "Device Minor: \t 0". False: the driver does not run it. */
+/* Parses the "GPU UUID" and "Device Minor" lines. Returns false if the driver does not manage the
+ * GPU. */
 static bool read_gpu(const char *root, const char *bus, struct gpu *ret_gpu)
 {
     char path[DEVICE_PATH_BYTES_MAX], line[256];
@@ -50,7 +49,7 @@ static bool read_gpu(const char *root, const char *bus, struct gpu *ret_gpu)
         has_minor = sscanf(line, "Device Minor: %" SCNu32, &ret_gpu->minor) == 1 || has_minor;
     }
     (void)fclose(file);
-    /* Before its first use the driver does not know it and writes question marks. */
+    /* The driver prints question marks until the GPU is first used. */
     if (strncmp(ret_gpu->uuid, "GPU-", 4) != 0 || strchr(ret_gpu->uuid, '?') != NULL)
         (void)snprintf(ret_gpu->uuid, sizeof(ret_gpu->uuid), "%s", bus);
     return has_minor;
@@ -78,7 +77,7 @@ static size_t read_gpus(const char *root, struct gpu gpus[static DEVICE_ITEMS_MA
     return count;
 }
 
-/* Of a character device in /proc/devices. */
+/* Looks up a character device's major number in /proc/devices. */
 static uint32_t major_of(const char *root, const char *name)
 {
     char line[256], found[64];
@@ -109,15 +108,15 @@ static void add_shared_nodes(struct device_table *table, struct device_kind *kin
     add_node(table, &kind->common, "/dev/nvidiactl", major, MINOR_CONTROL);
     add_node(table, &kind->common, "/dev/nvidia-modeset", major, MINOR_MODESET);
     if (memory_major == NO_MAJOR) {
-        buf_append_text(&table->troubles, "CUDA does not work before the kernel module nvidia-uvm "
-                                          "is loaded: modprobe nvidia-uvm\n");
+        buf_append_text(&table->troubles,
+                        "CUDA requires the nvidia-uvm kernel module; run `modprobe nvidia-uvm`\n");
         return;
     }
     add_node(table, &kind->common, "/dev/nvidia-uvm", memory_major, 0);
     add_node(table, &kind->common, "/dev/nvidia-uvm-tools", memory_major, 1);
 }
 
-/* "NVRM version: NVIDIA UNIX x86_64 Kernel Module  535.129.03  Thu Oct 19 ..." */
+/* Parses "NVRM version: NVIDIA UNIX x86_64 Kernel Module 535.129.03 Thu Oct 19 ...". */
 static void read_version(const char *root, char version[static VERSION_CHARS_MAX + 1])
 {
     char line[512];
@@ -136,7 +135,7 @@ static void read_version(const char *root, char version[static VERSION_CHARS_MAX
             (void)snprintf(version, VERSION_CHARS_MAX + 1, "%s", word);
 }
 
-/* The folder with the driver's libraries; NULL: there is none. */
+/* Returns the directory with the driver's libraries, or NULL. */
 static const char *find_libraries(const char *root, const char *version, bool *ret_fits)
 {
     static const char *const dirs[] = {
@@ -147,7 +146,7 @@ static const char *find_libraries(const char *root, const char *version, bool *r
         "/usr/lib",
         "/run/opengl-driver/lib",            /* NixOS */
         "/home/kubernetes/bin/nvidia/lib64", /* Container-Optimized OS */
-        "/var/lib/nvidia/lib64",             /* the same, elsewhere */
+        "/var/lib/nvidia/lib64",             /* Container-Optimized OS */
         "/usr/local/nvidia/lib64",           /* Flatcar and others with a driver container */
         ("/run/nvidia/driver" ARCHITECTURE_LIBRARIES),
     };
@@ -188,20 +187,20 @@ static void add_libraries(struct device_table *table, struct device_kind *kind, 
     read_version(root, version);
     const char *dir = find_libraries(root, version, &fits);
     if (dir == NULL) {
-        buf_append_text(&table->troubles, "NVIDIA's libraries (libcuda.so.1) are not installed: "
-                                          "containers need their own\n");
+        buf_append_text(&table->troubles, "the NVIDIA libraries (libcuda.so.1) are not installed; "
+                                          "containers must bring their own\n");
         return;
     }
     if (!fits)
         buf_printf(&table->troubles,
-                   "the libraries in %s are not of the running driver's version %s, as after an "
-                   "upgrade: restart the machine\n",
+                   "the libraries in %s do not match the running driver (%s); reboot to complete "
+                   "the upgrade\n",
                    dir, version);
     for (size_t i = 0; i < sizeof(stems) / sizeof(stems[0]); i++)
         (void)device_edits_library(table, &kind->common, root, dir, stems[i]);
 }
 
-/* Programs, and the sockets of services that the libraries talk to. */
+/* Adds the utilities, and the service sockets that the libraries use. */
 static void add_files(struct device_table *table, struct device_kind *kind, const char *root)
 {
     static const char *const paths[] = {

@@ -90,7 +90,7 @@ bool device_edits_library(struct device_table *table, struct device_edits *edits
             strncmp(entry->d_name + stem_chars, ".so", 3) != 0)
             continue;
         (void)snprintf(path, sizeof(path), "%s%s/%s", root, dir, entry->d_name);
-        if (realpath(path, source) == NULL) /* a link to a version that is gone */
+        if (realpath(path, source) == NULL) /* Skip dangling links. */
             continue;
         device_edits_file(
             table, edits,

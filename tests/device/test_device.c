@@ -146,7 +146,7 @@ START_TEST(what_is_missing_is_said)
     device_table_find(root, &table);
     ck_assert_uint_eq(device_table_get(&table, "nvidia.com/gpu")->count, 2);
     ck_assert_ptr_nonnull(strstr(buf_text(&table.troubles), "modprobe nvidia-uvm"));
-    ck_assert_ptr_nonnull(strstr(buf_text(&table.troubles), "version 535.1.2"));
+    ck_assert_ptr_nonnull(strstr(buf_text(&table.troubles), "running driver (535.1.2)"));
     device_table_fini(&table);
 }
 END_TEST
