@@ -7,16 +7,16 @@
 #include "dockerfile/ignore.h"
 
 #define WORD_BYTES_MAX ((size_t)1 << 20)
-/* ${a:-${b:-${c}}}: people nest two. */
+/* Nesting limit for ${a:-${b:-${c}}}. Real files use about two levels. */
 #define DEPTH_MAX      16
 #define NAME_BYTES_MAX 256
 
-/* Where in the word we are. */
+/* The state of one expansion. */
 struct expansion {
     const struct dockerfile_values *values;
     const char *at;
     unsigned int depth;
-    bool is_document; /* quotes are text */
+    bool is_document; /* Quotes are literal. */
 };
 
 static int expand_until(struct expansion *expansion, char end, struct buf *out,
@@ -32,7 +32,7 @@ static size_t name_length(const char *text)
 {
     size_t length = 0;
     if (*text >= '0' && *text <= '9')
-        return 1; /* $1: a parameter, which is never set */
+        return 1; /* A positional parameter such as $1, which is never set. */
     while (is_name(text[length], length == 0))
         length++;
     return length;
@@ -43,15 +43,14 @@ static int look_up(const struct expansion *expansion, const char *name, size_t l
 {
     char copy[NAME_BYTES_MAX];
     if (length >= sizeof(copy))
-        return error_set(error, ERROR_LIMIT, "the name of a variable is too long");
+        return error_set(error, ERROR_LIMIT, "variable name is too long");
     memcpy(copy, name, length);
     copy[length] = '\0';
     *ret_value = expansion->values->lookup(expansion->values->context, copy);
     return 0;
 }
 
-/* ${value#pattern}: appends the value without the part at its beginning (or end) that fits; the
- * shortest, or with `longest` the longest. */
+/* Appends `value` without its shortest or longest prefix or suffix that matches `pattern`. */
 static void cut(const char *value, const char *pattern, bool at_end, bool longest, struct buf *out)
 {
     size_t length = strlen(value);
@@ -74,7 +73,7 @@ static void cut(const char *value, const char *pattern, bool at_end, bool longes
     mem_free(part);
 }
 
-/* What follows the name in ${name...}, up to the brace. */
+/* Handles the operator and word that follow the name in ${name...}. */
 static int apply_operator(struct expansion *expansion, const char *name, size_t name_bytes,
                           const char *value, struct buf *out, struct error *error)
 {
@@ -83,7 +82,7 @@ static int apply_operator(struct expansion *expansion, const char *name, size_t 
     bool doubled = !colon && (action == '#' || action == '%') && expansion->at[1] == action;
     if (action == '\0' || strchr(colon ? "-+?" : "-+?#%", action) == NULL)
         return error_set(error, ERROR_UNSUPPORTED,
-                         "${%.*s%c...} is not supported; there are :- :+ :? - + ? # ## %% %%%%",
+                         "${%.*s%c...} is not supported; use one of :- :+ :? - + ? # ## %% %%%%",
                          (int)name_bytes, name, *expansion->at);
     bool set = value != NULL && (!colon || value[0] != '\0');
     struct buf word = BUF_INIT;
@@ -91,7 +90,7 @@ static int apply_operator(struct expansion *expansion, const char *name, size_t 
     int result = expand_until(expansion, '}', &word, error);
     if (result == 0 && action == '?' && !set)
         result = error_set(error, ERROR_INVALID, "%.*s: %s", (int)name_bytes, name,
-                           word.size_bytes > 0 ? buf_text(&word) : "it is not set");
+                           word.size_bytes > 0 ? buf_text(&word) : "variable is not set");
     else if (action == '#' || action == '%')
         cut(value != NULL ? value : "", buf_text(&word), action == '%', doubled, out);
     else if (action == '+')
@@ -108,7 +107,7 @@ static int expand_braces(struct expansion *expansion, struct buf *out, struct er
     const char *name = expansion->at + 2;
     size_t length = name_length(name);
     if (length == 0 || name[length] == '\0')
-        return error_set(error, ERROR_INVALID, "${ without a name or without its }");
+        return error_set(error, ERROR_INVALID, "missing variable name or } after ${");
     if (look_up(expansion, name, length, &value, error) < 0)
         return -1;
     expansion->at = name + length;
@@ -119,7 +118,7 @@ static int expand_braces(struct expansion *expansion, struct buf *out, struct er
     return 0;
 }
 
-/* At a '$'. */
+/* Expands the variable that starts at '$'. */
 static int expand_variable(struct expansion *expansion, struct buf *out, struct error *error)
 {
     const char *value = NULL;
@@ -141,13 +140,14 @@ static int expand_single_quotes(struct expansion *expansion, struct buf *out, st
 {
     const char *end = strchr(expansion->at + 1, '\'');
     if (end == NULL)
-        return error_set(error, ERROR_INVALID, "a ' without its end");
+        return error_set(error, ERROR_INVALID, "unterminated single quote");
     buf_append(out, expansion->at + 1, (size_t)(end - expansion->at) - 1);
     expansion->at = end + 1;
     return 0;
 }
 
-/* The escape character keeps its meaning only before what is special here. */
+/* Handles an escape. The escape character is kept unless it precedes one in `special` (NULL means
+ * any). */
 static void take_escaped(struct expansion *expansion, const char *special, struct buf *out)
 {
     char next = expansion->at[1];
@@ -164,7 +164,7 @@ static int expand_double_quotes(struct expansion *expansion, struct buf *out, st
     expansion->at++;
     while (*expansion->at != '"') {
         if (*expansion->at == '\0')
-            return error_set(error, ERROR_INVALID, "a \" without its end");
+            return error_set(error, ERROR_INVALID, "unterminated double quote");
         if (*expansion->at == expansion->values->escape)
             take_escaped(expansion, "\"$", out);
         else if (*expansion->at != '$')
@@ -192,18 +192,19 @@ static int expand_next(struct expansion *expansion, struct buf *out, struct erro
     return 0;
 }
 
-/* Takes `end` as well. Recursion: the words within ${}, at most DEPTH_MAX deep. */
+/* Expands up to and including `end`. Recurses for words within ${}, at most DEPTH_MAX deep. */
 static int expand_until(struct expansion *expansion, char end, struct buf *out, struct error *error)
 {
     if (++expansion->depth > DEPTH_MAX)
-        return error_set(error, ERROR_LIMIT, "variables are nested deeper than %d", DEPTH_MAX);
+        return error_set(error, ERROR_LIMIT, "variables are nested more than %d levels deep",
+                         DEPTH_MAX);
     while (*expansion->at != end) {
         if (*expansion->at == '\0')
-            return error_set(error, ERROR_INVALID, "${ without its }");
+            return error_set(error, ERROR_INVALID, "missing } after ${");
         if (expand_next(expansion, out, error) < 0)
             return -1;
         if (out->size_bytes > WORD_BYTES_MAX)
-            return error_set(error, ERROR_LIMIT, "it becomes longer than %zu bytes",
+            return error_set(error, ERROR_LIMIT, "the expanded value is longer than %zu bytes",
                              WORD_BYTES_MAX);
     }
     expansion->at += end != '\0';

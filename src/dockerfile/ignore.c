@@ -4,9 +4,10 @@
 
 #define PATH_BYTES_MAX 4096
 
-/* ---- one component of a path */
+/* ---- Matching one path component */
 
-/* "[a-z]": whether it has `c`; moves `pattern` behind it. An unfinished one fits nothing. */
+/* Returns true if a class such as "[a-z]" contains `c`, and advances `pattern` past it. An
+ * unterminated class matches nothing. */
 static bool class_has(const char **pattern, const char *end, unsigned char c)
 {
     const char *at = *pattern + 1;
@@ -29,7 +30,7 @@ static bool class_has(const char **pattern, const char *end, unsigned char c)
     return found != negated;
 }
 
-/* Takes one character of both, unless they differ. */
+/* Matches one character and advances both pointers. */
 static bool step(const char **pattern, const char *pattern_end, const char **text,
                  const char *text_end)
 {
@@ -39,7 +40,7 @@ static bool step(const char **pattern, const char *pattern_end, const char **tex
     if (*at == '?') {
         at++;
         while (*text + 1 < text_end && ((unsigned char)(*text)[1] & 0xc0) == 0x80)
-            (*text)++; /* the rest of a character in UTF-8 */
+            (*text)++; /* Skip UTF-8 continuation bytes. */
     } else if (*at == '[') {
         if (!class_has(&at, pattern_end, (unsigned char)**text))
             return false;
@@ -53,7 +54,7 @@ static bool step(const char **pattern, const char *pattern_end, const char **tex
     return true;
 }
 
-/* When a later `*` is reached, the earlier ones need not be tried again. */
+/* Backtracks only to the most recent `*`, which is sufficient. */
 static bool component_matches(const char *pattern, const char *pattern_end, const char *text,
                               const char *text_end)
 {
@@ -75,7 +76,7 @@ static bool component_matches(const char *pattern, const char *pattern_end, cons
     return pattern == pattern_end;
 }
 
-/* ---- a whole path: the same, with `**` for any components */
+/* ---- Matching a whole path, where `**` matches any number of components */
 
 static const char *component_end(const char *text)
 {
@@ -124,7 +125,7 @@ bool dockerfile_is_pattern(const char *text)
 
 /* ---- .dockerignore */
 
-/* "./a//b/" -> "a/b"; NULL: it leads out of the folder, or means all of it. */
+/* Normalizes "./a//b/" to "a/b". Returns NULL if the pattern contains ".." or names the root. */
 static const char *clean(const char *line, size_t size_bytes, bool exception, struct arena *arena)
 {
     char *text = arena_alloc(arena, size_bytes + 2, 1);
@@ -176,7 +177,7 @@ int dockerfile_ignore_parse(const char *text, size_t size_bytes, struct arena *a
     for (size_t i = 0; i < size_bytes; i++)
         lines_count += text[i] == '\n';
     if (lines_count > DOCKERFILE_PATTERNS_MAX || size_bytes > DOCKERFILE_PATTERNS_MAX * 256)
-        return error_set(error, ERROR_LIMIT, "it has more than %d lines, or they are too long",
+        return error_set(error, ERROR_LIMIT, "the file has more than %d lines or is too large",
                          DOCKERFILE_PATTERNS_MAX);
     struct dockerfile_ignore ignore = {
         .patterns = arena_alloc(arena, lines_count, sizeof(ignore.patterns[0]))};

@@ -1,4 +1,4 @@
-/* From the text of a file to instructions in one line each, and the documents that follow them. */
+/* Reads a Dockerfile's directives, logical lines and heredocs. */
 #include <string.h>
 
 #include "base/buf.h"
@@ -42,7 +42,7 @@ static struct line trim_right(struct line line)
     return line;
 }
 
-/* ---- "# escape=`" */
+/* ---- Parser directives, such as "# escape=`" */
 
 static bool is_directive(struct line line, const char *name, struct line *ret_value)
 {
@@ -65,7 +65,7 @@ int reader_begin(struct reader *reader, const char *text, size_t size_bytes, str
 {
     struct line line;
     struct line value;
-    if (size_bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0) { /* a byte order mark */
+    if (size_bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0) { /* Skip a byte order mark. */
         text += 3;
         size_bytes -= 3;
     }
@@ -74,7 +74,8 @@ int reader_begin(struct reader *reader, const char *text, size_t size_bytes, str
     for (struct reader next = *reader; next_line(&next, &line); *reader = next) {
         if (is_directive(line, "escape", &value)) {
             if (value.size_bytes != 1 || strchr("\\`", *value.text) == NULL)
-                return error_set(error, ERROR_INVALID, "line %u: escape is \\ or `", reader->line);
+                return error_set(error, ERROR_INVALID,
+                                 "line %u: the escape character must be \\ or `", reader->line);
             next.escape = *value.text;
         } else if (!is_directive(line, "syntax", &value) && !is_directive(line, "check", &value)) {
             break;
@@ -83,9 +84,10 @@ int reader_begin(struct reader *reader, const char *text, size_t size_bytes, str
     return 0;
 }
 
-/* ---- instructions */
+/* ---- Instructions */
 
-/* Takes the escape character at the end of a line off; two of them are text. */
+/* Removes a trailing line continuation and returns true if there was one. A doubled escape
+ * character is literal. */
 static bool goes_on(char escape, struct line *line)
 {
     struct line trimmed = trim_right(*line);
@@ -108,7 +110,7 @@ const char *reader_next(struct reader *reader, unsigned int *ret_line)
             break;
         struct line trimmed = trim_left(line);
         if (trimmed.size_bytes == 0 || *trimmed.text == '#')
-            continue; /* also between the lines of one instruction */
+            continue; /* Comments may also appear within an instruction. */
         if (text.size_bytes == 0) {
             line = trimmed;
             *ret_line = number;
@@ -123,9 +125,9 @@ const char *reader_next(struct reader *reader, unsigned int *ret_line)
     return copy;
 }
 
-/* ---- documents */
+/* ---- Heredocs */
 
-/* "<<NAME", "<<-NAME", "<<'NAME'", "3<<NAME". */
+/* Returns true if `word` starts a heredoc: "<<NAME", "<<-NAME", "<<'NAME'" or "3<<NAME". */
 static bool announces(struct arena *arena, const char *word, struct dockerfile_document *document,
                       bool *ret_tabs)
 {
@@ -165,8 +167,8 @@ static int read_document(struct reader *reader, bool without_tabs,
         buf_append_byte(&text, '\n');
     }
     buf_fini(&text);
-    return error_set(error, ERROR_INVALID, "<<%s has no line %s at its end", document->name,
-                     document->name);
+    return error_set(error, ERROR_INVALID, "unterminated heredoc <<%s: expected a line with %s",
+                     document->name, document->name);
 }
 
 int reader_documents(struct reader *reader, const char *line,
@@ -183,7 +185,7 @@ int reader_documents(struct reader *reader, const char *line,
         if (documents == NULL)
             documents = arena_alloc(reader->arena, DOCUMENTS_MAX, sizeof(documents[0]));
         if (instruction->documents_count == DOCUMENTS_MAX)
-            return error_set(error, ERROR_LIMIT, "more than %d documents", DOCUMENTS_MAX);
+            return error_set(error, ERROR_LIMIT, "more than %d heredocs", DOCUMENTS_MAX);
         if (read_document(reader, without_tabs, &document, error) < 0)
             return -1;
         documents[instruction->documents_count++] = document;

@@ -7,23 +7,23 @@
 
 #define SPACE " \t"
 
-/* How the words of an instruction are written. */
+/* The syntax of an instruction's arguments. */
 enum form {
-    FORM_COMMAND, /* for the shell, or an argv in JSON */
-    FORM_WORDS,   /* at white space, or in JSON */
-    FORM_TEXT,    /* one, which may have spaces */
+    FORM_COMMAND, /* A shell command or a JSON argv. */
+    FORM_WORDS,   /* Separated by whitespace, or a JSON array. */
+    FORM_TEXT,    /* One string that may contain spaces. */
     FORM_PAIRS,   /* NAME=VALUE..., or NAME VALUE */
     FORM_NAMES,   /* NAME[=VALUE]... */
 };
 
-#define FLAGS_MAX       5 /* that a verb knows */
+#define FLAGS_MAX       5 /* Flags that one verb supports. */
 #define FLAGS_GIVEN_MAX 16
 
 static const struct verb {
     const char *name;
     enum form form;
     bool has_documents;
-    bool is_expanded; /* its words have variables that we replace */
+    bool is_expanded; /* The builder expands variables in its words. */
     size_t words_min;
     const char *usage;
     const char *flags[FLAGS_MAX + 1];
@@ -67,12 +67,12 @@ static const struct verb {
     [DOCKERFILE_STOPSIGNAL] =
         {"STOPSIGNAL", FORM_TEXT, false, true, 1, "STOPSIGNAL SIGNAL", {NULL}},
     [DOCKERFILE_USER] = {"USER", FORM_TEXT, false, true, 1, "USER NAME[:GROUP]", {NULL}},
-    [DOCKERFILE_VOLUME] = {"VOLUME", FORM_WORDS, false, true, 1, "VOLUME FOLDER...", {NULL}},
-    [DOCKERFILE_WORKDIR] = {"WORKDIR", FORM_TEXT, false, true, 1, "WORKDIR FOLDER", {NULL}},
+    [DOCKERFILE_VOLUME] = {"VOLUME", FORM_WORDS, false, true, 1, "VOLUME PATH...", {NULL}},
+    [DOCKERFILE_WORKDIR] = {"WORKDIR", FORM_TEXT, false, true, 1, "WORKDIR PATH", {NULL}},
 };
 #define VERBS_COUNT (sizeof(verbs) / sizeof(verbs[0]))
 
-/* ---- one instruction */
+/* ---- Parsing one instruction */
 
 static int find_verb(const char *text, size_t length, enum dockerfile_verb *ret_verb,
                      struct error *error)
@@ -84,10 +84,10 @@ static int find_verb(const char *text, size_t length, enum dockerfile_verb *ret_
         }
     }
     if (length == 7 && strncasecmp(text, "ONBUILD", length) == 0)
-        return error_set(error, ERROR_UNSUPPORTED,
-                         "ONBUILD is not supported: write its step into the Dockerfile that uses "
-                         "this image");
-    return error_set(error, ERROR_INVALID, "there is no instruction \"%.*s\"",
+        return error_set(
+            error, ERROR_UNSUPPORTED,
+            "ONBUILD is not supported; move the step to the Dockerfile that uses this image");
+    return error_set(error, ERROR_INVALID, "unknown instruction \"%.*s\"",
                      length > 40 ? 40 : (int)length, text);
 }
 
@@ -96,13 +96,13 @@ static int refuse_flag(const struct verb *verb, const char *flag, struct error *
     struct buf known = BUF_INIT;
     for (size_t i = 0; verb->flags[i] != NULL; i++)
         buf_printf(&known, "%s--%s", i > 0 ? ", " : "", verb->flags[i]);
-    int result = error_set(error, ERROR_UNSUPPORTED, "%s --%.60s is not supported; it takes %s",
+    int result = error_set(error, ERROR_UNSUPPORTED, "%s --%.60s is not supported; valid flags: %s",
                            verb->name, flag, buf_text(&known));
     buf_fini(&known);
     return result;
 }
 
-/* Moves `rest` behind the flags. */
+/* Parses the flags and advances `rest` past them. */
 static int parse_flags(struct arena *arena, const struct verb *verb, const char **rest,
                        struct dockerfile_instruction *instruction, struct error *error)
 {
@@ -125,7 +125,7 @@ static int parse_flags(struct arena *arena, const struct verb *verb, const char 
         if (verb->flags[known] == NULL)
             return refuse_flag(verb, flag.name, error);
         if (strcmp(flag.name, "mount") != 0 && dockerfile_flag(instruction, flag.name) != NULL)
-            return error_set(error, ERROR_INVALID, "--%s is given twice", flag.name);
+            return error_set(error, ERROR_INVALID, "duplicate flag --%s", flag.name);
         if (instruction->flags_count == FLAGS_GIVEN_MAX)
             return error_set(error, ERROR_LIMIT, "more than %d flags", FLAGS_GIVEN_MAX);
         flags[instruction->flags_count++] = flag;
@@ -135,7 +135,7 @@ static int parse_flags(struct arena *arena, const struct verb *verb, const char 
     return 0;
 }
 
-/* "a=b c=d" -> a, b, c, d; "a b c" -> a, "b c". */
+/* Splits "a=b c=d" into a, b, c, d, and "a b c" into a, "b c". */
 static int parse_pairs(struct reader *reader, const char *rest, bool bare_names,
                        struct words *ret_words, struct error *error)
 {
@@ -163,19 +163,20 @@ static int parse_pairs(struct reader *reader, const char *rest, bool bare_names,
     return 0;
 }
 
-/* A text for the shell; with documents, which the shell reads itself. */
+/* Parses a shell-form command. Its heredocs are appended for the shell to read. */
 static int parse_shell(struct arena *arena, const char *rest,
                        const struct dockerfile_instruction *instruction, struct words *ret_words,
                        struct error *error)
 {
     struct buf text = BUF_INIT;
-    /* A shell would look for a program called ["x". */
+    /* Catch malformed JSON, which the shell would run as a command. */
     if (rest[0] == '[' && (rest[1] == '"' || rest[1] == '\''))
-        return error_set(error, ERROR_INVALID,
-                         "this is no JSON array of texts: it needs double quotes, and commas "
-                         "between them");
+        return error_set(
+            error, ERROR_INVALID,
+            "invalid JSON array of strings: use double quotes and separate items with commas");
     if (instruction->documents_count == 1 && strpbrk(rest, SPACE) == NULL) {
-        buf_append_text(&text, instruction->documents[0].text); /* RUN <<END: it is the script */
+        /* In RUN <<END, the heredoc is the script. */
+        buf_append_text(&text, instruction->documents[0].text);
     } else {
         buf_append_text(&text, rest);
         for (size_t i = 0; i < instruction->documents_count; i++)
@@ -188,7 +189,7 @@ static int parse_shell(struct arena *arena, const char *rest,
     buf_fini(&text);
     if (ret_words->count > 0 && strncmp(ret_words->items[0], "#!", 2) == 0)
         return error_set(error, ERROR_UNSUPPORTED,
-                         "a script with #! is not supported: write RUN PROGRAM <<END");
+                         "a script with #! is not supported; use RUN PROGRAM <<END");
     return 0;
 }
 
@@ -218,7 +219,7 @@ static int parse_words(struct reader *reader, const char *rest,
     return result;
 }
 
-/* ---- checks that need no values */
+/* ---- Checks that do not depend on variable values */
 
 static const char *any_value(void *context, const char *name)
 {
@@ -249,7 +250,7 @@ static int take_healthcheck(struct reader *reader, const char *rest,
     if (length == 4 && strncasecmp(rest, "NONE", length) == 0 && rest[length] == '\0')
         return 0;
     if (length != 3 || strncasecmp(rest, "CMD", length) != 0 || rest[length] == '\0')
-        return error_set(error, ERROR_INVALID, "write %s", verbs[instruction->verb].usage);
+        return error_set(error, ERROR_INVALID, "expected %s", verbs[instruction->verb].usage);
     return parse_words(reader, rest + length + strspn(rest + length, SPACE), instruction, error);
 }
 
@@ -258,13 +259,14 @@ static int check(const struct reader *reader, const struct dockerfile_instructio
 {
     const struct verb *verb = &verbs[instruction->verb];
     if (instruction->words_count < verb->words_min)
-        return error_set(error, ERROR_INVALID, "%s needs more words: %s", verb->name, verb->usage);
+        return error_set(error, ERROR_INVALID, "%s needs more arguments: %s", verb->name,
+                         verb->usage);
     if (instruction->verb == DOCKERFILE_SHELL && !instruction->is_exec)
-        return error_set(error, ERROR_INVALID, "write %s", verb->usage);
+        return error_set(error, ERROR_INVALID, "expected %s", verb->usage);
     if (instruction->verb == DOCKERFILE_FROM &&
         (instruction->is_exec || instruction->words_count == 2 || instruction->words_count > 3 ||
          (instruction->words_count == 3 && strcasecmp(instruction->words[1], "AS") != 0)))
-        return error_set(error, ERROR_INVALID, "write %s", verb->usage);
+        return error_set(error, ERROR_INVALID, "expected %s", verb->usage);
     return verb->is_expanded ? check_expansions(reader, instruction, error) : 0;
 }
 
@@ -287,7 +289,7 @@ static int parse_instruction(struct reader *reader, const char *line,
     return result < 0 ? -1 : check(reader, instruction, error);
 }
 
-/* ---- the whole file */
+/* ---- Parsing the whole file */
 
 struct list {
     struct dockerfile_instruction *items;
@@ -309,14 +311,14 @@ static int parse_all(struct reader *reader, struct list *list, struct error *err
         if (list->stages_count == 0 && instruction.verb != DOCKERFILE_FROM &&
             instruction.verb != DOCKERFILE_ARG)
             return error_set(error, ERROR_INVALID,
-                             "line %u: %s comes before the first FROM, which says the base image",
-                             number, verbs[instruction.verb].name);
+                             "line %u: %s is not allowed before the first FROM", number,
+                             verbs[instruction.verb].name);
         list->stages_count += instruction.verb == DOCKERFILE_FROM;
         list->items[list->count++] = instruction;
     }
     return list->count > 0 && list->stages_count > 0
                ? 0
-               : error_set(error, ERROR_INVALID, "line %u: it has no FROM", reader->line);
+               : error_set(error, ERROR_INVALID, "line %u: missing FROM instruction", reader->line);
 }
 
 static const char *lower_case(struct arena *arena, const char *text)
@@ -359,7 +361,7 @@ int dockerfile_parse(const char *text, size_t size_bytes, struct arena *arena,
         return error_set(error, ERROR_LIMIT, "line 1: the file is longer than %zu bytes",
                          DOCKERFILE_BYTES_MAX);
     if (size_bytes > 0 && memchr(text, '\0', size_bytes) != NULL)
-        return error_set(error, ERROR_INVALID, "line 1: it has a NUL: this is no text");
+        return error_set(error, ERROR_INVALID, "line 1: the file contains a NUL byte");
     if (reader_begin(&reader, text, size_bytes, arena, error) < 0 ||
         parse_all(&reader, &list, error) < 0)
         return -1;
@@ -381,7 +383,7 @@ long dockerfile_find_stage(const struct dockerfile *dockerfile, const char *name
 {
     long number = 0;
     const char *digit = name;
-    for (size_t i = before; i > 0; i--) /* the last one of a name counts */
+    for (size_t i = before; i > 0; i--) /* The last stage with the name wins. */
         if (dockerfile->stages[i - 1].name[0] != '\0' &&
             strcasecmp(dockerfile->stages[i - 1].name, name) == 0)
             return (long)(i - 1);

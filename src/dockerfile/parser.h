@@ -1,4 +1,5 @@
-/* What the files of the parser share: lines.c reads, words.c cuts, parse.c decides. */
+/* Declarations shared by the line reader (lines.c), word splitter (words.c) and parser
+ * (parse.c). */
 #ifndef SHOAL_DOCKERFILE_PARSER_H
 #define SHOAL_DOCKERFILE_PARSER_H
 
@@ -6,18 +7,18 @@
 
 struct reader {
     const char *at, *end;
-    unsigned int line; /* of `at`, from 1 */
+    unsigned int line; /* Line number of `at`, counted from 1. */
     char escape;
     struct arena *arena;
 };
 
-/* Reads "# escape=" and its like at the top. */
+/* Initializes `reader` and reads parser directives such as "# escape=". */
 int reader_begin(struct reader *reader, const char *text, size_t size_bytes, struct arena *arena,
                  struct error *error);
-/* The next instruction in one line, without comments; NULL: the end. `ret_line`: where it begins.
- */
+/* Returns the next instruction as one line without comments, or NULL at the end. `ret_line`
+ * receives its first line number. */
 const char *reader_next(struct reader *reader, unsigned int *ret_line);
-/* The documents that the words "<<NAME" of `line` announce: what follows it. */
+/* Reads the heredocs that the "<<NAME" words in `line` introduce. */
 int reader_documents(struct reader *reader, const char *line,
                      struct dockerfile_instruction *instruction, struct error *error);
 
@@ -27,12 +28,12 @@ struct words {
     size_t count;
 };
 
-/* At white space alone. */
+/* Splits at whitespace. */
 void words_split(struct arena *arena, const char *text, struct words *ret_words);
-/* At white space outside of quotes, which stay. */
+/* Splits at whitespace outside quotes, and keeps the quotes. */
 void words_split_quoted(struct arena *arena, char escape, const char *text,
                         struct words *ret_words);
-/* A JSON array of texts. False: it is none. */
+/* Parses a JSON array of strings. Returns false if `text` is not one. */
 bool words_parse_array(struct arena *arena, const char *text, struct words *ret_words);
 const char *words_copy(struct arena *arena, const char *text, size_t size_bytes);
 

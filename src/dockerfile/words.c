@@ -10,7 +10,7 @@ const char *words_copy(struct arena *arena, const char *text, size_t size_bytes)
     return (const char *)arena_copy(arena, text, size_bytes).data;
 }
 
-/* As many words as a text of this length can have, and the NULL behind them. */
+/* Allocates enough slots for any split of `text`, plus a NULL terminator. */
 static struct words words_new(struct arena *arena, const char *text)
 {
     return (struct words){.items = arena_alloc(arena, strlen(text) / 2 + 2, sizeof(const char *))};

@@ -1,10 +1,8 @@
-/*
- * A Dockerfile, taken apart: stages of instructions with their flags and words. Variables are not
- * expanded yet, because their values come from the base image (dockerfile/expand.h). What is not
- * supported is refused here, with its line, so that nothing runs of a file that cannot be built.
+/* Parses a Dockerfile into stages, instructions, flags and words. Variables are expanded later
+ * (dockerfile/expand.h), because their values depend on the base image. Unsupported features are
+ * rejected here, with a line number, before any step runs.
  *
- * Reference: docs.docker.com/reference/dockerfile.
- */
+ * Reference: docs.docker.com/reference/dockerfile. */
 #ifndef SHOAL_DOCKERFILE_DOCKERFILE_H
 #define SHOAL_DOCKERFILE_DOCKERFILE_H
 
@@ -16,7 +14,7 @@
 
 #define DOCKERFILE_BYTES_MAX        ((size_t)256 << 10)
 #define DOCKERFILE_INSTRUCTIONS_MAX 4096
-/* All that a file of the size above can become. */
+/* Enough for any file of DOCKERFILE_BYTES_MAX. */
 #define DOCKERFILE_ARENA_BYTES_MAX ((size_t)64 << 20)
 
 enum dockerfile_verb {
@@ -40,33 +38,31 @@ enum dockerfile_verb {
 };
 
 struct dockerfile_flag {
-    const char *name; /* "chown" */
+    const char *name; /* Without dashes, such as "chown". */
     const char *value;
 };
 
-/* What stands between <<NAME and NAME. */
+/* A heredoc: the text between <<NAME and NAME. */
 struct dockerfile_document {
     const char *name;
     const char *text;
-    bool is_literal; /* <<'NAME': variables in it stay as they are */
+    bool is_literal; /* Written as <<'NAME', so variables are not expanded. */
 };
 
-/*
- * `words` by verb:
- *   ADD, COPY            sources, then the target; a source "<<NAME" is documents[] in their order
- *   ARG, ENV, LABEL      name, value, name, value, ...; value NULL: ARG without a default
- *   CMD, ENTRYPOINT, RUN an argv with `is_exec`, else one word for the shell
- *   HEALTHCHECK          as CMD; none: HEALTHCHECK NONE
- *   FROM                 the image
- *   the others           as they stand there
- */
+/* The meaning of `words` depends on the verb:
+ *   ADD, COPY             sources, then the target; "<<NAME" sources match `heredocs` in order
+ *   ARG, ENV, LABEL       name and value pairs; the value is NULL for an ARG without a default
+ *   CMD, ENTRYPOINT, RUN  an argv if `is_exec`, otherwise one shell command
+ *   HEALTHCHECK           like CMD; empty for HEALTHCHECK NONE
+ *   FROM                  the image
+ *   others                as written */
 struct dockerfile_instruction {
     enum dockerfile_verb verb;
-    unsigned int line;  /* of its beginning, from 1 */
-    const char *source; /* the whole instruction in one line, for people */
+    unsigned int line;  /* First line, counted from 1. */
+    const char *source; /* The instruction joined into one line, for display. */
     const struct dockerfile_flag *flags;
     size_t flags_count;
-    bool is_exec; /* written as a JSON array */
+    bool is_exec; /* Written as a JSON array. */
     const char **words;
     size_t words_count;
     const struct dockerfile_document *documents;
@@ -74,31 +70,30 @@ struct dockerfile_instruction {
 };
 
 struct dockerfile_stage {
-    const char *name; /* of FROM ... AS name, in lower case; "" without */
+    const char *name; /* The lowercase name in FROM ... AS name, or "". */
     struct dockerfile_instruction *from;
-    struct dockerfile_instruction *instructions; /* what follows it */
+    struct dockerfile_instruction *instructions; /* The instructions after FROM. */
     size_t instructions_count;
 };
 
 struct dockerfile {
     char escape;                              /* '\\' or '`' */
-    struct dockerfile_instruction *arguments; /* ARGs before the first FROM */
+    struct dockerfile_instruction *arguments; /* ARGs before the first FROM. */
     size_t arguments_count;
-    struct dockerfile_stage *stages; /* at least one */
+    struct dockerfile_stage *stages; /* At least one. */
     size_t stages_count;
 };
 
-/*
- * Everything of `ret_dockerfile` lives in the arena, which takes DOCKERFILE_ARENA_BYTES_MAX.
- * ERROR_INVALID, ERROR_UNSUPPORTED, ERROR_LIMIT: the message begins with "line N: ".
- */
+/* Parses `text` into `arena`, which must allow DOCKERFILE_ARENA_BYTES_MAX. Fails with
+ * ERROR_INVALID, ERROR_UNSUPPORTED or ERROR_LIMIT, and a message that starts with "line N: ". */
 int dockerfile_parse(const char *text, size_t size_bytes, struct arena *arena,
                      struct dockerfile *ret_dockerfile, struct error *error);
 
-/* NULL: not given. Only RUN --mount can stand there more than once: see `flags`. */
+/* Returns a flag's value, or NULL if it is absent. Only RUN --mount can repeat; iterate over
+ * `flags` for it. */
 const char *dockerfile_flag(const struct dockerfile_instruction *instruction, const char *name);
-/* The stage that `COPY --from=NAME` or `FROM NAME` means for stage `before`: by name or number;
- * -1: it is no stage, but an image. */
+/* Resolves the name or number in `COPY --from=NAME` or `FROM NAME` to a stage before `before`.
+ * Returns -1 if it refers to an image. */
 long dockerfile_find_stage(const struct dockerfile *dockerfile, const char *name, size_t before);
 
 #endif

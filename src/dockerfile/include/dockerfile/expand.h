@@ -1,11 +1,11 @@
-/* Variables and quotes in the words of a Dockerfile. */
+/* Expands variables and removes quotes in Dockerfile words. */
 #ifndef SHOAL_DOCKERFILE_EXPAND_H
 #define SHOAL_DOCKERFILE_EXPAND_H
 
 #include "base/buf.h"
 #include "base/error.h"
 
-/* The value of a variable; NULL: it is not set. */
+/* Returns a variable's value, or NULL if it is unset. */
 typedef const char *dockerfile_lookup(void *context, const char *name);
 
 struct dockerfile_values {
@@ -14,16 +14,13 @@ struct dockerfile_values {
     char escape;
 };
 
-/*
- * Appends `word` with its quotes taken off and its variables replaced: $name, ${name},
- * ${name:-word},
- * ${name:+word}, ${name:?message}, the same without ":" (an empty value counts as set then), and
- * ${name#pattern}, ##, %, %%. ERROR_INVALID: it does not end, or a variable is missing that has a
- * message; ERROR_LIMIT: too long or too deep.
- */
+/* Appends `word` with quotes removed and variables expanded. Supports $name, ${name},
+ * ${name:-word}, ${name:+word} and ${name:?message}, their forms without ":" (where an empty value
+ * counts as set), and ${name#pattern} with ##, % and %%. Fails with ERROR_INVALID (unterminated
+ * syntax or a required variable is unset) or ERROR_LIMIT (too long or too deep). */
 int dockerfile_expand(const char *word, const struct dockerfile_values *values, struct buf *out,
                       struct error *error);
-/* Only the variables: quotes are text in a document. */
+/* Expands the variables in a heredoc, where quotes are literal. */
 int dockerfile_expand_document(const char *text, const struct dockerfile_values *values,
                                struct buf *out, struct error *error);
 

@@ -1,4 +1,4 @@
-/* Which files a pattern means: in COPY, and in .dockerignore. */
+/* Glob matching for COPY sources and .dockerignore. */
 #ifndef SHOAL_DOCKERFILE_IGNORE_H
 #define SHOAL_DOCKERFILE_IGNORE_H
 
@@ -10,24 +10,26 @@
 
 #define DOCKERFILE_PATTERNS_MAX 4096
 
-/* Whether the whole of `text` fits: `*` and `?` do not match '/', [a-z], [^a-z], `\` before a
- * character; a component `**` stands for any folders. Takes at most length * length steps. */
+/* Returns true if `pattern` matches all of `text`. Supports `*` and `?` (neither matches '/'),
+ * [a-z], [^a-z], backslash escapes, and `**` for any number of directories. Takes at most quadratic
+ * time. */
 bool dockerfile_matches(const char *pattern, const char *text);
-/* The same for a text that is no path: '/' is a character like any other. */
+/* Like dockerfile_matches(), but treats '/' as an ordinary character. */
 bool dockerfile_matches_text(const char *pattern, const char *text);
-/* It has a character that dockerfile_matches() does not take as it is. */
+/* Returns true if `text` contains a glob metacharacter. */
 bool dockerfile_is_pattern(const char *text);
 
 struct dockerfile_ignore {
-    const char **patterns; /* cleaned; those of exceptions begin with '!' */
+    const char **patterns; /* Normalized. Exceptions start with '!'. */
     size_t count;
     bool has_exceptions;
 };
 
-/* The text of a .dockerignore. ERROR_LIMIT: it has too many lines. */
+/* Parses a .dockerignore file. Fails with ERROR_LIMIT if it is too large. */
 int dockerfile_ignore_parse(const char *text, size_t size_bytes, struct arena *arena,
                             struct dockerfile_ignore *ret_ignore, struct error *error);
-/* `path` is relative, "a/b". The last pattern that fits it or a folder above it decides. */
+/* Returns true if the relative `path` is ignored. The last pattern that matches it or a parent
+ * directory wins. */
 bool dockerfile_ignores(const struct dockerfile_ignore *ignore, const char *path);
 
 #endif
