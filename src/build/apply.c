@@ -1,5 +1,5 @@
-/* What each instruction means for its step and for the image's configuration. One function a verb.
- */
+/* Applies each Dockerfile instruction to its step and the image configuration, with one function
+ * per verb. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "spec/when.h"
 
-#define PORTS_MAX 4096 /* of one EXPOSE FIRST-LAST */
+#define PORTS_MAX 4096 /* Ports in one EXPOSE range. */
 
 static json_t *array_of(const struct dockerfile_instruction *instruction)
 {
@@ -18,7 +18,6 @@ static json_t *array_of(const struct dockerfile_instruction *instruction)
     return array;
 }
 
-/* As an argv: as it stands there, or as a text for the shell that SHELL has named. */
 json_t *apply_command_of(struct applier *applier, const struct dockerfile_instruction *instruction)
 {
     if (instruction->is_exec || instruction->words_count == 0)
@@ -30,7 +29,6 @@ json_t *apply_command_of(struct applier *applier, const struct dockerfile_instru
     return argv;
 }
 
-/* "b" in "/a" -> "/a/b"; without "." and "..". */
 char *apply_join_path(const char *folder, const char *path)
 {
     struct buf text = BUF_INIT;
@@ -68,10 +66,10 @@ int apply_expand_text(struct applier *applier, const struct dockerfile_instructi
     if ((*ret_text)[0] != '\0')
         return 0;
     mem_free(*ret_text);
-    return error_set(error, ERROR_INVALID, "nothing is left of it when its variables are replaced");
+    return error_set(error, ERROR_INVALID, "the argument is empty after variable expansion");
 }
 
-/* ---- the configuration */
+/* ---- Instructions that change only the configuration */
 
 static int apply_arg(struct applier *applier, const struct dockerfile_instruction *instruction,
                      struct step *step, struct error *error)
@@ -103,12 +101,12 @@ static int apply_entrypoint(struct applier *applier,
     (void)error;
     (void)json_object_set_new(config_of(applier->scope.config), "Entrypoint",
                               apply_command_of(applier, instruction));
-    if (!applier->has_command) /* the base image's arguments were for another program */
+    if (!applier->has_command) /* The base image's CMD belongs to its old entrypoint. */
         (void)json_object_del(config_of(applier->scope.config), "Cmd");
     return 0;
 }
 
-/* The values of one instruction do not see each other. */
+/* Expands all words first, so that values in one instruction cannot see each other. */
 static int expand_pairs(struct applier *applier, const struct dockerfile_instruction *instruction,
                         struct image_texts *texts, struct error *error)
 {
@@ -130,7 +128,8 @@ static int apply_env(struct applier *applier, const struct dockerfile_instructio
     int result = expand_pairs(applier, instruction, &texts, error);
     for (size_t i = 0; result == 0 && i < texts.count; i += 2) {
         if (texts.items[i][0] == '\0' || strchr(texts.items[i], '=') != NULL)
-            result = error_set(error, ERROR_INVALID, "\"%s\" is no name", texts.items[i]);
+            result =
+                error_set(error, ERROR_INVALID, "invalid variable name \"%s\"", texts.items[i]);
         else
             config_set_env(applier->scope.config, texts.items[i], texts.items[i + 1]);
     }
@@ -162,8 +161,8 @@ static int add_ports(json_t *config, const char *text, struct error *error)
         last < first || last > 65535 || last - first >= PORTS_MAX ||
         (strcasecmp(protocol, "tcp") != 0 && strcasecmp(protocol, "udp") != 0 &&
          strcasecmp(protocol, "sctp") != 0))
-        return error_set(error, ERROR_INVALID, "\"%.60s\" is no port, such as 8080 or 53/udp",
-                         text);
+        return error_set(error, ERROR_INVALID,
+                         "invalid port \"%.60s\"; expected a value like 8080 or 53/udp", text);
     for (; first <= last; first++) {
         (void)snprintf(name, sizeof(name), "%lu/%c%s", first, protocol[0] | 0x20,
                        strcasecmp(protocol, "tcp") == 0   ? "cp"
@@ -281,7 +280,8 @@ static int apply_stopsignal(struct applier *applier,
     const char *text = config_text(applier->scope.config, "StopSignal");
     return image_stop_signal(text) != 0
                ? 0
-               : error_set(error, ERROR_INVALID, "\"%.60s\" is no signal, such as SIGTERM", text);
+               : error_set(error, ERROR_INVALID,
+                           "invalid signal \"%.60s\"; expected a name like SIGTERM", text);
 }
 
 static int apply_user(struct applier *applier, const struct dockerfile_instruction *instruction,

@@ -1,4 +1,4 @@
-/* What the files of apply() share. */
+/* Helpers shared by the instruction handlers. */
 #ifndef SHOAL_BUILD_APPLY_H
 #define SHOAL_BUILD_APPLY_H
 
@@ -8,13 +8,13 @@ typedef int apply_verb(struct applier *applier, const struct dockerfile_instruct
                        struct step *step, struct error *error);
 apply_verb apply_copy, apply_run, apply_workdir;
 
-/* As an argv: as it stands there, or as a text for the shell that SHELL has named. */
+/* Returns the instruction's argv, wrapping a shell-form command in the current SHELL. */
 json_t *apply_command_of(struct applier *applier, const struct dockerfile_instruction *instruction);
-/* "b" in "/a" -> "/a/b"; without "." and "..". mem_free. */
+/* Resolves `path` against `directory` and removes "." and "..". The caller frees the result. */
 char *apply_join_path(const char *folder, const char *path);
-/* WORKDIR as it is now. */
+/* Returns the current WORKDIR. */
 const char *apply_folder_of(struct applier *applier);
-/* The instruction's only word, which must not become empty. */
+/* Expands the instruction's only word. An empty result is an error. */
 int apply_expand_text(struct applier *applier, const struct dockerfile_instruction *instruction,
                       char **ret_text, struct error *error);
 

@@ -1,4 +1,4 @@
-/* WORKDIR, RUN, COPY and ADD: what they will do. */
+/* Plans the instructions that change files: WORKDIR, RUN, COPY and ADD. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,7 +24,7 @@ int apply_run(struct applier *applier, const struct dockerfile_instruction *inst
     const char *network = dockerfile_flag(instruction, "network");
     if (network != NULL && strcmp(network, "none") != 0 && strcmp(network, "host") != 0 &&
         strcmp(network, "default") != 0)
-        return error_set(error, ERROR_INVALID, "--network is default, host or none");
+        return error_set(error, ERROR_INVALID, "--network must be default, host or none");
     step->kind = STEP_RUN;
     step->is_alone = network != NULL && strcmp(network, "none") == 0;
     if (mounts_parse(applier, instruction, &step->mounts, error) < 0)
@@ -33,8 +33,9 @@ int apply_run(struct applier *applier, const struct dockerfile_instruction *inst
     step->env = scope_env(&applier->scope);
     step->folder = mem_strdup(apply_folder_of(applier));
     step->user = mem_strdup(config_text(applier->scope.config, "User"));
-    return json_array_size(step->argv) > 0 ? 0
-                                           : error_set(error, ERROR_INVALID, "it names no program");
+    return json_array_size(step->argv) > 0
+               ? 0
+               : error_set(error, ERROR_INVALID, "the command is empty");
 }
 
 static int expand_flags(struct applier *applier, const struct dockerfile_instruction *instruction,
@@ -53,7 +54,8 @@ static int expand_flags(struct applier *applier, const struct dockerfile_instruc
     step->mode = strtol(mode, &end, 8);
     bool valid = mode[0] != '\0' && *end == '\0' && step->mode >= 0 && step->mode <= 07777;
     mem_free(mode);
-    return valid ? 0 : error_set(error, ERROR_INVALID, "--chmod is an octal number, such as 0755");
+    return valid ? 0
+                 : error_set(error, ERROR_INVALID, "--chmod must be an octal number, such as 0755");
 }
 
 static int choose_source(struct applier *applier, const char *from, struct step *step,
@@ -105,12 +107,12 @@ static int add_sources(struct applier *applier, const struct dockerfile_instruct
         mem_free(text);
         if (remote)
             return error_set(error, ERROR_UNSUPPORTED,
-                             "it fetches nothing from the network: use RUN with curl or git");
+                             "remote sources are not supported; use RUN with curl or git");
     }
     return 0;
 }
 
-/* With a '/' at its end when it means a folder. */
+/* Resolves the destination, keeping a trailing '/' if it names a directory. */
 static int set_target(struct applier *applier, const char *word, struct step *step,
                       struct error *error)
 {

@@ -5,7 +5,7 @@
 #include "build_internal.h"
 #include "image/source.h"
 
-/* As large as a registry takes it (image/source.h). */
+/* The size limit of registries (image/source.h). */
 #define DOCUMENT_BYTES_MAX ((size_t)4 << 20)
 
 void base_free(struct base *base)
@@ -25,7 +25,7 @@ json_t *base_read_document(struct image_store *store, const char *digest, struct
     json_error_t where;
     json_t *document = NULL;
     if (image_store_blob(store, digest, &fd) == IMAGE_BLOB_NONE) {
-        (void)error_set(error, ERROR_NOT_FOUND, "%s is gone", digest);
+        (void)error_set(error, ERROR_NOT_FOUND, "blob %s is missing", digest);
         return NULL;
     }
     if (lseek(fd, 0, SEEK_END) <= (off_t)DOCUMENT_BYTES_MAX && lseek(fd, 0, SEEK_SET) == 0)
@@ -34,7 +34,7 @@ json_t *base_read_document(struct image_store *store, const char *digest, struct
     if (json_is_object(document))
         return document;
     json_decref(document);
-    (void)error_set(error, ERROR_CORRUPT, "%s is damaged", digest);
+    (void)error_set(error, ERROR_CORRUPT, "%s is corrupt", digest);
     return NULL;
 }
 
@@ -52,18 +52,19 @@ static int find(struct build *build, struct base *base, struct error *error)
     return result;
 }
 
-/* What begins by itself in images made from this one was not understood by our own reader. */
+/* Rejects base images that have ONBUILD triggers or inconsistent metadata. */
 static int check(const struct base *base, struct error *error)
 {
     const json_t *config = json_object_get(base->config, "config");
     if (json_array_size(json_object_get(config, "OnBuild")) > 0)
-        return error_set(error, ERROR_UNSUPPORTED,
-                         "%s has ONBUILD steps, which are not supported: write them into this file",
-                         base->name);
+        return error_set(
+            error, ERROR_UNSUPPORTED,
+            "%s has ONBUILD steps, which are not supported; add them to this Dockerfile",
+            base->name);
     if (json_array_size(json_object_get(base->manifest, "layers")) !=
         json_array_size(json_object_get(json_object_get(base->config, "rootfs"), "diff_ids")))
-        return error_set(error, ERROR_CORRUPT, "%s: its manifest does not fit its configuration",
-                         base->name);
+        return error_set(error, ERROR_CORRUPT,
+                         "%s: the manifest does not match the image configuration", base->name);
     return 0;
 }
 

@@ -26,10 +26,10 @@ int blame(const struct build *build, const struct dockerfile_instruction *instru
     return -1;
 }
 
-/* ---- where we work */
+/* ---- Work directory */
 
-/* All but the lock, what RUN --mount=type=cache keeps, and the containers of a build that was
- * killed, which the runner ends. */
+/* Empties the work directory except for the lock, cache mounts and a killed build's containers,
+ * which the runner stops. */
 static int remove_leftovers(const struct build *build, struct error *error)
 {
     int copy = openat(build->work_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -53,7 +53,7 @@ static int take_lock(struct build *build, struct error *error)
         return error_set_errno(error, errno, "%s/lock", build->work_dir);
     if (flock(build->lock_fd, LOCK_EX | LOCK_NB) == 0)
         return 0;
-    (void)fprintf(build->options->out, "waiting for another build on this machine\n");
+    (void)fprintf(build->options->out, "waiting for another build on this node\n");
     (void)fflush(build->options->out);
     while (flock(build->lock_fd, LOCK_EX) < 0)
         if (errno != EINTR)
@@ -79,20 +79,20 @@ static int open_work(struct build *build, struct error *error)
                                                           : 0;
 }
 
-/* What is mounted here is seen by nobody else, and gone with this process. */
+/* Enters a new mount namespace, so that mounts stay private and disappear with the process. */
 static int hide_mounts(struct error *error)
 {
     if (unshare(CLONE_NEWNS) < 0)
-        return errno == EPERM ? error_set(error, ERROR_DENIED, "building needs root")
-                              : error_set_errno(error, errno, "make a mount namespace");
+        return errno == EPERM ? error_set(error, ERROR_DENIED, "building an image requires root")
+                              : error_set_errno(error, errno, "cannot create a mount namespace");
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
-        return error_set_errno(error, errno, "keep mounts apart");
+        return error_set_errno(error, errno, "cannot set mount propagation");
     return 0;
 }
 
-/* ---- what there is to read */
+/* ---- Inputs */
 
-/* A missing file gives an empty text if `may_miss`. */
+/* Reads a file. If `optional` is set, a missing file yields an empty string. */
 static int read_text(const char *path, size_t size_bytes_max, bool may_miss, struct buf *text,
                      struct error *error)
 {
@@ -115,18 +115,18 @@ static int read_dockerfile(struct build *build, struct error *error)
     int result = read_text(build->file, DOCKERFILE_BYTES_MAX, false, &text, error);
     json_t *checked = json_stringn(buf_text(&text), text.size_bytes);
     if (result == 0 && checked == NULL)
-        result = error_set(error, ERROR_INVALID, "%s: it is not UTF-8", build->file);
+        result = error_set(error, ERROR_INVALID, "%s: not valid UTF-8", build->file);
     json_decref(checked);
     if (result == 0 && dockerfile_parse(buf_text(&text), text.size_bytes, &build->arena,
                                         &build->dockerfile, error) < 0) {
-        struct error copy = *error; /* "line 3: ..." becomes "Dockerfile:3: ..." */
+        struct error copy = *error; /* Rewrite "line 3: ..." as "Dockerfile:3: ...". */
         result = error_set(error, copy.code, "%s:%s", build->file, copy.message + strlen("line "));
     }
     buf_fini(&text);
     return result;
 }
 
-/* FILE.dockerignore before FOLDER/.dockerignore, as Docker has it. */
+/* Prefers FILE.dockerignore to the context's .dockerignore, as Docker does. */
 static int read_ignore(struct build *build, struct error *error)
 {
     char path[PATH_MAX];
@@ -159,10 +159,11 @@ static int read_arguments(struct build *build, struct error *error)
         size_t length = strcspn(text, "=");
         char *name = mem_strndup(text, length);
         const char *value = text[length] == '=' ? text + length + 1 : getenv(name);
-        int result = length == 0 ? error_set(error, ERROR_INVALID, "--build-arg is NAME=VALUE") : 0;
+        int result =
+            length == 0 ? error_set(error, ERROR_INVALID, "--build-arg must be NAME=VALUE") : 0;
         if (result == 0 && value != NULL &&
             json_object_set_new(build->arguments, name, json_string(value)) < 0)
-            result = error_set(error, ERROR_INVALID, "--build-arg %s: it is not UTF-8", name);
+            result = error_set(error, ERROR_INVALID, "--build-arg %s: not valid UTF-8", name);
         mem_free(name);
         if (result < 0)
             return -1;
@@ -185,7 +186,7 @@ static int prepare(struct build *build, struct error *error)
     return image_archive_open(&build->archive, build->work_fd, error);
 }
 
-/* ---- what comes out */
+/* ---- Outputs */
 
 static int add_image(struct build *build, struct stage *stage, const char *name,
                      char id[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
@@ -199,7 +200,7 @@ static int add_image(struct build *build, struct stage *stage, const char *name,
     return result;
 }
 
-/* Other stages, and one that has failed, are kept for the cache, as images without a name. */
+/* Adds intermediate and failed stages as unnamed images, so that they are cached. */
 static int keep_the_rest(struct build *build, size_t *ret_count, struct error *error)
 {
     char id[IMAGE_DIGEST_BYTES_MAX];
@@ -214,7 +215,8 @@ static int keep_the_rest(struct build *build, size_t *ret_count, struct error *e
     return 0;
 }
 
-/* The folders go first: the agent syncs its disk, and would write them, too. */
+/* Sends the archive to the agent. Deletes the layer directories first, or the agent's disk sync
+ * would write them out too. */
 static int hand_over(struct build *build, struct error *error)
 {
     return remove_leftovers(build, error) < 0 || image_archive_finish(&build->archive, error) < 0
@@ -231,7 +233,7 @@ static int build_all(struct build *build, struct error *error)
     for (size_t i = 0; result == 0 && i <= build->target; i++)
         if (build->stages[i].is_needed)
             result = stage_run(build, &build->stages[i], error);
-    runner_free(build->runner); /* from here on a signal ends us */
+    runner_free(build->runner); /* Signals terminate the process again from here on. */
     build->runner = NULL;
     if (result < 0) {
         if (keep_the_rest(build, &kept_count, &ignored) == 0 && kept_count > 0)

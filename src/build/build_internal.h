@@ -1,10 +1,5 @@
-/*
- * The files of the builder: build.c (order of things), plan.c, apply.c and scope.c (what each
- * instruction means, before anything runs), config.c (the image's configuration), base.c (images to
- * begin with), stage.c (doing it), tree.c (what is made), source.c, copy.c, mount.c and run.c
- * (how), mounts.c (RUN --mount), key.c and cache.c, say.c. The result is an archive of
- * image/archive.h.
- */
+/* Types and functions shared within the builder, grouped by file. A build first plans every
+ * instruction, then runs the steps and writes an archive (image/archive.h). */
 #ifndef SHOAL_BUILD_INTERNAL_H
 #define SHOAL_BUILD_INTERNAL_H
 
@@ -22,51 +17,51 @@
 #include "image/make.h"
 #include "image/store.h"
 
-#define FOLDERS_DEPTH_MAX 256 /* as deep as a layer may be */
+#define FOLDERS_DEPTH_MAX 256 /* The maximum depth of a layer. */
 
-/* ---- source.c: a folder that COPY takes files from; nothing leads out of it */
+/* ---- source.c: a directory that COPY reads from. Paths cannot escape it. */
 
 struct source {
     int fd;
-    const struct dockerfile_ignore *ignore; /* NULL: all is there */
-    bool has_owners; /* those of an image count; those of this machine mean nothing there */
+    const struct dockerfile_ignore *ignore; /* NULL if nothing is ignored. */
+    bool has_owners; /* Preserve file owners. True for images, false for host files. */
 };
 
 struct source_entry {
-    const char *path; /* below where the walk began; "" for a file that it began with */
-    int fd;           /* O_PATH, also of a symbolic link */
+    const char *path; /* Relative to the walk's start; "" if that is a file. */
+    int fd;           /* An O_PATH descriptor; does not follow symbolic links. */
     struct stat status;
-    bool leaving; /* a folder, after all that is in it */
+    bool leaving; /* The second visit of a directory, after its contents. */
     unsigned int depth;
 };
 
 typedef int source_visit(void *context, const struct source_entry *entry, struct error *error);
 
-/* Adds the paths that a pattern means, sorted. None is no failure. */
+/* Appends the sorted paths that match `pattern`. No match is not an error. */
 int source_find(const struct source *source, const char *pattern, struct image_texts *paths,
                 struct error *error);
-/* Visits a file, or all that is in a folder, in order of names. */
+/* Visits a file, or a directory's contents in name order. */
 int source_walk(const struct source *source, const char *path, source_visit *visit, void *context,
                 struct error *error);
 /* Adds names, modes and contents to the digest. */
 int source_hash(const struct source *source, const char *path, struct digest *digest,
                 struct error *error);
 
-/* ---- base.c: an image that the agent has */
+/* ---- base.c: a base image in the agent's store. */
 
 struct base {
     char *name;
     struct image *image;
-    json_t *config, *manifest; /* the documents */
+    json_t *config, *manifest;
 };
 
-/* ---- plan.c: what each instruction means, with its variables replaced */
+/* ---- plan.c: an instruction with its variables expanded. */
 
 enum step_kind {
-    STEP_CONFIG, /* nothing to do: it is in the stage's configuration */
+    STEP_CONFIG, /* Changes only the image configuration. */
     STEP_RUN,
     STEP_COPY,
-    STEP_FOLDER, /* WORKDIR: makes it */
+    STEP_FOLDER, /* WORKDIR, which may create a directory. */
 };
 
 #define FROM_CONTEXT (-1L)
@@ -76,42 +71,42 @@ struct step {
     const struct dockerfile_instruction *instruction;
     enum step_kind kind;
     json_t *argv;               /* RUN */
-    json_t *env;                /* RUN: "NAME=VALUE", the last one counts */
-    json_t *mounts;             /* RUN --mount: an object of texts each */
-    char *folder;               /* the working directory */
+    json_t *env;                /* RUN: "NAME=VALUE" strings; the last duplicate wins. */
+    json_t *mounts;             /* RUN: one object of strings per --mount. */
+    char *folder;               /* The working directory. */
     char *user;                 /* RUN */
     bool is_alone;              /* RUN --network=none */
-    struct image_texts sources; /* COPY: patterns */
-    char *target;               /* COPY: absolute */
-    long from;                  /* COPY: a stage, FROM_CONTEXT or FROM_IMAGE */
-    const struct base *base;    /* COPY: for FROM_IMAGE */
-    char *owner;                /* COPY --chown; NULL: none */
-    long mode;                  /* COPY --chmod; -1: none */
-    char **documents;           /* COPY <<END: instruction->documents, expanded */
+    struct image_texts sources; /* COPY: source patterns. */
+    char *target;               /* COPY: absolute destination. */
+    long from;                  /* COPY: a stage index, FROM_CONTEXT or FROM_IMAGE. */
+    const struct base *base;    /* COPY: set for FROM_IMAGE. */
+    char *owner;                /* COPY --chown; may be NULL. */
+    long mode;                  /* COPY --chmod; -1 if absent. */
+    char **documents;           /* COPY: the expanded heredocs. */
 };
 
-/* ---- stage.c: files and layers as far as they are made */
+/* ---- stage.c: the layers built so far. */
 
 struct tree {
-    struct image_texts folders; /* for overlayfs, bottom first */
-    json_t *layers;             /* descriptors of the manifest */
+    struct image_texts folders; /* Layer directories, bottom first. */
+    json_t *layers;             /* Manifest descriptors. */
     json_t *diff_ids;
     json_t *history;
-    char *created;                      /* of the last layer; RFC 3339, or "" */
-    char chain[IMAGE_DIGEST_BYTES_MAX]; /* names all layers together */
-    size_t made_count;                  /* layers that the agent does not have yet */
+    char *created;                      /* RFC 3339 time of the last layer, or "". */
+    char chain[IMAGE_DIGEST_BYTES_MAX]; /* A digest of all layers in order. */
+    size_t made_count;                  /* Layers that the agent does not have yet. */
 };
 
 struct stage {
     const struct dockerfile_stage *from;
     bool is_needed;
-    long parent;             /* a stage, or FROM_IMAGE */
-    const struct base *base; /* NULL: scratch */
-    json_t *config;          /* the image's configuration at the end of the stage */
+    long parent;             /* A stage index, or FROM_IMAGE. */
+    const struct base *base; /* NULL for scratch. */
+    json_t *config;          /* The image configuration at the end of the stage. */
     struct step *steps;
     size_t steps_count;
     struct tree tree;
-    bool is_kept; /* an image of the archive has its layers */
+    bool is_kept; /* An image in the archive contains this stage's layers. */
 };
 
 /* ---- cache.c */
@@ -119,8 +114,8 @@ struct stage {
 struct cached {
     char key[IMAGE_DIGEST_BYTES_MAX];
     char diff_id[IMAGE_DIGEST_BYTES_MAX];
-    json_t *layer;   /* its descriptor */
-    json_t *history; /* its entry */
+    json_t *layer;   /* Manifest descriptor. */
+    json_t *history; /* History entry. */
 };
 
 struct cache {
@@ -128,79 +123,81 @@ struct cache {
     size_t count, capacity;
 };
 
-/* ---- the whole */
+/* ---- The state of one build */
 
 struct runner;
 
 struct build {
     const struct build_options *options;
-    const char *file; /* for messages */
+    const char *file; /* The Dockerfile's path. */
     struct arena arena;
     struct dockerfile dockerfile;
     struct dockerfile_ignore ignore;
     struct source context;
-    json_t *arguments; /* given with --build-arg: NAME -> value */
+    json_t *arguments; /* Maps --build-arg names to values. */
     struct base **bases;
     size_t bases_count, bases_capacity;
-    struct stage *stages; /* as many as the file has */
+    struct stage *stages; /* One per Dockerfile stage. */
     size_t target;
     char *images_dir;
     char *work_dir;
     int work_fd, lock_fd;
-    unsigned int folders_count; /* made in work_dir */
+    unsigned int folders_count; /* Layer directories created in `work_dir`. */
     struct cache cache;
     struct image_archive archive;
-    struct runner *runner; /* made for the first RUN */
+    struct runner *runner; /* Created for the first RUN. */
     size_t steps_count, steps_done;
-    bool line_open;      /* what was said last has no line end yet */
-    size_t output_begun; /* bytes that the step has written */
+    bool line_open;      /* The last output did not end with a newline. */
+    size_t output_begun; /* Bytes that the current step has printed. */
 };
 
-/* base.c. The image is the build's, until its end. */
+/* base.c: finds or pulls a base image, which `build` owns. */
 int base_get(struct build *build, const char *name, const struct base **ret_base,
              struct error *error);
 void base_free(struct base *base);
-/* A document of the image store. */
+/* Reads a JSON blob from the image store. */
 json_t *base_read_document(struct image_store *store, const char *digest, struct error *error);
 
-/* config.c: the `config` object of an image's configuration. Texts are borrowed. */
-json_t *config_of_scratch(void);                            /* for scratch */
-json_t *config_of(json_t *document);                        /* its `config`, made if missing */
-const char *config_text(json_t *document, const char *key); /* "" if absent */
+/* config.c: accessors for the `config` object of an image configuration. Returned strings are
+ * borrowed. */
+json_t *config_of_scratch(void);
+json_t *config_of(json_t *document); /* Creates the object if it is missing. */
+const char *config_text(json_t *document, const char *key); /* Returns "" if absent. */
 void config_set_text(json_t *document, const char *key, const char *text);
-/* A member of an object in it, such as ExposedPorts. */
+/* Sets a member of a nested object, such as ExposedPorts. */
 void config_add_member(json_t *document, const char *key, const char *name, json_t *value);
-const char *config_env(json_t *document, const char *name); /* NULL: not set */
+const char *config_env(json_t *document, const char *name); /* Returns NULL if unset. */
 void config_set_env(json_t *document, const char *name, const char *value);
 
-/* scope.c: the variables that an instruction sees */
+/* scope.c: the variables that are visible to an instruction. */
 struct scope {
     struct build *build;
-    json_t *config;    /* NULL: before the first FROM */
-    json_t *arguments; /* NAME -> value */
+    json_t *config;    /* NULL before the first FROM. */
+    json_t *arguments; /* Maps ARG names to values. */
 };
-/* mem_free. */
+/* The caller frees `ret_text` with mem_free(). */
 int scope_expand(const struct scope *scope, const char *word, char **ret_text, struct error *error);
 int scope_expand_document(const struct scope *scope, const char *text, char **ret_text,
                           struct error *error);
-/* ARG: what --build-arg says, else `preset`, else what an ARG before the first FROM has
- * (`outside`). */
+/* Declares an ARG. Its value comes from --build-arg, else `preset`, else the global ARGs in
+ * `outside`. */
 int scope_declare(const struct scope *scope, const char *name, const char *preset,
                   const json_t *outside, struct error *error);
-/* What every Dockerfile may use: TARGETARCH and the like. */
+/* Returns the predefined platform ARGs, such as TARGETARCH. */
 json_t *scope_platform(void);
-/* The environment of RUN: "NAME=VALUE". */
+/* Returns the environment for RUN as "NAME=VALUE" strings. */
 json_t *scope_env(const struct scope *scope);
-/* Goes in front of it, and is no part of the cache's key: --build-arg http_proxy=... */
+/* Returns the proxy build arguments, such as http_proxy. They precede the environment and are not
+ * part of the cache key. */
 json_t *scope_proxies(const struct build *build);
 bool scope_is_proxy(const char *name);
 
-/* apply.c: one instruction; fills the step and changes the configuration. */
+/* apply.c: applies one instruction by filling in its step and updating the configuration. */
 struct applier {
     struct scope scope;
     size_t stage;
-    const json_t *outside; /* ARGs before the first FROM */
-    bool has_command;      /* CMD stood in this stage */
+    const json_t *outside; /* ARGs before the first FROM. */
+    bool has_command;      /* This stage has a CMD. */
 };
 int apply(struct applier *applier, const struct dockerfile_instruction *instruction,
           struct step *step, struct error *error);
@@ -208,39 +205,39 @@ int apply(struct applier *applier, const struct dockerfile_instruction *instruct
 /* mounts.c */
 int mounts_parse(struct applier *applier, const struct dockerfile_instruction *instruction,
                  json_t **ret_mounts, struct error *error);
-/* Removes caches that were not used for a week. */
+/* Deletes cache mounts that have not been used for a week. */
 void mounts_expire(const struct build *build);
 
 /* plan.c */
 int plan_build(struct build *build, struct error *error);
 void stage_free_plan(struct stage *stage);
 
-/* mount.c: overlayfs in our own mount namespace */
+/* mount.c: overlayfs mounts in the builder's mount namespace. */
 int mount_tree(const struct build *build, const struct image_texts *folders, const char *upper,
                const char *work, const char *target, struct error *error);
 void unmount_tree(const char *target);
 
-/* copy.c: COPY and WORKDIR inside of the root at `root_fd` */
+/* copy.c: runs COPY and WORKDIR inside `root_fd`. */
 int copy_step(struct build *build, const struct step *step, const struct image_texts *folders,
               const struct source *source, int root_fd, struct error *error);
-/* Makes a folder of the image with those above it; `ret_made` tells if it was missing. */
+/* Creates a directory and its parents in the image. `ret_created` is true if it was missing. */
 int copy_make_folder(int root_fd, const char *path, int *ret_fd, bool *ret_made,
                      struct error *error);
 
 /* run.c */
 int runner_new(struct build *build, struct runner **ret_runner, struct error *error);
 void runner_free(struct runner *runner);
-/* Runs the step on these folders; what it wrote becomes the folder `upper`. */
+/* Runs a step on top of the given layers and moves its changes to `upper`. */
 int runner_run(struct runner *runner, const struct step *step, const struct image_texts *folders,
                const char *upper, struct error *error);
-/* SIGINT and the like came; these do not end the process while there is a runner. */
+/* Returns true after SIGINT, SIGTERM or SIGHUP, which a runner catches. */
 bool runner_is_interrupted(struct runner *runner);
 
 /* cache.c */
 int cache_open(struct cache *cache, const char *images_dir, struct error *error);
 void cache_close(struct cache *cache);
 const struct cached *cache_find(const struct cache *cache, const char *key);
-/* The comment of a layer's history that says by which step it was made. */
+/* Formats the history comment that records a layer's cache key. */
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16]);
 
 /* stage.c */
@@ -248,13 +245,13 @@ int stage_run(struct build *build, struct stage *stage, struct error *error);
 
 /* tree.c */
 void stage_begin(const struct build *build, struct stage *stage);
-/* The configuration with the layers that the stage has now. */
+/* Returns the image configuration with the stage's current layers. */
 json_t *stage_document(const struct stage *stage);
 void tree_begin_from_image(struct tree *tree, const struct base *base);
-/* Takes `history` over. */
+/* Takes ownership of `history`. */
 void tree_add_layer(struct tree *tree, const char *folder, json_t *layer, const char *diff_id,
                     json_t *history);
-/* A step that changed no file. */
+/* Adds a history entry for a step that changed no files. */
 void tree_add_note(struct tree *tree, const struct step *step);
 void tree_fini(struct tree *tree);
 
@@ -262,13 +259,13 @@ void tree_fini(struct tree *tree);
 int step_key(const struct stage *stage, const struct step *step, const struct source *source,
              char key[static IMAGE_DIGEST_BYTES_MAX], struct error *error);
 
-/* say.c: a line a step */
+/* say.c: progress output, one line per step. */
 void say_step(struct build *build, const struct step *step, const struct stage *stage);
 void say_output(struct build *build, const void *text, size_t size_bytes);
 void say_end(struct build *build, const char *what);
 void say_built(const struct build *build, const char *id);
 
-/* "FILE:LINE: " in front; returns -1. */
+/* Prefixes `error` with the instruction's location and verb. Returns -1. */
 int blame(const struct build *build, const struct dockerfile_instruction *instruction,
           struct error *error);
 

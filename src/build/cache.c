@@ -1,14 +1,12 @@
-/*
- * Steps that need not run: every layer that we make says in its image's history which step made it
- * from what, so all images of the node are the cache, and deleting them empties it.
- */
+/* The build cache. Each built layer records its cache key in the image history, so the node's
+ * images are the cache, and deleting them clears it. */
 #include <string.h>
 
 #include "base/jsontext.h"
 #include "base/memory.h"
 #include "build_internal.h"
 
-#define COMMENT "shoal.step " /* and the key */
+#define COMMENT "shoal.step " /* Followed by the key. */
 
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16])
 {
@@ -29,8 +27,7 @@ static void add(struct cache *cache, const char *comment, json_t *history, json_
     memcpy(cached->diff_id, diff_id, strlen(diff_id) + 1);
 }
 
-/* The entries of the history that have a layer stand in the layers' order (config.md, "history").
- */
+/* History entries without `empty_layer` match the layers in order (config.md, "history"). */
 static void add_image(struct cache *cache, const json_t *config, const json_t *manifest)
 {
     const json_t *history = json_object_get(config, "history");
@@ -57,7 +54,7 @@ int cache_open(struct cache *cache, const char *images_dir, struct error *error)
         return -1;
     image_store_list(store, &list);
     for (size_t i = 0; i < list.count; i++) {
-        struct error ignored = ERROR_INIT; /* the agent says what is damaged */
+        struct error ignored = ERROR_INIT; /* The agent reports corrupt images. */
         json_t *config = base_read_document(store, list.items[i].id, &ignored);
         json_t *manifest = base_read_document(store, list.items[i].manifest_digest, &ignored);
         if (config != NULL && manifest != NULL)

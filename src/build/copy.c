@@ -1,4 +1,4 @@
-/* COPY and ADD. Nothing here leaves the root of the image, whatever links it has. */
+/* Runs COPY and ADD. No write can escape the image's root, even through symbolic links. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -16,13 +16,13 @@
 struct copier {
     int root_fd;
     char target[PATH_MAX];
-    bool has_owners; /* those of the source, unless `owner` is set */
+    bool has_owners; /* Keep the source's owners unless `owner_is_set`. */
     bool owner_is_set;
     uint32_t uid, gid;
-    long mode;     /* -1: as it is */
-    int folder_fd; /* the last one that something was written to; -1 */
+    long mode;     /* -1 keeps the source's mode. */
+    int folder_fd; /* The most recent destination directory, or -1. */
     char folder[PATH_MAX];
-    bool made[FOLDERS_DEPTH_MAX]; /* folders that were not there, by depth */
+    bool made[FOLDERS_DEPTH_MAX]; /* Whether the directory at each depth is new. */
 };
 
 static void close_fd(int fd)
@@ -39,7 +39,8 @@ int copy_make_folder(int root_fd, const char *path, int *ret_fd, bool *ret_made,
     *ret_made = before < 0;
     if (before >= 0 && fstat(before, &status) == 0 && !S_ISDIR(status.st_mode)) {
         close_fd(before);
-        return error_set(error, ERROR_EXISTS, "%s is a file in the image, and no folder", path);
+        return error_set(error, ERROR_EXISTS, "%s exists in the image and is not a directory",
+                         path);
     }
     close_fd(before);
     int fd = root_open_dir(root_fd, path, false);
@@ -49,7 +50,7 @@ int copy_make_folder(int root_fd, const char *path, int *ret_fd, bool *ret_made,
     return 0;
 }
 
-/* Splits "/a/b" into the open folder "/a" and "b". */
+/* Opens the parent directory of `path` and returns its last component. */
 static int open_parent(struct copier *copier, const char *path, const char **ret_name,
                        struct error *error)
 {
@@ -66,7 +67,7 @@ static int open_parent(struct copier *copier, const char *path, const char **ret
     return copy_make_folder(copier->root_fd, folder, &copier->folder_fd, &made, error);
 }
 
-/* ---- owner, mode, attributes */
+/* ---- Owner, mode and attributes */
 
 static int copy_attributes(int from_fd, int to_fd, struct error *error)
 {
@@ -76,7 +77,7 @@ static int copy_attributes(int from_fd, int to_fd, struct error *error)
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         ssize_t size_bytes = getxattr(fd_path(from_fd, path), names[i], value, sizeof(value));
         if (size_bytes > 0 && fsetxattr(to_fd, names[i], value, (size_t)size_bytes, 0) < 0)
-            return error_set_errno(error, errno, "set the attribute %s", names[i]);
+            return error_set_errno(error, errno, "cannot set attribute %s", names[i]);
     }
     return 0;
 }
@@ -91,18 +92,18 @@ static gid_t gid_for(const struct copier *copier, const struct stat *status)
     return copier->owner_is_set ? copier->gid : copier->has_owners ? status->st_gid : 0;
 }
 
-/* In this order: chown takes set-id bits and capabilities away. */
+/* Changes the owner first, because chown clears setuid bits and capabilities. */
 static int set_meta(const struct copier *copier, const struct source_entry *entry, int fd,
                     struct error *error)
 {
     const struct stat *status = &entry->status;
     mode_t mode = copier->mode >= 0 ? (mode_t)copier->mode : status->st_mode & 07777;
     if (fchown(fd, uid_for(copier, status), gid_for(copier, status)) < 0 || fchmod(fd, mode) < 0)
-        return error_set_errno(error, errno, "set its owner and mode");
+        return error_set_errno(error, errno, "cannot set the owner and mode");
     return copy_attributes(entry->fd, fd, error);
 }
 
-/* ---- one file, link or folder */
+/* ---- Copying one entry */
 
 static int copy_contents(int from_fd, int to_fd, struct error *error)
 {
@@ -112,7 +113,7 @@ static int copy_contents(int from_fd, int to_fd, struct error *error)
         ;
     if (size_bytes == 0)
         return 0;
-    /* Between file systems, where there is no such call: from where it stopped. */
+    /* copy_file_range() may fail across file systems, so continue with read() and write(). */
     while ((size_bytes = read(from_fd, piece, sizeof(piece))) > 0)
         for (ssize_t done = 0, part = 0; done < size_bytes; done += part)
             if ((part = write(to_fd, piece + done, (size_t)(size_bytes - done))) < 0)
@@ -124,8 +125,8 @@ static int create(const struct copier *copier, const char *name, struct error *e
 {
     if (unlinkat(copier->folder_fd, name, 0) < 0 && errno != ENOENT)
         return errno == EISDIR
-                   ? error_set(error, ERROR_EXISTS, "it is a folder in the image, and no file")
-                   : error_set_errno(error, errno, "replace what is there");
+                   ? error_set(error, ERROR_EXISTS, "cannot overwrite a directory with a file")
+                   : error_set_errno(error, errno, "cannot replace the existing file");
     int fd =
         openat(copier->folder_fd, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
     return fd >= 0 ? fd : error_set_errno(error, errno, "create");
@@ -145,7 +146,7 @@ static int copy_file(const struct copier *copier, const struct source_entry *ent
     if (result == 0)
         result = set_meta(copier, entry, to_fd, error);
     if (result == 0 && futimens(to_fd, times) < 0)
-        result = error_set_errno(error, errno, "set its time");
+        result = error_set_errno(error, errno, "cannot set the modification time");
     close_fd(from_fd);
     close_fd(to_fd);
     return result;
@@ -158,18 +159,18 @@ static int copy_link(const struct copier *copier, const struct source_entry *ent
     const struct timespec times[2] = {entry->status.st_mtim, entry->status.st_mtim};
     ssize_t size_bytes = readlinkat(entry->fd, "", target, sizeof(target) - 1);
     if (size_bytes < 0)
-        return error_set_errno(error, errno, "read the link");
+        return error_set_errno(error, errno, "cannot read the symbolic link");
     target[size_bytes] = '\0';
     if ((unlinkat(copier->folder_fd, name, 0) < 0 && errno != ENOENT) ||
         symlinkat(target, copier->folder_fd, name) < 0 ||
         fchownat(copier->folder_fd, name, uid_for(copier, &entry->status),
                  gid_for(copier, &entry->status), AT_SYMLINK_NOFOLLOW) < 0 ||
         utimensat(copier->folder_fd, name, times, AT_SYMLINK_NOFOLLOW) < 0)
-        return error_set_errno(error, errno, "make the link");
+        return error_set_errno(error, errno, "cannot create the symbolic link");
     return 0;
 }
 
-/* Folders that are there keep owner, mode and time. */
+/* Existing directories keep their owner, mode and time. */
 static int copy_folder(struct copier *copier, const struct source_entry *entry, const char *path,
                        struct error *error)
 {
@@ -186,7 +187,7 @@ static int copy_folder(struct copier *copier, const struct source_entry *entry, 
     if (result == 0 && made)
         result = set_meta(copier, entry, fd, error);
     if (result == 0 && entry->leaving && futimens(fd, times) < 0)
-        result = error_set_errno(error, errno, "set its time");
+        result = error_set_errno(error, errno, "cannot set the modification time");
     if (!entry->leaving)
         copier->made[entry->depth] = made;
     close_fd(fd);
@@ -207,7 +208,7 @@ static int copy_entry(void *context, const struct source_entry *entry, struct er
     if (S_ISDIR(entry->status.st_mode))
         result = copy_folder(copier, entry, path, error);
     else if (!S_ISREG(entry->status.st_mode) && !S_ISLNK(entry->status.st_mode))
-        return 0; /* sockets, devices and pipes mean nothing elsewhere */
+        return 0; /* Skip sockets, devices and FIFOs. */
     else if (open_parent(copier, path, &name, error) < 0)
         result = -1;
     else if (S_ISREG(entry->status.st_mode))
@@ -217,18 +218,19 @@ static int copy_entry(void *context, const struct source_entry *entry, struct er
     return result < 0 ? error_prefix(error, "%s", path) : 0;
 }
 
-/* ---- the sources of one step */
+/* ---- Copying a step's sources */
 
 struct copying {
     struct build *build;
     const struct step *step;
     const struct source *source;
     struct copier copier;
-    char folder[PATH_MAX]; /* the target without a '/' at its end */
+    char folder[PATH_MAX]; /* The destination without a trailing '/'. */
     bool is_folder;
 };
 
-/* A user's own group, or the user's number (reference, "COPY --chown"). */
+/* Resolves --chown. The group defaults to the user's primary group, or to the UID if that is
+ * numeric (Dockerfile reference, "COPY --chown"). */
 static int resolve_owner(struct copying *copying, const struct image_texts *folders,
                          struct error *error)
 {
@@ -251,7 +253,7 @@ static int resolve_owner(struct copying *copying, const struct image_texts *fold
     return 0;
 }
 
-/* The target as a folder; made with the owner that --chown says. */
+/* Creates the destination directory, owned as --chown specifies. */
 static int make_target(struct copying *copying, struct error *error)
 {
     struct copier *copier = &copying->copier;
@@ -291,7 +293,7 @@ static bool is_empty(int dir_fd)
     return empty;
 }
 
-/* To a folder beside the image, and from there into the target, where files may be in the way. */
+/* Unpacks to a scratch directory, then copies over any existing files in the destination. */
 static int merge_archive(struct copying *copying, int archive_fd, struct error *error)
 {
     struct copier *copier = &copying->copier;
@@ -300,8 +302,9 @@ static int merge_archive(struct copying *copying, int archive_fd, struct error *
                         ? -1
                         : openat(work_fd, "archive", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const struct source unpacked = {.fd = folder_fd, .has_owners = true};
-    int result = folder_fd < 0 ? error_set_errno(error, errno, "make a folder to unpack to")
-                               : image_unpack_archive(archive_fd, folder_fd, error);
+    int result = folder_fd < 0
+                     ? error_set_errno(error, errno, "cannot create a directory for unpacking")
+                     : image_unpack_archive(archive_fd, folder_fd, error);
     if (result == 0) {
         bool before = copier->has_owners;
         aim(copying, NULL);
@@ -314,8 +317,8 @@ static int merge_archive(struct copying *copying, int archive_fd, struct error *
     return result;
 }
 
-/* ADD unpacks an archive into the target; at once where nothing is there, such as a whole system in
- * an image that was scratch. */
+/* Unpacks an archive for ADD. An empty destination, such as the root of a scratch image, is filled
+ * directly. */
 static int add_archive(struct copying *copying, int archive_fd, struct error *error)
 {
     char path[FD_PATH_BYTES_MAX];
@@ -336,7 +339,7 @@ static int add_archive(struct copying *copying, int archive_fd, struct error *er
     return result;
 }
 
-/* 1: it was one. */
+/* Returns 1 if the file was an archive and has been unpacked, 0 if not, or -1 on error. */
 static int try_archive(struct copying *copying, int path_fd, struct error *error)
 {
     char text[FD_PATH_BYTES_MAX];
@@ -386,7 +389,7 @@ static int write_document(struct copying *copying, size_t index, struct error *e
     return result;
 }
 
-/* It is a folder if it says so, if there is one, or if it must hold several things. */
+/* The destination is a directory if it ends in '/', already is one, or has several sources. */
 static void look_at_target(struct copying *copying, size_t count)
 {
     struct stat status;
@@ -419,8 +422,7 @@ int copy_step(struct build *build, const struct step *step, const struct image_t
         size_t before = paths.count;
         result = source_find(source, step->sources.items[i], &paths, error);
         if (result == 0 && paths.count == before)
-            result =
-                error_set(error, ERROR_NOT_FOUND, "there is no \"%s\"", step->sources.items[i]);
+            result = error_set(error, ERROR_NOT_FOUND, "\"%s\" not found", step->sources.items[i]);
     }
     look_at_target(&copying, paths.count + step->instruction->documents_count);
     if (result == 0)

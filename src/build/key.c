@@ -1,4 +1,4 @@
-/* The cache's key: a digest of all that the layer of a step depends on. */
+/* Computes a step's cache key, a digest of everything that its layer depends on. */
 #include <stdlib.h>
 #include <string.h>
 

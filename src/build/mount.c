@@ -8,16 +8,18 @@
 #include "build_internal.h"
 #include "runtime/root.h"
 
-#define MOUNTED_MAX 132 /* of one tree: RUNTIME_LAYERS_MAX and what is added here */
+#define MOUNTED_MAX 132 /* RUNTIME_LAYERS_MAX plus the directories added here. */
 
-/* Folders are named by descriptor: no escaping, and a page of options is enough. */
+/* Directories are passed by descriptor, which needs no escaping and keeps the options within one
+ * page. */
 struct options {
     struct buf text;
     int fds[MOUNTED_MAX];
     size_t fds_count;
 };
 
-static int add(struct options *options, const char *before, const char *folder, struct error *error)
+static int add(struct options *options, const char *before, const char *folder,
+               struct error *error)
 {
     char path[FD_PATH_BYTES_MAX];
     if (options->fds_count == MOUNTED_MAX)
@@ -30,17 +32,17 @@ static int add(struct options *options, const char *before, const char *folder, 
     return 0;
 }
 
-int mount_tree(const struct build *build, const struct image_texts *folders, const char *upper,
-               const char *work, const char *target, struct error *error)
+int mount_tree(const struct build *build, const struct image_texts *folders,
+               const char *upper, const char *work, const char *target, struct error *error)
 {
     char empty[PATH_MAX];
     struct options options = {.fds_count = 0};
     int result = 0;
     (void)snprintf(empty, sizeof(empty), "%s/empty", build->work_dir);
     for (size_t i = folders->count; result == 0 && i > 0; i--)
-        result =
-            add(&options, i == folders->count ? "lowerdir=" : ":", folders->items[i - 1], error);
-    /* overlayfs wants two without an upperdir, and one with. */
+        result = add(&options, i == folders->count ? "lowerdir=" : ":",
+                     folders->items[i - 1], error);
+    /* overlayfs needs two lower directories without an upperdir, and one with it. */
     if (result == 0)
         result = add(&options, folders->count == 0 ? "lowerdir=" : ":", empty, error);
     if (result == 0 && upper != NULL)
@@ -49,11 +51,11 @@ int mount_tree(const struct build *build, const struct image_texts *folders, con
                      : add(&options, ",workdir=", work, error);
     else if (result == 0 && folders->count == 0)
         result = error_set(error, ERROR_NOT_FOUND, "the stage is empty");
-    /* What these two keep in attributes would be missing in a layer. */
+    /* These features store data in xattrs, which a layer would lose. */
     buf_append_text(&options.text, ",redirect_dir=off,metacopy=off");
     if (result == 0 &&
         mount("overlay", target, "overlay", MS_NODEV | MS_NOSUID, buf_text(&options.text)) < 0)
-        result = error_set_errno(error, errno, "mount the image's files");
+        result = error_set_errno(error, errno, "cannot mount the image's layers");
     for (size_t i = 0; i < options.fds_count; i++)
         (void)close(options.fds[i]);
     buf_fini(&options.text);

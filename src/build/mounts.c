@@ -1,4 +1,4 @@
-/* RUN --mount=type=cache and type=tmpfs: folders that a step sees and its layer does not have. */
+/* Implements RUN --mount=type=cache and type=tmpfs. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -13,18 +13,25 @@
 #include "dirtree/dirtree.h"
 #include "mounts.h"
 
-/* A cache that no build has used for so long is removed by the next one. */
+/* The next build deletes a cache that has been unused for this long. */
 #define CACHE_UNUSED_S_MAX ((time_t)7 * 24 * 3600)
 
-/* ---- what stands there */
+/* ---- Parsing */
 
 struct option {
     const char *word, *member;
 };
 static const struct option known[] = {
-    {"type", "type"},       {"target", "target"}, {"dst", "target"}, {"destination", "target"},
-    {"id", "id"},           {"uid", "uid"},       {"gid", "gid"},    {"mode", "mode"},
-    {"sharing", "sharing"}, /* builds of one machine wait for each other, so all of them hold */
+    {"type", "type"},
+    {"target", "target"},
+    {"dst", "target"},
+    {"destination", "target"},
+    {"id", "id"},
+    {"uid", "uid"},
+    {"gid", "gid"},
+    {"mode", "mode"},
+    /* Builds on a node run one at a time, which satisfies every sharing mode. */
+    {"sharing", "sharing"},
 };
 
 static int add_option(json_t *mount, const char *text, struct error *error)
@@ -35,7 +42,7 @@ static int add_option(json_t *mount, const char *text, struct error *error)
             memcmp(known[i].word, text, length) == 0)
             return json_object_set_new(mount, known[i].member, json_string(text + length + 1));
     return error_set(error, ERROR_UNSUPPORTED,
-                     "--mount has no \"%.60s\"; it takes type, target, id, uid, gid and mode",
+                     "unknown --mount option \"%.60s\"; use type, target, id, uid, gid or mode",
                      text);
 }
 
@@ -44,12 +51,12 @@ static int check(struct applier *applier, json_t *mount, struct error *error)
     const char *type = json_string_value(json_object_get(mount, "type"));
     const char *target = json_string_value(json_object_get(mount, "target"));
     if (type == NULL || (strcmp(type, "cache") != 0 && strcmp(type, "tmpfs") != 0))
-        return error_set(error, ERROR_UNSUPPORTED,
-                         "--mount=type=%.40s is not supported: there are cache and tmpfs; COPY "
-                         "brings files",
-                         type != NULL ? type : "bind");
+        return error_set(
+            error, ERROR_UNSUPPORTED,
+            "--mount=type=%.40s is not supported; use cache or tmpfs, or COPY the files",
+            type != NULL ? type : "bind");
     if (target == NULL || target[0] == '\0')
-        return error_set(error, ERROR_INVALID, "--mount needs target=FOLDER");
+        return error_set(error, ERROR_INVALID, "--mount requires target=PATH");
     char *path = apply_join_path(apply_folder_of(applier), target);
     (void)json_object_set_new(mount, "target", json_string(path));
     if (json_object_get(mount, "id") == NULL)
@@ -81,7 +88,7 @@ int mounts_parse(struct applier *applier, const struct dockerfile_instruction *i
     return result;
 }
 
-/* ---- caches on the disk: WORK/cache/DIGEST-OF-ID */
+/* ---- Cache directories, stored as WORK/cache/DIGEST-OF-ID */
 
 static long number_of(const json_t *mount, const char *key, int base, long preset)
 {
@@ -107,7 +114,7 @@ static int open_cache(const struct build *build, const json_t *mount, char path[
     } else if (errno != EEXIST) {
         return error_set_errno(error, errno, "%s", path);
     }
-    (void)utimensat(AT_FDCWD, path, NULL, 0); /* used now */
+    (void)utimensat(AT_FDCWD, path, NULL, 0); /* Mark the cache as recently used. */
     return 0;
 }
 
@@ -130,7 +137,7 @@ void mounts_expire(const struct build *build)
     (void)close(fd);
 }
 
-/* ---- for the runtime */
+/* ---- Conversion for the runtime */
 
 void mounts_fini(struct mounts *mounts)
 {

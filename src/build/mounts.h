@@ -1,11 +1,11 @@
-/* RUN --mount: folders that a step sees and its layer does not have. */
+/* RUN --mount: directories that are visible to a step but excluded from its layer. */
 #ifndef SHOAL_BUILD_MOUNTS_H
 #define SHOAL_BUILD_MOUNTS_H
 
 #include "build_internal.h"
 #include "runtime/runtime.h"
 
-/* For the description of a container and its pod. */
+/* The volumes and mounts for a step's pod spec. */
 struct mounts {
     struct runtime_volume *volumes;
     struct runtime_mount *mounts;
@@ -13,8 +13,8 @@ struct mounts {
     size_t count;
 };
 
-/* From the step's `mounts`, which must outlive them; makes the folders of new caches. mounts_fini()
- * also after a failure. */
+/* Builds the mounts from `wanted`, which must outlive them, and creates new cache directories. Call
+ * mounts_fini() even after a failure. */
 int mounts_make(const struct build *build, const json_t *wanted, struct mounts *mounts,
                 struct error *error);
 void mounts_fini(struct mounts *mounts);

@@ -1,4 +1,4 @@
-/* The whole file is understood, and what it needs is looked for, before anything runs. */
+/* Plans a build. Resolves every needed stage, base image and source before any step runs. */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -28,9 +28,9 @@ void stage_free_plan(struct stage *stage)
     json_decref(stage->config);
 }
 
-/* ---- which stages */
+/* ---- Selecting stages */
 
-/* The stage that a word means, without its variables; -1: none, or not known before they are. */
+/* Returns the stage that the unexpanded `name` refers to, or -1. */
 static long stage_named(const struct build *build, const char *name, size_t before)
 {
     return name == NULL ? -1 : dockerfile_find_stage(&build->dockerfile, name, before);
@@ -47,7 +47,8 @@ static int choose_target(struct build *build, struct error *error)
     return 0;
 }
 
-/* Marks the stage that a word of stage `before` means; with a variable in it, it could be any. */
+/* Marks the stage that `name` refers to as needed. If `name` contains a variable, marks all earlier
+ * stages. */
 static void mark(struct build *build, const char *name, size_t before)
 {
     long found = stage_named(build, name, before);
@@ -57,7 +58,7 @@ static void mark(struct build *build, const char *name, size_t before)
         build->stages[i].is_needed = true;
 }
 
-/* From the target back to what it takes from: stages only name earlier ones. */
+/* Marks the target's dependencies in one backward pass, since stages refer only to earlier ones. */
 static void mark_needed(struct build *build)
 {
     build->stages[build->target].is_needed = true;
@@ -84,10 +85,10 @@ static int check_platform(const struct scope *scope, const struct dockerfile_ins
         return -1;
     const char *known = json_text(json_object_get(scope->arguments, "TARGETPLATFORM"));
     bool fits = strncmp(platform, known, strlen(known)) == 0;
-    int result =
-        fits ? 0
-             : error_set(error, ERROR_UNSUPPORTED,
-                         "--platform=%s: this machine builds for %s alone", platform, known);
+    int result = fits
+                     ? 0
+                     : error_set(error, ERROR_UNSUPPORTED,
+                                 "--platform=%s: this node can only build for %s", platform, known);
     mem_free(platform);
     return result;
 }
@@ -110,7 +111,7 @@ static int begin_stage(struct build *build, const struct scope *outside, size_t 
     } else {
         result = name[0] == '\0'
                      ? error_set(error, ERROR_INVALID,
-                                 "the name of the image is empty: ARG without a default?")
+                                 "the base image name is empty (is an ARG missing its default?)")
                      : base_get(build, name, &stage->base, error);
         if (result == 0)
             stage->config = json_deep_copy(stage->base->config);
@@ -119,7 +120,7 @@ static int begin_stage(struct build *build, const struct scope *outside, size_t 
     return result;
 }
 
-/* ---- the steps */
+/* ---- Steps */
 
 static int check_sources(const struct build *build, const struct step *step, struct error *error)
 {
@@ -131,9 +132,9 @@ static int check_sources(const struct build *build, const struct step *step, str
         if (result < 0)
             return -1;
         if (count == 0)
-            return error_set(error, ERROR_NOT_FOUND, "there is no \"%s\" in %s%s",
+            return error_set(error, ERROR_NOT_FOUND, "\"%s\" not found in %s%s",
                              step->sources.items[i], build->options->folder,
-                             build->ignore.count > 0 ? ", or .dockerignore leaves it out" : "");
+                             build->ignore.count > 0 ? ", or excluded by .dockerignore" : "");
     }
     return 0;
 }

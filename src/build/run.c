@@ -1,4 +1,5 @@
-/* RUN: a pod of one container in a runtime of our own, on the network of this machine. */
+/* Executes RUN steps as single-container pods in a private runtime, on the host network by
+ * default. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -18,9 +19,9 @@
 #define CONTAINER     "build"
 #define CGROUP_PARENT "shoal/build"
 #define STOP_MS       2000
-#define FULL_BYTES    ((uint64_t)1 << 20) /* less is free */
+#define FULL_BYTES    ((uint64_t)1 << 20) /* The disk counts as full below this much free space. */
 #define LOG_BYTES     ((size_t)64 << 10)
-/* When memory runs out, a build goes before the node's pods. */
+/* The OOM killer should pick a build before the node's pods. */
 #define OOM_SCORE_ADJ 900
 
 struct runner {
@@ -28,15 +29,15 @@ struct runner {
     uv_loop_t loop;
     uv_signal_t signals[3];
     struct runtime *runtime;
-    unsigned int number; /* of the container */
+    unsigned int number; /* Counts the containers started. */
     char id[RUNTIME_POD_ID_CHARS + 1];
-    const char *upper; /* read by the runtime's worker while the container runs */
+    const char *upper; /* Read by the runtime's worker thread while the container runs. */
     int keep_errnum;
     bool adopted, ended, gone, quit, interrupted;
     struct runtime_termination last;
 };
 
-/* ---- callbacks */
+/* ---- Callbacks */
 
 static void give_up(struct runner *runner, const char *message)
 {
@@ -45,7 +46,7 @@ static void give_up(struct runner *runner, const char *message)
     (void)snprintf(runner->last.message, sizeof(runner->last.message), "%s", message);
 }
 
-/* The runtime would try again for ever, which is right for pods. */
+/* Fails the step on setup errors, which the runtime would retry forever. */
 static void look_for_failures(struct runner *runner, const struct runtime_status *status)
 {
     const struct runtime_container_status *container = status->containers;
@@ -72,7 +73,7 @@ static void on_status(void *user, const struct runtime_status *status)
         give_up(runner, status->message);
 }
 
-/* Left by a build that was killed. */
+/* Stops a pod left by a killed build. */
 static void on_adopted(void *user, const struct runtime_status *status, bool lost)
 {
     struct runner *runner = user;
@@ -101,7 +102,7 @@ static void on_signal(uv_signal_t *signal, int number)
         (void)runtime_stop_pod(runner->runtime, runner->id, STOP_MS, "interrupted", &ignored);
 }
 
-/* On the runtime's worker thread, which is done with it before the end of the container is told. */
+/* Runs on the runtime's worker thread, before the container's exit is reported. */
 static void keep_layer(void *user, const char *pod_id, const char *folder)
 {
     struct runner *runner = user;
@@ -111,10 +112,10 @@ static void keep_layer(void *user, const char *pod_id, const char *folder)
 
 static void on_more(void *user)
 {
-    (void)user; /* the loop has turned, which is enough */
+    (void)user; /* Waking the event loop is enough. */
 }
 
-/* ---- life */
+/* ---- Setup and teardown */
 
 int runner_new(struct build *build, struct runner **ret_runner, struct error *error)
 {
@@ -173,13 +174,13 @@ void runner_free(struct runner *runner)
     mem_free(runner);
 }
 
-/* ---- one step */
+/* ---- Running one step */
 
 struct texts {
     const char **argv, **layers;
     struct runtime_env *env;
     size_t env_count;
-    json_t *names; /* owns what env points to */
+    json_t *names; /* Owns the names in `env`. */
 };
 
 static void add_env(struct texts *texts, const json_t *env)
@@ -264,7 +265,7 @@ static int start(struct runner *runner, const struct step *step, const struct im
     return result;
 }
 
-/* Shows what the container has written so far; true: there will be no more. */
+/* Prints the container's new output. Returns true at the end of the log. */
 static bool show_log(struct runner *runner, struct runtime_log *log)
 {
     struct buf text = BUF_INIT;
@@ -310,14 +311,15 @@ static int judge(const struct runner *runner, struct error *error)
     if (runner->interrupted)
         return error_set(error, ERROR_DENIED, "interrupted");
     if (last->exit_code == 0 && runner->keep_errnum != 0)
-        return error_set_errno(error, runner->keep_errnum, "keep what it wrote");
+        return error_set_errno(error, runner->keep_errnum, "cannot save the step's layer");
     if (last->exit_code == 0)
         return 0;
     if (strcmp(last->reason, "OOMKilled") == 0)
-        return error_set(error, ERROR_LIMIT, "it needed more memory than there is");
+        return error_set(error, ERROR_LIMIT, "the command ran out of memory");
     if (strcmp(last->reason, "StartError") == 0 || last->reason[0] == '\0')
         return error_set(error, ERROR_INVALID, "%s", last->message);
-    if (disk_is_full(runner->build)) /* then its output is lost, too */
+    /* A full disk also loses the step's output, so report the cause. */
+    if (disk_is_full(runner->build))
         return error_set(error, ERROR_NO_SPACE, "exit status %d; the disk of %s is full",
                          last->exit_code, runner->build->work_dir);
     return error_set(error, ERROR_INVALID, "exit status %d", last->exit_code);

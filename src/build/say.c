@@ -1,5 +1,5 @@
-/* What people see: a line a step, with "cached" or its time; what a step writes stands below its
- * line, as it came. */
+/* Prints build progress: one line per step with "cached" or its duration, followed by the step's
+ * output. */
 #include <string.h>
 
 #include "build_internal.h"

@@ -6,7 +6,7 @@
 #include "build_internal.h"
 #include "dockerfile/expand.h"
 
-/* Known without an ARG, and no part of the cache's key (reference, "Predefined ARGs"). */
+/* These need no ARG and are not part of the cache key (Dockerfile reference, "Predefined ARGs"). */
 static const char *const proxies[] = {"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy",
                                       "FTP_PROXY",  "ftp_proxy",  "NO_PROXY",    "no_proxy",
                                       "ALL_PROXY",  "all_proxy"};
@@ -38,7 +38,7 @@ static int expand_with(const struct scope *scope,
     int result = expand(word, &values, &text, error);
     json_t *checked = result == 0 ? json_string(buf_text(&text)) : NULL;
     if (result == 0 && checked == NULL)
-        result = error_set(error, ERROR_INVALID, "it is not UTF-8");
+        result = error_set(error, ERROR_INVALID, "the value is not valid UTF-8");
     if (result == 0)
         *ret_text = mem_strdup(buf_text(&text));
     json_decref(checked);

@@ -16,14 +16,14 @@ static void close_fd(int fd)
         (void)close(fd);
 }
 
-/* The names in a folder, sorted; `fd` may be an O_PATH descriptor. */
+/* Lists a directory's entries in sorted order. `fd` may be an O_PATH descriptor. */
 static int list_names(int fd, struct image_texts *names, struct error *error)
 {
     int copy = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     const struct dirent *entry = NULL;
     if (dir == NULL) {
-        (void)error_set_errno(error, errno, "open a folder");
+        (void)error_set_errno(error, errno, "cannot open a directory");
         close_fd(copy);
         return -1;
     }
@@ -48,12 +48,12 @@ static bool is_ignored(const struct source *source, const char *path)
     return source->ignore != NULL && path[0] != '\0' && dockerfile_ignores(source->ignore, path);
 }
 
-/* ---- finding */
+/* ---- Pattern matching */
 
 struct finder {
     const struct source *source;
     struct image_texts *paths;
-    char path[PATH_MAX]; /* as far as it is known */
+    char path[PATH_MAX]; /* The part matched so far. */
 };
 
 static bool is_folder(const struct source *source, const char *path)
@@ -65,7 +65,7 @@ static bool is_folder(const struct source *source, const char *path)
     return found;
 }
 
-/* What is left out may still hold exceptions. */
+/* Adds the current path unless it is ignored. An ignored directory may still contain exceptions. */
 static void take(struct finder *finder)
 {
     const struct source *source = finder->source;
@@ -77,7 +77,7 @@ static void take(struct finder *finder)
     close_fd(fd);
 }
 
-/* Recursion: one level for each component of the pattern, at most FOLDERS_DEPTH_MAX. */
+/* Recurses once per pattern component, at most DIRECTORIES_DEPTH_MAX deep. */
 static int find_below(struct finder *finder, const char *rest, struct error *error)
 {
     char component[NAME_MAX + 1];
@@ -93,7 +93,7 @@ static int find_below(struct finder *finder, const char *rest, struct error *err
     memcpy(component, rest, length);
     component[length] = '\0';
     if (strcmp(component, ".") == 0 || strcmp(component, "..") == 0)
-        return find_below(finder, rest + length, error); /* ".." never leads out */
+        return find_below(finder, rest + length, error); /* ".." cannot escape the source. */
     struct image_texts names = {.items = NULL};
     int result = 0;
     if (!dockerfile_is_pattern(component))
@@ -128,14 +128,14 @@ int source_find(const struct source *source, const char *pattern, struct image_t
                : error_set(error, ERROR_LIMIT, "a path is too long");
 }
 
-/* ---- walking */
+/* ---- Walking */
 
 struct walk {
     const struct source *source;
     source_visit *visit;
     void *context;
-    char path[PATH_MAX]; /* in the source */
-    size_t start_bytes;  /* of it, where the walk began, with the '/' */
+    char path[PATH_MAX]; /* Relative to the source. */
+    size_t start_bytes;  /* Length of the starting prefix of `path`, including the '/'. */
     unsigned int depth;
 };
 
@@ -164,13 +164,13 @@ static int walk_one(struct walk *walk, int dir_fd, const char *name, struct erro
     return result;
 }
 
-/* Recursion: at most FOLDERS_DEPTH_MAX deep. */
+/* Recurses at most DIRECTORIES_DEPTH_MAX deep. */
 static int walk_folder(struct walk *walk, int dir_fd, struct error *error)
 {
     struct image_texts names = {.items = NULL};
     size_t path_bytes = strlen(walk->path);
     if (++walk->depth >= FOLDERS_DEPTH_MAX)
-        return error_set(error, ERROR_LIMIT, "folders are nested deeper than %d",
+        return error_set(error, ERROR_LIMIT, "directories are nested more than %d levels deep",
                          FOLDERS_DEPTH_MAX);
     int result = list_names(dir_fd, &names, error);
     for (size_t i = 0; result == 0 && i < names.count; i++) {
@@ -203,7 +203,7 @@ int source_walk(const struct source *source, const char *path, source_visit *vis
     return result;
 }
 
-/* ---- hashing */
+/* ---- Hashing */
 
 static int hash_contents(struct digest *digest, int path_fd, struct error *error)
 {

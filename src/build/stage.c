@@ -1,4 +1,4 @@
-/* Does the steps of one stage, or takes them from the cache. */
+/* Runs the steps of one stage, or takes their layers from the cache. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include "build_internal.h"
 #include "runtime/root.h"
 
-/* ---- what COPY takes from */
+/* ---- COPY sources */
 
 static void from_path(const struct build *build, char path[static PATH_MAX])
 {
@@ -52,9 +52,9 @@ static void close_source(const struct build *build, const struct step *step,
     unmount_tree(path);
 }
 
-/* ---- doing it */
+/* ---- Running steps */
 
-/* A new folder for overlayfs, whose top looks like that below it. */
+/* Creates an overlayfs upper directory with the owner and mode of the layer below. */
 static int make_upper(struct build *build, const struct tree *tree, char upper[static PATH_MAX],
                       char work[static PATH_MAX], struct error *error)
 {
@@ -70,7 +70,7 @@ static int make_upper(struct build *build, const struct tree *tree, char upper[s
     return 0;
 }
 
-/* COPY and WORKDIR. */
+/* Runs a COPY or WORKDIR step. */
 static int change_files(struct build *build, const struct stage *stage, const struct step *step,
                         const struct source *source, const char *upper, const char *work,
                         struct error *error)
@@ -96,7 +96,8 @@ static int change_files(struct build *build, const struct stage *stage, const st
     return result;
 }
 
-/* Containers need these; where the image had none, it shall have none afterwards. */
+/* Mount points that the runtime creates. They are removed from the layer if the image lacked
+ * them. */
 static const char *const stubs[] = {"etc/hostname", "etc/hosts", "etc/resolv.conf", "etc", "dev",
                                     "proc",         "sys"};
 #define STUBS_COUNT (sizeof(stubs) / sizeof(stubs[0]))
@@ -156,13 +157,13 @@ static int run(struct build *build, const struct stage *stage, const struct step
     return result;
 }
 
-/* The agent may have deleted an image that nobody used but us. */
+/* Detects that the agent has deleted a base image that only this build was using. */
 static int check_folders(const struct tree *tree, struct error *error)
 {
     for (size_t i = 0; i < tree->folders.count; i++)
         if (access(tree->folders.items[i], F_OK) < 0)
             return error_set(error, ERROR_CONFLICT,
-                             "the base image was deleted meanwhile: build again");
+                             "the base image was deleted during the build; try again");
     return 0;
 }
 
@@ -200,7 +201,7 @@ static int do_step(struct build *build, struct stage *stage, const struct step *
     return 0;
 }
 
-/* What the agent's store still has. */
+/* Reuses a cached layer if the agent's store still has it. */
 static bool take_cached(const struct build *build, struct stage *stage, const char *key)
 {
     char folder[PATH_MAX];
@@ -217,7 +218,7 @@ static bool take_cached(const struct build *build, struct stage *stage, const ch
     return true;
 }
 
-/* WORKDIR makes a layer only where the folder is missing. */
+/* WORKDIR adds a layer only if the directory is missing. */
 static bool has_folder(const struct build *build, const struct stage *stage, const char *path)
 {
     char root[PATH_MAX];

@@ -1,4 +1,4 @@
-/* The layers of a stage as far as they are made, and the configuration that names them. */
+/* Tracks a stage's layers and history, and builds its image configuration. */
 #include <stdint.h>
 #include <string.h>
 
@@ -31,7 +31,8 @@ static void extend_chain(struct tree *tree, const char *diff_id)
     digest_of(text, (size_t)length, tree->chain);
 }
 
-/* Each layer needs an entry of its own in the history; some builders leave theirs out. */
+/* Returns a history with one entry per layer, synthesizing it if the base image's builder omitted
+ * some. */
 static json_t *history_of(const json_t *config, size_t layers_count)
 {
     json_t *history = json_object_get(config, "history");
@@ -85,7 +86,6 @@ void stage_begin(const struct build *build, struct stage *stage)
     }
 }
 
-/* Consumes `history`. */
 void tree_add_layer(struct tree *tree, const char *folder, json_t *layer, const char *diff_id,
                     json_t *history)
 {

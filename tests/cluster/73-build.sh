@@ -58,12 +58,12 @@ case_a_dockerfile_with_a_mistake_runs_nothing() {
         expect_match "$line" "Dockerfile:3: $wanted" "$output"
         [[ $output != *'2/3'* ]] || fail "a step ran: $output"
     done <<'END'
-COPPY a b|there is no instruction "COPPY"
-COPY missing /x|COPY: there is no "missing" in
+COPPY a b|unknown instruction "COPPY"
+COPY missing /x|COPY: "missing" not found in
 USER ${X:?say who}|USER: X: say who
-EXPOSE http|EXPOSE: "http" is no port
+EXPOSE http|EXPOSE: invalid port "http"
 RUN --mount=type=secret,id=x true|RUN: --mount=type=secret is not supported
-STOPSIGNAL NONE|STOPSIGNAL: "NONE" is no signal
+STOPSIGNAL NONE|STOPSIGNAL: invalid signal "NONE"
 COPY --from=m1:9/none:1 /a /b|COPY: .*none:1
 END
     printf 'FROM shoal.example/busybox:1\nRUN --mount=type=tmpfs,target=/t --mount=type=cache,target=/c echo $0 >>/c/x; wc -l </c/x; touch /t/y\n' >"$context/Dockerfile"

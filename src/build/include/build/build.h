@@ -1,8 +1,6 @@
-/*
- * Builds an image from a Dockerfile, as root, in this process and in containers of its own: no
- * agent runs the steps. The agent of this machine gives base images and takes the result; what its
- * image store has of earlier builds is the cache.
- */
+/* Builds an image from a Dockerfile. The steps run as root in the calling process and its own
+ * containers, not in the agent. The local agent supplies base images and receives the result, and
+ * its image store serves as the build cache. */
 #ifndef SHOAL_BUILD_BUILD_H
 #define SHOAL_BUILD_BUILD_H
 
@@ -13,31 +11,29 @@
 #include "base/error.h"
 
 struct build_options {
-    const char *folder;           /* what COPY sees */
-    const char *file;             /* NULL: FOLDER/Dockerfile */
-    const char *name;             /* of the image; NULL: it gets none */
-    const char *target;           /* the last stage to build; NULL: that of the file */
-    const char *const *arguments; /* "NAME=VALUE"; NAME alone: from the environment */
+    const char *folder;        /* The build context. */
+    const char *file;             /* NULL means the Dockerfile in `directory`. */
+    const char *name;             /* The image name; may be NULL. */
+    const char *target;           /* The stage to build; NULL for the last one. */
+    const char *const *arguments; /* "NAME=VALUE", or "NAME" to read the environment. */
     size_t arguments_count;
     bool without_cache;
-    bool quiet; /* writes the image's id alone */
-    /* Of the agent: its images are in DATA_DIR/images, and we work in DATA_DIR/build. */
+    bool quiet; /* Print only the image ID. */
+    /* The agent's data directory. The builder reads DATA_DIR/images and works in DATA_DIR/build. */
     const char *data_dir;
-    FILE *out; /* the steps and what they write */
+    FILE *out; /* Receives progress and step output. */
 
     void *context;
-    /* Brings an image to this machine's agent. */
+    /* Asks the local agent to pull an image. */
     int (*pull)(void *context, const char *image, struct error *error);
-    /* Gives it the archive in `fd`, read from its beginning. */
+    /* Sends the agent the archive in `fd`, from its beginning. */
     int (*load)(void *context, int fd, struct error *error);
 };
 
-/*
- * Takes as long as it takes. The whole file is understood, and all base images are here, before the
- * first step runs. After a failure the steps that went well are in the cache. Moves this process to
- * a mount namespace of its own: call it once, before there are other threads. Errors begin with
- * "FILE:LINE: ". SIGINT and SIGTERM end the step that runs.
- */
+/* Builds the image, blocking until done. The whole file is planned and all base images are pulled
+ * before the first step runs. Steps that succeed are cached even if the build fails. Moves the
+ * process to a new mount namespace, so call it once, before starting any thread. Errors start with
+ * "FILE:LINE: ". SIGINT and SIGTERM stop the running step. */
 int build_image(const struct build_options *options, struct error *error);
 
 #endif
