@@ -1,4 +1,4 @@
-/* shoal access create, list, revoke: who may use the API. */
+/* shoal access create, list and revoke: manage API credentials. */
 #include "access.h"
 
 #include <stdlib.h>
@@ -24,7 +24,7 @@ int access_ask(struct client *client, const char *method, const char *path, json
     if (result == 0)
         *ret_answer = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
     if (result == 0 && *ret_answer == NULL)
-        result = error_set(error, ERROR_CORRUPT, "the agent's answer is not JSON");
+        result = error_set(error, ERROR_CORRUPT, "the agent's response is not valid JSON");
     client_response_fini(&response);
     json_decref(body);
     free(text);
@@ -34,12 +34,14 @@ int access_ask(struct client *client, const char *method, const char *path, json
 /* ---- create */
 
 static const struct cli_option create_options[] = {
-    {.name = "role",
-     .value = "admin|edit|view|none",
-     .help = "view reads all but Secrets, edit also writes, admin may do everything, none what "
-             "RoleBindings give to NAME"},
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "only there [everywhere]"},
-    {.name = "ttl", .value = "DURATION", .help = "how long it is good: 8h, 30d [30d]"},
+    {.name = "role", .value = "admin|edit|view|none", .help = "Role to grant"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Restrict the credential to this namespace (default: all)"},
+    {.name = "ttl",
+     .value = "DURATION",
+     .help = "Lifetime of the token, such as 8h (default: 30d)"},
     {.name = NULL},
 };
 
@@ -69,16 +71,17 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     json_t *answer = NULL;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "name one access, as `alice` or `ci`");
+        return cli_misused(cli, arguments, "specify one credential name, such as `alice` or `ci`");
     if (cli_value(arguments, "role") == NULL)
-        return cli_misused(cli, arguments, "say what it may do: --role admin, edit, view or none");
+        return cli_misused(cli, arguments, "--role is required: admin, edit, view or none");
     if (create(cli, arguments, &answer, &error) < 0)
         return cli_fail(cli, &error);
     cli_print(cli, field_text(answer, "token"));
     (void)fflush(cli->io.out);
-    (void)fprintf(cli->io.err,
-                  "This token is shown once. A file for kubectl: shoal kubeconfig --access %s\n",
-                  cli_operand(arguments, 0));
+    (void)fprintf(
+        cli->io.err,
+        "This token is shown only once. To create a kubeconfig: shoal kubeconfig --access %s\n",
+        cli_operand(arguments, 0));
     json_decref(answer);
     return CLI_OK;
 }
@@ -86,12 +89,18 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_access_create = {
     .name = "access create",
     .synopsis = "NAME",
-    .summary = "let somebody use the cluster with kubectl",
+    .summary = "Create an API credential for a user",
     .description =
-        "Prints a token for the API (--token of kubectl, or a Bearer header), good at every\n"
-        "member until it ends or is revoked. Members keep only its hash. edit gets no pods\n"
-        "that are root on a machine; neither does an admin of one namespace, who may give\n"
-        "out access to it.",
+        "Prints an API token for kubectl's --token or a Bearer header. The token is valid on "
+        "every\n"
+        "node until it expires or is revoked. Nodes store only its hash. The edit role cannot "
+        "create\n"
+        "pods with root access to a node. Neither can a namespace admin, who can create "
+        "credentials\n"
+        "for that namespace.\n\n"
+        "The view role reads everything except Secrets, edit also writes, admin is unrestricted, "
+        "and\n"
+        "none has only what RoleBindings grant to NAME.",
     .examples = "shoal access create alice --role view --namespace shop --ttl 8h\n"
                 "shoal kubeconfig --access alice > alice.conf",
     .options = create_options,
@@ -104,7 +113,7 @@ const struct cli_command command_access_create = {
 
 static void show_list(struct cli *cli, const json_t *list)
 {
-    static const char *const headers[] = {"NAME", "ROLE", "NAMESPACE", "TOKENS", "ENDS", "BY"};
+    static const char *const headers[] = {"NAME", "ROLE", "NAMESPACE", "TOKENS", "EXPIRES", "BY"};
     struct table table;
     size_t index = 0;
     json_t *access = NULL;
@@ -120,18 +129,18 @@ static void show_list(struct cli *cli, const json_t *list)
         table_cell(&table, TONE_NONE, "%s", namespace_name[0] != '\0' ? namespace_name : "*");
         table_cell(&table, TONE_NONE, "%lld", (long long)field_number(access, "tokens", 0));
         table_cell(&table, ended ? TONE_WARN : TONE_NONE, "%s%s", field_text(access, "ends"),
-                   ended ? " (ended)" : "");
+                   ended ? " (expired)" : "");
         table_cell(&table, TONE_NONE, "%s", field_text(access, "by"));
     }
     if (table_is_empty(&table))
-        cli_print(cli, "Nobody has access but root on the members.");
+        cli_print(cli, "No credentials found. Only root on the nodes has access.");
     else
         table_print(&table, cli, true);
     table_fini(&table);
 }
 
 static const struct cli_option list_options[] = {
-    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "as the agent tells it"},
+    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
     {.name = NULL},
 };
 
@@ -156,8 +165,8 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_access_list = {
     .name = "access list",
     .synopsis = "",
-    .summary = "who may use the API, as what, and for how long",
-    .description = "Tokens are never shown again. Whoever is root on a member needs none.",
+    .summary = "List API credentials with their roles and expiration",
+    .description = "Tokens are not shown. The root user on a node does not need one.",
     .options = list_options,
     .operands = CLI_OPERANDS_NONE,
     .remote = true,
@@ -175,7 +184,7 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     json_t *answer = NULL;
     struct buf path = BUF_INIT;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "name one access: see `shoal access list`");
+        return cli_misused(cli, arguments, "specify one credential; see `shoal access list`");
     buf_append_text(&path, ACCESS_PATH "/");
     resource_escape(&path, cli_operand(arguments, 0));
     int result = cli_connect(cli, arguments, &client, &error);
@@ -185,17 +194,16 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     json_decref(answer);
     if (result < 0)
         return cli_fail(cli, &error);
-    cli_print(cli, "revoked; members refuse it as soon as they hear of it, in a second or two");
+    cli_print(cli, "revoked; all nodes will reject it within a few seconds");
     return CLI_OK;
 }
 
 const struct cli_command command_access_revoke = {
     .name = "access revoke",
     .synopsis = "NAME",
-    .summary = "end an access with all its tokens",
-    .description =
-        "What it is doing is broken off, watches too. A member that is cut off from the\n"
-        "others hears of it when it is back.",
+    .summary = "Revoke a credential and all its tokens",
+    .description = "Open requests, including watches, are aborted. A partitioned node applies the\n"
+                   "revocation when it reconnects.",
     .options = revoke_options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

@@ -5,7 +5,8 @@
 
 #define ACCESS_PATH "/shoal/v1/access"
 
-/* Sends `body` (taken; NULL: none); `ret_answer` is a new reference. */
+/* Sends a JSON request. Takes ownership of `body`, which may be NULL. `ret_response` receives a new
+ * reference. */
 int access_ask(struct client *client, const char *method, const char *path, json_t *body,
                json_t **ret_answer, struct error *error);
 

@@ -2,7 +2,7 @@
 
 #include "arguments.h"
 
-#define TIMEOUT_S_MAX 25 /* the agent's own limit: it answers every request within 30 s */
+#define TIMEOUT_S_MAX 25 /* The agent responds to every request within 30 s. */
 
 int ack_put_query(const struct cli_arguments *arguments, char first, struct buf *path,
                   struct error *error)

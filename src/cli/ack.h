@@ -1,22 +1,23 @@
-/* --ack and --ack-timeout of the commands that write. */
+/* The --ack and --ack-timeout options of commands that write. */
 #ifndef SHOAL_CLI_ACK_H
 #define SHOAL_CLI_ACK_H
 
 #include "base/buf.h"
 #include "cli/command.h"
 
-/* For a table of options. */
+/* Entries for an option table. */
 #define ACK_OPTIONS                                                                                \
     {.name = "ack",                                                                                \
      .value = "local|majority|all",                                                                \
-     .help = "whose disks must have it: the agent's, those of a majority of the known members,\n"  \
-             "or also those of all living ones [local]"},                                          \
+     .help = "Wait until the write is on disk locally, on a majority of known nodes,\n"            \
+             "or also on all live nodes (default: local)"},                                        \
     {                                                                                              \
-        .name = "ack-timeout", .value = "SECONDS", .help = "how long to wait for them [10]"        \
+        .name = "ack-timeout", .value = "SECONDS",                                                 \
+        .help = "Time to wait for acknowledgments (default: 10)"                                   \
     }
 
-/* Appends "&ack=...&ackTimeout=..." as far as given, begun with `first` instead of '&'.
- * ERROR_INVALID. */
+/* Appends "&ack=...&ackTimeout=..." for the options that were given, starting with `first` instead
+ * of '&'. Fails with ERROR_INVALID. */
 int ack_put_query(const struct cli_arguments *arguments, char first, struct buf *path,
                   struct error *error);
 

@@ -1,10 +1,10 @@
-/* shoal api-resources */
+/* shoal api-resources: lists the supported resource types. */
 #include "cli_internal.h"
 #include "spec/kind.h"
 #include "table.h"
 
 static const struct cli_option options[] = {
-    {.name = "no-headers", .help = "rows alone"},
+    {.name = "no-headers", .help = "Do not print headers"},
     {.name = NULL},
 };
 
@@ -31,8 +31,8 @@ static int run_api_resources(struct cli *cli, const struct cli_arguments *argume
 const struct cli_command command_api_resources = {
     .name = "api-resources",
     .synopsis = "",
-    .summary = "list the kinds of objects, with their short names",
-    .description = "What other commands take as KIND.",
+    .summary = "Print the supported API resources",
+    .description = "Other commands accept these names and short names as KIND.",
     .options = options,
     .operands = CLI_OPERANDS_NONE,
     .run = run_api_resources,

@@ -1,4 +1,4 @@
-/* shoal apply */
+/* shoal apply: applies manifests to the cluster. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,21 +13,29 @@
 #include "spec/when.h"
 
 #define LAST_APPLIED   "kubectl.kubernetes.io/last-applied-configuration"
-#define LEFT_SHOWN_MAX 20 /* of what was not applied after a refusal */
+#define LEFT_SHOWN_MAX 20 /* Maximum number of unapplied objects listed after an error. */
 
 static const struct cli_option options[] = {
     {.name = "filename",
      .letter = 'f',
      .value = "FILE",
-     .help = "a file, a folder (its *.yaml, *.yml and *.json), or - for stdin",
+     .help = "File, directory (*.yaml, *.yml and *.json), or - for stdin",
      .many = true},
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "for objects that name none"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace for objects that do not specify one"},
     ACK_OPTIONS,
-    {.name = "wait", .help = "until the pods of all workloads run what was applied"},
-    {.name = "timeout", .value = "DURATION", .help = "of the wait, for each workload [10m]"},
-    {.name = "prune", .help = "then delete what has the labels of --selector and is in no file"},
-    {.name = "selector", .letter = 'l', .value = "LABELS", .help = "for --prune: app=web"},
-    {.name = "dry-run", .help = "let the agent check everything and change nothing"},
+    {.name = "wait", .help = "Wait until all workloads have rolled out"},
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait for each workload (default: 10m)"},
+    {.name = "prune", .help = "Delete objects that match --selector and are not in the files"},
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Label selector for --prune, such as app=web"},
+    {.name = "dry-run", .help = "Validate on the agent without changing anything"},
     {.name = NULL},
 };
 
@@ -36,10 +44,10 @@ struct apply {
     struct client *client;
     const struct manifests *manifests;
     bool dry_run;
-    struct buf query; /* of every request */
+    struct buf query; /* Appended to every request. */
 };
 
-/* A namespace of this very command is not there yet when nothing is really changed. */
+/* In a dry run, a namespace that the same command would create does not exist yet. */
 static bool waits_for_namespace(const struct apply *apply, const struct spec_key *key)
 {
     for (size_t i = 0; i < apply->manifests->count; i++) {
@@ -71,7 +79,7 @@ int apply_request(struct client *client, const struct manifest_object *item, con
 {
     const struct spec_key *key = &item->object.key;
     struct buf path = BUF_INIT;
-    /* As the file has it, without defaults: what it does not say stays with whoever said it. */
+    /* Send the object without defaults, so that omitted fields keep their current managers. */
     char *text = json_dumps(item->object.source, JSON_COMPACT);
     resource_path(spec_kind_info(key->kind), key->namespace_name, key->name, &path);
     buf_append_text(&path, query);
@@ -138,7 +146,8 @@ static int apply_one(const struct apply *apply, const struct manifest_object *it
     return result;
 }
 
-/* The agent did not take the object `index`: what is applied was said; what is not is said here. */
+/* Reports that the agent rejected object `index`, and lists the remaining objects as not
+ * applied. */
 static void say_refusal(const struct apply *apply, size_t index, struct error *error)
 {
     const struct manifests *manifests = apply->manifests;
@@ -214,12 +223,12 @@ static int run_apply(struct cli *cli, const struct cli_arguments *arguments)
         .query = BUF_INIT,
     };
     if (cli_values_count(arguments, "filename") == 0)
-        return cli_misused(cli, arguments, "say what to apply: -f FILE, a folder, or -");
+        return cli_misused(cli, arguments, "specify what to apply with -f FILE, a directory, or -");
     const char *selector = cli_value(arguments, "selector");
     if (cli_flag(arguments, "prune", false) != (selector != NULL))
-        return cli_misused(cli, arguments, "--prune and --selector LABELS belong together");
+        return cli_misused(cli, arguments, "--prune and --selector LABELS must be used together");
     if (selector != NULL && selector[strspn(selector, " ")] == '\0')
-        return cli_misused(cli, arguments, "--selector is empty, and would prune everything");
+        return cli_misused(cli, arguments, "--selector is empty and would prune everything");
     if (when_parse_duration(timeout != NULL ? timeout : "10m", &timeout_ms, &error) < 0)
         return cli_misused(cli, arguments, "--timeout: %s", error.message);
     buf_printf(&apply.query, "?fieldManager=shoal&force=true%s",
@@ -243,14 +252,16 @@ static int run_apply(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_apply = {
     .name = "apply",
     .synopsis = "-f FILE",
-    .summary = "make the cluster what manifests say",
+    .summary = "Apply a configuration from files or stdin",
     .description =
-        "Takes Kubernetes YAML or JSON. Everything is checked first: if anything is wrong, it is\n"
-        "said with file, line, column and field, and nothing is applied. Applying the same again\n"
-        "changes nothing. Namespaces are made before what is in them. The answer comes when the\n"
-        "agent has it on disk, or with --ack when others have it, too.",
+        "Accepts Kubernetes YAML or JSON. All input is validated first: errors are reported with\n"
+        "file, line, column and field, and nothing is applied. Applying the same input again "
+        "changes\n"
+        "nothing. Namespaces are created before their contents. The command returns once the "
+        "write\n"
+        "is on the agent's disk or, with --ack, on other nodes as well.",
     .examples = "shoal apply -f web.yaml\n"
-                "shoal apply -f web.yaml --ack majority    # survives the loss of this machine\n"
+                "shoal apply -f web.yaml --ack majority    # survives the loss of this node\n"
                 "shoal apply -f manifests/ -f extra.json\n"
                 "sed 's/web:1/web:2/' web.yaml | shoal apply -f -\n"
                 "shoal apply -f web.yaml --wait\n"

@@ -1,19 +1,19 @@
-/* What `apply`, `diff` and `plan` share. */
+/* Helpers shared by `apply`, `diff` and `plan`. */
 #ifndef SHOAL_CLI_APPLY_H
 #define SHOAL_CLI_APPLY_H
 
 #include "client.h"
 #include "manifests.h"
 
-/* Asks the agent to apply the object as its file has it. `query`: what follows the path, "?...". 0:
- * an answer of any status is there. */
+/* Sends a server-side apply request for the object as written in its file. `query` is appended to
+ * the path and starts with "?". Returns 0 if a response arrived, whatever its status. */
 int apply_request(struct client *client, const struct manifest_object *item, const char *query,
                   struct client_response *ret_response, struct error *error);
-/* The object as the cluster would then have it; as the file has it if its namespace is not there
- * yet, which may be in the same files. A new reference. */
+/* Gets a new reference to the object as it would be after apply. If its namespace does not exist
+ * yet (the same files may create it), the result is the object from the file. */
 int apply_foresee(struct client *client, const struct manifest_object *item, json_t **ret_object,
                   struct error *error);
-/* Leaves out what the cluster keeps of its own, which changes with every write. */
+/* Removes the status and the server-managed metadata, which change with every write. */
 void apply_strip(json_t *object);
 
 #endif

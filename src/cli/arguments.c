@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "spec/nearest.h"
 
-/* getopt_long's value of the option with index 0; above every letter. */
+/* The getopt_long() value of option 0, chosen to be above every letter. */
 #define LONG_FIRST 1000
 
 void arguments_init(struct cli_arguments *arguments, const struct cli_command *command)
@@ -38,7 +38,7 @@ static void fill_tables(const struct cli_arguments *arguments, bool stop_at_oper
     char *at = tables->shorts;
     if (stop_at_operand)
         *at++ = '+';
-    *at++ = ':'; /* a missing value is told from an unknown option */
+    *at++ = ':'; /* Distinguish a missing value from an unknown option. */
     for (size_t i = 0; i < arguments->options_count; i++) {
         const struct cli_option *option = arguments->options[i];
         tables->longs[i] = (struct option){
@@ -69,8 +69,8 @@ static int refuse_unknown(const struct cli_arguments *arguments, const char *wor
     struct spec_nearest nearest;
     if (optopt > 0 && optopt < LONG_FIRST)
         return error_set(error, ERROR_INVALID, "unknown option -%c", optopt);
-    if (optopt >= LONG_FIRST) /* getopt_long gives this for a flag with a value; flags take one */
-        return error_set(error, ERROR_INVALID, "%s takes no value", word);
+    if (optopt >= LONG_FIRST) /* getopt_long() reports an unexpected value this way. */
+        return error_set(error, ERROR_INVALID, "%s does not take a value", word);
     size_t length = strcspn(word, "=");
     (void)snprintf(typed, sizeof(typed), "%.*s", (int)length, word);
     spec_nearest_init(&nearest, typed + strspn(typed, "-"));
@@ -98,13 +98,13 @@ static bool is_choice(const struct cli_option *option, const char *value)
         if (choice == length && strncmp(list, value, length) == 0)
             return true;
         if (choice < length && list[choice - 1] == '=' && strncmp(list, value, choice) == 0)
-            return true; /* "jsonpath=" and what the user says behind it */
+            return true; /* A prefix such as "jsonpath=", followed by user input. */
         list += choice + (list[choice] == '|');
     }
     return false;
 }
 
-/* kubectl's --dry-run says who checks, which here is always an agent. */
+/* Maps kubectl's --dry-run=client|server|none to a boolean. Validation always runs on the agent. */
 static const char *flag_value(const struct cli_option *option, const char *value)
 {
     if (value == NULL || strcmp(option->name, "dry-run") != 0)
@@ -121,10 +121,10 @@ static int take(struct cli_arguments *arguments, const struct cli_option *option
         value = flag_value(option, value);
     if (option->value == NULL && value != NULL && strcmp(value, "true") != 0 &&
         strcmp(value, "false") != 0)
-        return error_set(error, ERROR_INVALID, "--%s is true or false, not '%.100s'", option->name,
-                         value);
+        return error_set(error, ERROR_INVALID, "--%s must be true or false, not '%.100s'",
+                         option->name, value);
     if (option->value != NULL && !is_choice(option, value))
-        return error_set(error, ERROR_INVALID, "--%s is %s%s, not '%.100s'", option->name,
+        return error_set(error, ERROR_INVALID, "--%s must be %s%s, not '%.100s'", option->name,
                          strchr(option->value, '|') != NULL ? "one of " : "", option->value, value);
     for (size_t i = 0; i < arguments->given_count && !option->many; i++)
         if (arguments->given[i].option == option && option->value != NULL)
@@ -136,12 +136,12 @@ static int take(struct cli_arguments *arguments, const struct cli_option *option
     return 0;
 }
 
-/* From argv[1] on; `optind` is where the operands begin. */
+/* Parses from argv[1]. Afterward `optind` is the index of the first operand. */
 static int parse(struct cli_arguments *arguments, int argc, char **argv,
                  const struct getopt_tables *tables, struct error *error)
 {
     int found = 0;
-    optind = 0; /* begins anew (getopt(3)) */
+    optind = 0; /* Reset the parser; see getopt(3). */
     opterr = 0;
     while ((found = getopt_long(argc, argv, tables->shorts, tables->longs, NULL)) != -1) {
         const struct cli_option *option = NULL;
@@ -150,7 +150,7 @@ static int parse(struct cli_arguments *arguments, int argc, char **argv,
         else if (found != '?' && found != ':')
             option = find_letter(arguments, found);
         if (found == ':')
-            return error_set(error, ERROR_INVALID, "%s needs a value", argv[optind - 1]);
+            return error_set(error, ERROR_INVALID, "%s requires a value", argv[optind - 1]);
         if (option == NULL)
             return refuse_unknown(arguments, argv[optind - 1], error);
         if (take(arguments, option, optarg, error) < 0)
@@ -168,7 +168,7 @@ int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, unsi
         return -1;
     int first = optind;
     if (own_operands == 2 && first < argc) {
-        /* The first operand is passed over as a program's name is, and put before the others. */
+        /* Skip the first operand by treating it as argv[0], then move it in front of the others. */
         char *operand = argv[first];
         if (parse(arguments, argc - first, argv + first, &tables, error) < 0)
             return -1;
@@ -198,7 +198,7 @@ void arguments_inherit(struct cli_arguments *arguments, const struct cli_argumen
             };
 }
 
-/* ---- asking */
+/* ---- accessors */
 
 const char *cli_value_at(const struct cli_arguments *arguments, const char *name, size_t index)
 {
@@ -254,7 +254,7 @@ int arguments_number(const struct cli_arguments *arguments, const char *name, lo
     long number = strtol(text, &end, 10);
     if (end == text || *end != '\0' || errno != 0 || number < minimum || number > maximum)
         return error_set(error, ERROR_INVALID,
-                         "--%s is a whole number from %ld to %ld, not '%.100s'", name, minimum,
+                         "--%s must be an integer from %ld to %ld, not '%.100s'", name, minimum,
                          maximum, text);
     *ret_number = number;
     return 0;

@@ -1,20 +1,20 @@
-/* A command line, parsed by the tables of its command. */
+/* Parses a command line against a command's option tables. */
 #ifndef SHOAL_CLI_ARGUMENTS_H
 #define SHOAL_CLI_ARGUMENTS_H
 
 #include "cli/command.h"
 
-#define ARGUMENTS_OPTIONS_MAX 40  /* that one command knows */
-#define ARGUMENTS_GIVEN_MAX   256 /* options on one command line */
+#define ARGUMENTS_OPTIONS_MAX 40  /* Options defined by one command. */
+#define ARGUMENTS_GIVEN_MAX   256 /* Options on one command line. */
 
 struct argument_given {
     const struct cli_option *option;
-    const char *value; /* a flag's: "true", "false" or NULL, which is true */
+    const char *value; /* For a flag: "true", "false", or NULL, which means true. */
 };
 
-/* Points into argv. */
+/* The strings point into argv. */
 struct cli_arguments {
-    const struct cli_command *command; /* NULL: before the command's name */
+    const struct cli_command *command; /* NULL before the command name is known. */
     const struct cli_option *options[ARGUMENTS_OPTIONS_MAX];
     size_t options_count;
     struct argument_given given[ARGUMENTS_GIVEN_MAX];
@@ -24,19 +24,19 @@ struct cli_arguments {
 };
 
 void arguments_init(struct cli_arguments *arguments, const struct cli_command *command);
-/* Adds options, up to the one without name, to those that are understood. */
+/* Registers options, up to the first entry without a name. */
 void arguments_know(struct cli_arguments *arguments, const struct cli_option *options);
-/* Reads argv[1] and on. `own_operands`: as in struct cli_command. argv is
- * put into another order: the options first. ERROR_INVALID, with the nearest option that there is.
- */
+/* Parses from argv[1] and permutes argv so that options come first. See `struct cli_command` for
+ * `own_operands`. Fails with ERROR_INVALID, suggesting the closest valid option. */
 int arguments_parse(struct cli_arguments *arguments, int argc, char **argv, unsigned own_operands,
                     struct error *error);
-/* Takes over what was given before the command's name; it must know these options (asserted). */
+/* Copies the options given before the command name. Asserts that the command accepts them. */
 void arguments_inherit(struct cli_arguments *arguments, const struct cli_arguments *before);
 
-/* Whether its value is one of a list, "json|yaml", and not anything, "FILE". */
+/* Returns true if the value must come from a list ("json|yaml") instead of being free-form. */
 bool arguments_has_choices(const struct cli_option *option);
-/* A whole number from `minimum` to `maximum`; untouched when the option was not given. */
+/* Parses an integer from `minimum` to `maximum`. Leaves `ret_number` unchanged if the option was
+ * not given. */
 int arguments_number(const struct cli_arguments *arguments, const char *name, long minimum,
                      long maximum, long *ret_number, struct error *error);
 

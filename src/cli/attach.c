@@ -1,14 +1,20 @@
-/* shoal attach: what a container's own program reads and writes. */
+/* shoal attach: connects to the standard streams of a container's main process. */
 #include "output.h"
 #include "pod_choice.h"
 #include "resource.h"
 #include "session.h"
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the pod [default]"},
-    {.name = "container", .letter = 'c', .value = "NAME", .help = "which one, if it has several"},
-    {.name = "stdin", .letter = 'i', .help = "pass on what is typed or piped in"},
-    {.name = "tty", .letter = 't', .help = "it has a terminal: make this one its own"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the pod (default: default)"},
+    {.name = "container",
+     .letter = 'c',
+     .value = "NAME",
+     .help = "Container name, if the pod has several"},
+    {.name = "stdin", .letter = 'i', .help = "Pass stdin to the container"},
+    {.name = "tty", .letter = 't', .help = "Connect this terminal to the container's TTY"},
     {.name = NULL},
 };
 
@@ -21,7 +27,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     bool terminal = cli_flag(arguments, "tty", false);
     int code = SESSION_NOT_RUN;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "name one pod, or KIND/NAME");
+        return cli_misused(cli, arguments, "specify one pod or KIND/NAME");
     int result = cli_connect(cli, arguments, &client, &error);
     if (result == 0)
         result = pod_choose(cli, client, resource_namespace(arguments), cli_operand(arguments, 0),
@@ -41,14 +47,13 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_attach = {
     .name = "attach",
     .synopsis = "POD | KIND/NAME",
-    .summary = "see and type what a running container's own program writes and reads",
+    .summary = "Attach to a running container",
     .description =
-        "Until the container ends. It goes on when you leave, unless it has stdinOnce and loses "
-        "its\n"
-        "input by that. It reads only what is typed if its manifest says stdin: true, and has a\n"
-        "terminal with tty: true. For another program in it there is `shoal exec`.",
+        "Stays attached until the container exits. Detaching leaves the container running, but\n"
+        "closes its stdin if it has stdinOnce. Input requires stdin: true in the manifest, and a\n"
+        "terminal requires tty: true. To run another program in the container, use `shoal exec`.",
     .examples = "shoal attach -it console\n"
-                "shoal attach deployment/web            # only look",
+                "shoal attach deployment/web   # output only",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

@@ -1,4 +1,4 @@
-/* shoal autoscale */
+/* shoal autoscale: creates a HorizontalPodAutoscaler. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,13 +7,18 @@
 #include "resource.h"
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
-    {.name = "min", .value = "COUNT", .help = "never fewer pods [1]"},
-    {.name = "max", .value = "COUNT", .help = "never more pods"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "min", .value = "COUNT", .help = "Minimum number of pods (default: 1)"},
+    {.name = "max", .value = "COUNT", .help = "Maximum number of pods"},
     {.name = "cpu-percent",
      .value = "NUMBER",
-     .help = "what each pod shall use of the processor time that it requests [80]"},
-    {.name = "name", .value = "NAME", .help = "of the autoscaler [that of the workload]"},
+     .help = "Target CPU usage as a percentage of the request (default: 80)"},
+    {.name = "name",
+     .value = "NAME",
+     .help = "Name of the autoscaler (default: the workload's name)"},
     {.name = NULL},
 };
 
@@ -82,9 +87,9 @@ static int run_autoscale(struct cli *cli, const struct cli_arguments *arguments)
         code = cli_misused(cli, arguments, "%s", error.message);
     else if (resources.count != 1 || resources.items[0].name == NULL ||
              !resources.items[0].kind->scalable)
-        code = cli_misused(cli, arguments, "name one workload: deployment NAME");
+        code = cli_misused(cli, arguments, "specify one workload, such as deployment NAME");
     else if (wish.most == 0)
-        code = cli_misused(cli, arguments, "say how many pods there may be: --max COUNT");
+        code = cli_misused(cli, arguments, "--max COUNT is required");
     else if (create(cli, arguments, &resources.items[0], &wish, &error) < 0)
         code = cli_fail(cli, &error);
     resources_fini(&resources);
@@ -94,10 +99,10 @@ static int run_autoscale(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_autoscale = {
     .name = "autoscale",
     .synopsis = "KIND NAME --max COUNT",
-    .summary = "let a workload have as many pods as its load needs",
+    .summary = "Scale a workload automatically based on CPU usage",
     .description =
-        "Makes a HorizontalPodAutoscaler. Delete it, and the workload has again as many\n"
-        "pods as its manifest says.",
+        "Creates a HorizontalPodAutoscaler. Deleting the autoscaler returns the workload to the\n"
+        "replica count in its manifest.",
     .examples = "shoal autoscale deployment web --min 2 --max 10 --cpu-percent 60\n"
                 "shoal get hpa",
     .options = options,

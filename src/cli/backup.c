@@ -1,4 +1,4 @@
-/* shoal backup */
+/* shoal backup: saves a node's state to a file. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -11,14 +11,14 @@
 static const struct cli_option options[] = {
     {.name = "data-dir",
      .value = "DIR",
-     .help = "of an agent that does not run; without: the running agent makes it"},
-    {.name = "with-keys", .help = "also the keys of cluster and node, which open its Secrets"},
+     .help = "Data directory of a stopped agent (default: use the running agent)"},
+    {.name = "with-keys", .help = "Include the cluster and node keys, which decrypt Secrets"},
     {.name = NULL},
 };
 
 struct download {
     int fd;
-    int errnum; /* of a write that failed; 0: none */
+    int errnum; /* errno of a failed write, or 0. */
 };
 
 static bool write_all(void *context, struct bytes data)
@@ -54,12 +54,12 @@ static int fetch(struct client *client, bool with_keys, struct download *downloa
     return result;
 }
 
-/* Complete or not there: written beside, then renamed. */
+/* Downloads to a temporary file and renames it, so that `file` is never incomplete. */
 static int download_to(struct client *client, const char *file, bool with_keys, struct error *error)
 {
     struct buf part = BUF_INIT;
     buf_printf(&part, "%s.part", file);
-    (void)unlink(buf_text(&part)); /* of an earlier attempt that did not come to its end */
+    (void)unlink(buf_text(&part)); /* Left over from an interrupted attempt. */
     struct download download = {
         .fd = open(buf_text(&part), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
     int result = download.fd < 0 ? error_set_errno(error, errno, "cannot write %s", buf_text(&part))
@@ -85,11 +85,11 @@ static int run_backup(struct cli *cli, const struct cli_arguments *arguments)
     const char *data_dir = cli_value(arguments, "data-dir");
     bool with_keys = cli_flag(arguments, "with-keys", false);
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "say into which file: shoal backup FILE");
+        return cli_misused(cli, arguments, "specify the output file: shoal backup FILE");
     const char *file = cli_operand(arguments, 0);
     int result = 0;
     if (access(file, F_OK) == 0)
-        result = error_set(&error, ERROR_EXISTS, "%s exists already; name a new file", file);
+        result = error_set(&error, ERROR_EXISTS, "%s already exists; specify a new file", file);
     else if (data_dir != NULL)
         result = cli->program->backup_of_stopped(data_dir, file, with_keys, &error);
     else if ((result = cli_connect(cli, arguments, &client, &error)) == 0)
@@ -97,9 +97,9 @@ static int run_backup(struct cli *cli, const struct cli_arguments *arguments)
     if (result < 0)
         return cli_fail(cli, &error);
     (void)fprintf(cli->io.out,
-                  with_keys ? "%s: the state of this node with its keys; keep it safe\n"
-                            : "%s: the state of this node without keys; its Secrets open only in a "
-                              "cluster that has them\n",
+                  with_keys ? "%s: saved this node's state with its keys; store it securely\n"
+                            : "%s: saved this node's state without keys; only a cluster with the "
+                              "keys can decrypt its Secrets\n",
                   file);
     return CLI_OK;
 }
@@ -107,15 +107,17 @@ static int run_backup(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_backup = {
     .name = "backup",
     .synopsis = "FILE",
-    .summary = "copy this node's state into a file",
+    .summary = "Back up this node's state to a file",
     .description =
-        "A consistent copy of the moment, made while the agent goes on: every object of the\n"
-        "cluster with its history. Made on the machine itself only. Without keys it makes a new\n"
-        "node, and Secrets in it open only in a cluster that still has their key. Every member\n"
-        "holds all objects, so a cluster needs a backup only against the loss of all, for which\n"
-        "it needs --with-keys. Images and the data of pods are not in it.",
+        "Writes a consistent snapshot of all cluster objects and their history while the agent "
+        "keeps\n"
+        "running. It must be run on the node itself. A backup without keys restores as a new "
+        "node,\n"
+        "and only a cluster that still has the key can decrypt its Secrets. Every node stores all\n"
+        "objects; to recover from the loss of all nodes, use --with-keys. Images and pod data are\n"
+        "not included.",
     .examples = "shoal backup /backup/shoal-$(date +%F)\n"
-                "shoal backup saved --data-dir /var/lib/shoal    # of an agent that does not run",
+                "shoal backup saved --data-dir /var/lib/shoal   # back up a stopped agent",
     .options = options,
     .operands = CLI_OPERANDS_FILES,
     .remote = true,

@@ -11,8 +11,8 @@
 #include "table.h"
 
 struct selection {
-    struct resources resources; /* none: every kind */
-    const char *namespace_name; /* NULL: every namespace */
+    struct resources resources; /* Empty selects every kind. */
+    const char *namespace_name; /* NULL selects every namespace. */
     bool found[RESOURCES_MAX];
     struct backup_objects *objects;
 };
@@ -85,10 +85,11 @@ static int check_found(const struct selection *selection, struct error *error)
         const struct resource *resource = &selection->resources.items[i];
         bool is_namespaced = resource->kind->namespaced && selection->namespace_name != NULL;
         if (resource->name != NULL && !selection->found[i])
-            return error_set(
-                error, ERROR_NOT_FOUND, "the backup has no %s %s%s%s; --list shows what it has",
-                resource->kind->singular, resource->name, is_namespaced ? " in namespace " : "",
-                is_namespaced ? selection->namespace_name : "");
+            return error_set(error, ERROR_NOT_FOUND,
+                             "the backup has no %s %s%s%s; use --list to see its contents",
+                             resource->kind->singular, resource->name,
+                             is_namespaced ? " in namespace " : "",
+                             is_namespaced ? selection->namespace_name : "");
     }
     return 0;
 }
@@ -157,12 +158,12 @@ static void print_table(struct cli *cli, const struct backup_objects *objects)
         table_cell(&table, TONE_BOLD, "%s", buf_text(&title));
         table_cell(&table, TONE_NONE, "%s", when_format(object->written_wall_ms, written));
         table_cell(&table, TONE_DIM, "%s",
-                   object->is_sealed      ? "no key opens it"
+                   object->is_sealed      ? "cannot be decrypted"
                    : object->is_generated ? "generated"
                                           : "");
     }
     if (table_is_empty(&table))
-        (void)fputs("The backup has no such objects.\n", cli->io.err);
+        (void)fputs("No matching objects found in the backup.\n", cli->io.err);
     else
         table_print(&table, cli, true);
     table_fini(&table);

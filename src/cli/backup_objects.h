@@ -1,4 +1,4 @@
-/* The objects of a backup that a command line selects. */
+/* Selects objects from a backup according to the command line. */
 #ifndef SHOAL_CLI_BACKUP_OBJECTS_H
 #define SHOAL_CLI_BACKUP_OBJECTS_H
 
@@ -7,22 +7,23 @@
 
 struct backup_object {
     struct spec_key key;
-    json_t *json; /* as stored: without uid, resourceVersion and status */
+    json_t *json; /* As stored, without uid, resourceVersion and status. */
     wall_ms_t written_wall_ms;
-    bool is_sealed;    /* a Secret that no key on this node or in the backup opens */
-    bool is_generated; /* a controller created it */
-    bool is_named;     /* the command line has its name */
-    bool is_implied;   /* a Namespace that is included only because selected objects are in it */
+    bool is_sealed;    /* A Secret that no key on this node or in the backup decrypts. */
+    bool is_generated; /* Created by a controller. */
+    bool is_named;     /* Named on the command line. */
+    bool is_implied;   /* A Namespace included only because it contains selected objects. */
 };
 
 struct backup_objects {
-    struct backup_object *items; /* in the order of their keys */
+    struct backup_object *items; /* Sorted by key. */
     size_t count, capacity;
 };
 
-/* Reads the file of the first operand. The other operands are KIND, KIND NAME... or KIND/NAME...;
- * without any, every kind is selected. With neither --namespace nor names, so is every namespace.
- * ERROR_NOT_FOUND: a named object is not in the backup. Call backup_objects_fini in any case. */
+/* Reads the backup named by the first operand. The other operands are KIND, KIND NAME... or
+ * KIND/NAME...; the default is every kind. A listing without --namespace or names covers every
+ * namespace. Fails with ERROR_NOT_FOUND if a named object is missing. Always call
+ * backup_objects_fini() afterward. */
 int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments,
                           struct backup_objects *ret_objects, struct error *error);
 void backup_objects_fini(struct backup_objects *objects);

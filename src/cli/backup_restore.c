@@ -1,4 +1,4 @@
-/* Restores objects of a backup into a running cluster, by ordinary writes (docs/adr/0070). */
+/* Restores objects from a backup into a running cluster with ordinary writes (docs/adr/0070). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,8 +7,8 @@
 #include "resource.h"
 #include "spec/field.h"
 
-/* Each stage needs the ones before it. A failure ends the restore after its stage, so that no pod
- * starts without its Secret or its NetworkPolicy. */
+/* Each stage depends on the earlier ones. A failure stops the restore after its stage, so that no
+ * pod starts without its Secret or NetworkPolicy. */
 enum stage { STAGE_NAMESPACES, STAGE_SETTINGS, STAGE_WORKLOADS, STAGE_DEPENDENTS, STAGES_COUNT };
 
 struct restore {
@@ -58,7 +58,7 @@ static bool lacks_claim(const struct restore *restore, const struct backup_objec
     return lacks;
 }
 
-/* Returns why a missing object is created only if the user names it, or NULL. */
+/* Returns the reason a missing object is restored only when named explicitly, or NULL. */
 static const char *needs_name(const struct restore *restore, const struct backup_object *object)
 {
     enum spec_kind kind = object->key.kind;
@@ -93,8 +93,8 @@ static void say(const struct restore *restore, const struct backup_object *objec
 
 /* ---- the object to write */
 
-/* A restored owner has a new UID. A reference to the old one would have the object deleted again,
- * so it is pointed at the owner that has the name now, or dropped. */
+/* A restored owner has a new UID, and a reference to the old UID would get the object garbage
+ * collected. Points each reference at the current owner of that name, or removes it. */
 static int rebind_owners(const struct restore *restore, const char *namespace_name,
                          json_t *metadata, struct error *error)
 {
@@ -128,7 +128,7 @@ static int prepare(const struct restore *restore, const struct backup_object *ob
     return rebind_owners(restore, object->key.namespace_name, metadata, error);
 }
 
-/* POSTs the object, or PUTs it over `current`. Sets `*ret_changed` unless it is the same. */
+/* POSTs the object, or PUTs it over `current`. `*ret_changed` is false if nothing changed. */
 static int write_object(const struct restore *restore, const struct spec_key *key, json_t *json,
                         const json_t *current, bool dry_run, bool *ret_changed, struct error *error)
 {
@@ -206,8 +206,8 @@ static int restore_one(const struct restore *restore, const struct backup_object
     json_t *json = NULL, *current = NULL;
     if (object->is_sealed)
         return error_set(error, ERROR_UNAVAILABLE,
-                         "no key on this node or in the backup opens it; use a backup that was "
-                         "made --with-keys");
+                         "no key on this node or in the backup decrypts it; use a backup created "
+                         "with --with-keys");
     if (resource_get(restore->client, spec_kind_info(key->kind), key->namespace_name, key->name,
                      &current, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
@@ -221,9 +221,10 @@ static int restore_one(const struct restore *restore, const struct backup_object
     return result;
 }
 
-/* ---- all of them */
+/* ---- all objects */
 
-/* Controllers create their objects again. A generated PVC is reported, since its data is not. */
+/* Controllers recreate their own objects. A generated PVC is still reported, because its data is
+ * not recreated. */
 static bool is_left_to_controller(const struct backup_object *object)
 {
     return object->is_generated && !object->is_named &&
@@ -258,10 +259,10 @@ int backup_objects_restore(struct cli *cli, const struct cli_arguments *argument
                               .dry_run = cli_flag(arguments, "dry-run", false)};
     if (objects->count == 0) {
         (void)error_set(&error, ERROR_NOT_FOUND,
-                        "the backup has no such objects; --list shows what it has");
+                        "no matching objects found in the backup; use --list to see its contents");
         return cli_fail(cli, &error);
     }
-    /* An agent that does not answer is one error, not one for each object. */
+    /* Check the connection first, so that an unreachable agent causes only one error. */
     if (cli_connect(cli, arguments, &restore.client, &error) < 0 ||
         client_get(restore.client, "/version", &version, &error) < 0)
         return cli_fail(cli, &error);

@@ -1,4 +1,4 @@
-/* shoal node ban, shoal node unban */
+/* shoal node ban and unban: exclude a node from the cluster by its key. */
 #include <string.h>
 
 #include "client.h"
@@ -56,7 +56,7 @@ static void show_bans(struct cli *cli, const json_t *list)
     table_fini(&table);
 }
 
-/* A ban cannot wait for data to move, but the operator must know what it leaves behind. */
+/* A ban cannot wait for data to move, so warn about the volumes that become unavailable. */
 static void warn_of_volumes(struct cli *cli, struct client *client, const char *node)
 {
     struct error ignored = ERROR_INIT;
@@ -77,12 +77,12 @@ static int run_ban(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     json_t *list = NULL;
     if (cli_operands_count(arguments) > 1)
-        return cli_misused(cli, arguments, "name one node");
+        return cli_misused(cli, arguments, "specify one node");
     if (cli_operands_count(arguments) == 1) {
         const char *reason = cli_value(arguments, "reason");
         if (change(cli, arguments, "PUT", reason != NULL ? reason : "", &error) < 0)
             return cli_fail(cli, &error);
-        cli_print(cli, "banned; it still holds the cluster's key and can read what is sent: run "
+        cli_print(cli, "banned; the node still has the cluster key and can decrypt traffic: run "
                        "`shoal key rotate`");
         if (cli_connect(cli, arguments, &client, &error) == 0)
             warn_of_volumes(cli, client, cli_operand(arguments, 0));
@@ -100,15 +100,15 @@ static int run_unban(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "name one node");
+        return cli_misused(cli, arguments, "specify one node");
     if (change(cli, arguments, "DELETE", NULL, &error) < 0)
         return cli_fail(cli, &error);
-    cli_print(cli, "no longer banned; if the key was changed meanwhile, it needs a new token");
+    cli_print(cli, "unbanned; if the key was rotated in the meantime, the node needs a new token");
     return CLI_OK;
 }
 
 static const struct cli_option ban_options[] = {
-    {.name = "reason", .value = "TEXT", .help = "shown to whoever asks"},
+    {.name = "reason", .value = "TEXT", .help = "Reason to record with the ban"},
     {.name = NULL},
 };
 
@@ -117,12 +117,14 @@ static const struct cli_option unban_options[] = {{.name = NULL}};
 const struct cli_command command_node_ban = {
     .name = "node ban",
     .synopsis = "[NAME|ID]",
-    .summary = "shut a node out by its key; without a name: list who is",
+    .summary = "Ban a node from the cluster, or list banned nodes",
     .description =
-        "All members drop what it sends and refuse its streams; its record and its pods'\n"
-        "claims do not count, so that others take its pods over at once. It is kept on\n"
-        "every member and survives restarts. The node still holds the cluster's key:\n"
-        "rotate it, too.",
+        "All nodes drop the banned node's messages and reject its connections. Its record and pod\n"
+        "assignments are ignored, so other nodes take over its pods immediately. The ban is "
+        "stored\n"
+        "on every node and survives restarts. The node still has the cluster key, so rotate the "
+        "key\n"
+        "as well.",
     .examples = "shoal node ban worker-7 --reason 'found rooted' && shoal key rotate",
     .options = ban_options,
     .operands = CLI_OPERANDS_OTHER,
@@ -133,8 +135,8 @@ const struct cli_command command_node_ban = {
 const struct cli_command command_node_unban = {
     .name = "node unban",
     .synopsis = "NAME|ID",
-    .summary = "let a banned node in again",
-    .description = "Members contact it again by themselves, if it still has the cluster's key.",
+    .summary = "Allow a banned node to rejoin",
+    .description = "Other nodes reconnect to it automatically if it still has the cluster key.",
     .options = unban_options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

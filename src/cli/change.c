@@ -1,4 +1,4 @@
-/* shoal scale, patch, label, annotate, set image */
+/* shoal scale, patch, label, annotate and set image: commands that patch objects. */
 #include <string.h>
 
 #include "cli_internal.h"
@@ -6,7 +6,10 @@
 #include "spec/field.h"
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
     {.name = NULL},
 };
 
@@ -19,8 +22,11 @@ static int refuse(struct cli *cli, const struct cli_arguments *arguments, const 
 /* ---- scale */
 
 static const struct cli_option scale_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
-    {.name = "replicas", .value = "COUNT", .help = "how many pods there shall be"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "replicas", .value = "COUNT", .help = "Desired number of replicas"},
     {.name = NULL},
 };
 
@@ -35,7 +41,7 @@ static int run_scale(struct cli *cli, const struct cli_arguments *arguments)
         arguments_number(arguments, "replicas", 0, 100000, &replicas, &error) < 0)
         code = refuse(cli, arguments, &error);
     else if (replicas < 0 || changes.count > 0)
-        code = cli_misused(cli, arguments, "say how many: --replicas COUNT");
+        code = cli_misused(cli, arguments, "--replicas COUNT is required");
     else
         code =
             patch_all(cli, arguments, &resources, "scale", PATCH_MERGE,
@@ -47,8 +53,9 @@ static int run_scale(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_scale = {
     .name = "scale",
     .synopsis = "KIND NAME... --replicas COUNT | KIND/NAME... --replicas COUNT",
-    .summary = "change how many pods a workload has",
-    .description = "A later `shoal apply` of a manifest that names another number changes it back.",
+    .summary = "Set the number of replicas of a workload",
+    .description =
+        "A later `shoal apply` of a manifest that specifies replicas overrides this value.",
     .examples = "shoal scale deployment web --replicas 5",
     .options = scale_options,
     .operands = CLI_OPERANDS_KINDS,
@@ -59,12 +66,14 @@ const struct cli_command command_scale = {
 /* ---- patch */
 
 static const struct cli_option patch_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
-    {.name = "patch", .letter = 'p', .value = "JSON", .help = "what to change"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "patch", .letter = 'p', .value = "JSON", .help = "Patch to apply"},
     {.name = "type",
      .value = "strategic|merge|json",
-     .help =
-         "how to read it: lists merged by name, lists replaced, or a list of steps [strategic]"},
+     .help = "Patch type: strategic merge, JSON merge or JSON Patch (default: strategic)"},
     {.name = NULL},
 };
 
@@ -83,9 +92,9 @@ static int run_patch(struct cli *cli, const struct cli_arguments *arguments)
     if (patch_parse(arguments, &resources, &changes, &error) < 0)
         code = refuse(cli, arguments, &error);
     else if (text == NULL || changes.count > 0)
-        code = cli_misused(cli, arguments, "say what to change: -p '{\"spec\": {...}}'");
+        code = cli_misused(cli, arguments, "specify a patch: -p '{\"spec\": {...}}'");
     else if (patch == NULL)
-        code = cli_misused(cli, arguments, "--patch is not JSON: %s", where.text);
+        code = cli_misused(cli, arguments, "--patch is not valid JSON: %s", where.text);
     else
         code = patch_all(cli, arguments, &resources, NULL, content_type, json_incref(patch),
                          "patched");
@@ -97,8 +106,8 @@ static int run_patch(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_patch = {
     .name = "patch",
     .synopsis = "KIND NAME... -p JSON | KIND/NAME... -p JSON",
-    .summary = "change some fields of objects",
-    .description = "The other fields stay as they are.",
+    .summary = "Update fields of a resource",
+    .description = "Fields that the patch does not mention are left unchanged.",
     .examples = "shoal patch deployment web -p '{\"spec\": {\"minReadySeconds\": 5}}'\n"
                 "shoal patch node m3 --type merge -p '{\"spec\": {\"taints\": null}}'",
     .options = patch_options,
@@ -109,7 +118,7 @@ const struct cli_command command_patch = {
 
 /* ---- label, annotate */
 
-/* {"metadata": {FIELD: {"a": "b", "c": null}}} */
+/* Returns a patch of the form {"metadata": {FIELD: {"a": "b", "c": null}}}. */
 static json_t *metadata_patch(const struct patch_changes *changes, const char *field)
 {
     json_t *pairs = json_object();
@@ -135,7 +144,7 @@ static int change_metadata(struct cli *cli, const struct cli_arguments *argument
     if (patch_parse(arguments, &resources, &changes, &error) < 0)
         code = refuse(cli, arguments, &error);
     else if (changes.count == 0)
-        code = cli_misused(cli, arguments, "say what to change: KEY=VALUE, or KEY- to remove it");
+        code = cli_misused(cli, arguments, "specify KEY=VALUE to set a key, or KEY- to remove it");
     else
         code = patch_all(cli, arguments, &resources, NULL, PATCH_MERGE,
                          metadata_patch(&changes, field), done);
@@ -154,15 +163,19 @@ static int run_annotate(struct cli *cli, const struct cli_arguments *arguments)
 }
 
 static const struct cli_option pair_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
-    {.name = "overwrite", .help = "as kubectl has it; values are replaced without it, too"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "overwrite",
+     .help = "Accepted for kubectl compatibility; values are always overwritten"},
     {.name = NULL},
 };
 
 const struct cli_command command_label = {
     .name = "label",
     .synopsis = "KIND NAME... KEY=VALUE... [KEY-...]",
-    .summary = "change the labels of objects",
+    .summary = "Update the labels on a resource",
     .description = "KEY- removes a label.",
     .examples = "shoal label deployment web team=shop\n"
                 "shoal label deployment web team-",
@@ -175,7 +188,7 @@ const struct cli_command command_label = {
 const struct cli_command command_annotate = {
     .name = "annotate",
     .synopsis = "KIND NAME... KEY=VALUE... [KEY-...]",
-    .summary = "change the annotations of objects",
+    .summary = "Update the annotations on a resource",
     .description = "KEY- removes an annotation.",
     .examples = "shoal annotate deployment web example.com/owner=ann",
     .options = pair_options,
@@ -186,8 +199,8 @@ const struct cli_command command_annotate = {
 
 /* ---- set image */
 
-/* Puts what "CONTAINER=IMAGE" changes into `patch`, a strategic patch of the pod's spec. The
- * container must be there: such a patch would add one whose name is mistyped. */
+/* Adds "CONTAINER=IMAGE" to `patch`, a strategic merge patch of the pod spec. The container must
+ * exist, because the patch would otherwise add a container with the mistyped name. */
 static int change_image(const json_t *pod_spec, const char *change, json_t *patch,
                         struct error *error)
 {
@@ -211,13 +224,13 @@ static int change_image(const json_t *pod_spec, const char *change, json_t *patc
         }
     }
     if (!found)
-        (void)error_set(error, ERROR_NOT_FOUND, "no container is called '%.*s'; it has %s",
+        (void)error_set(error, ERROR_NOT_FOUND, "container '%.*s' not found; the containers are %s",
                         (int)name_bytes, change, buf_text(&names));
     buf_fini(&names);
     return found ? 0 : -1;
 }
 
-/* Returns the strategic patch for `object`; NULL with an error. */
+/* Returns the strategic merge patch for `object`, or NULL on error. */
 static json_t *images_patch(const struct patch_changes *changes, const struct spec_kind_info *kind,
                             const json_t *object, struct error *error)
 {
@@ -266,7 +279,7 @@ static int run_set_image(struct cli *cli, const struct cli_arguments *arguments)
     if (patch_parse(arguments, &resources, &changes, &error) < 0)
         code = refuse(cli, arguments, &error);
     else if (changes.count == 0)
-        code = cli_misused(cli, arguments, "say which image: CONTAINER=IMAGE");
+        code = cli_misused(cli, arguments, "specify CONTAINER=IMAGE");
     else if (resources.items[0].kind->pod_keys == NULL || resources.many_kinds)
         code =
             cli_misused(cli, arguments, "%s have no containers", resources.items[0].kind->plural);
@@ -279,8 +292,9 @@ static int run_set_image(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_set_image = {
     .name = "set image",
     .synopsis = "KIND NAME... CONTAINER=IMAGE... | KIND/NAME... CONTAINER=IMAGE...",
-    .summary = "run another image in a container, step by step",
-    .description = "'*=IMAGE' means all containers. `shoal rollout status` follows the change.",
+    .summary = "Update the image of a container",
+    .description =
+        "'*=IMAGE' updates all containers. Use `shoal rollout status` to watch the rolling update.",
     .examples = "shoal set image deployment web main=registry.example/web:2",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,

@@ -16,18 +16,18 @@
 const struct cli_option cli_options_remote[] = {
     {.name = "server",
      .value = "ADDRESS",
-     .help = "the agent to ask: unix:PATH or HOST[:PORT] [$SHOAL_SERVER, else the local one]"},
+     .help = "Agent address, unix:PATH or HOST[:PORT] (default: $SHOAL_SERVER or local)"},
     {.name = "token-file",
      .value = "FILE",
-     .help = "the cluster's token, which HOST needs [$SHOAL_TOKEN_FILE]"},
+     .help = "Cluster token file, required for HOST (default: $SHOAL_TOKEN_FILE)"},
     {.name = NULL},
 };
 const struct cli_option cli_options_help[] = {
-    {.name = "help", .letter = 'h', .help = "tell all about the command"},
+    {.name = "help", .letter = 'h', .help = "Show help for the command"},
     {.name = NULL},
 };
 
-/* In the order of `shoal help`. */
+/* Listed in the order of `shoal help`. */
 /* clang-format off */
 static const struct {
     const char *heading;
@@ -73,7 +73,7 @@ static const struct {
         &command_debug,
         &command_cp,
         &command_port_forward}},
-    {"What is going on", {
+    {"Troubleshooting", {
         &command_status,
         &command_why,
         &command_events,
@@ -100,7 +100,7 @@ static const struct {
         &command_volume_delete,
         &command_volume_move,
         &command_volume_snapshot}},
-    {"Machines", {
+    {"Nodes", {
         &command_cordon,
         &command_uncordon,
         &command_drain,
@@ -120,7 +120,7 @@ static const struct {
         &command_lease_list,
         &command_lease_show,
         &command_lease_reset}},
-    {"This program", {
+    {"Other", {
         &command_help,
         &command_completion,
         &command_version}},
@@ -131,7 +131,7 @@ void cli_each_command(const struct cli *cli, cli_command_visit visit, void *cont
 {
     const struct cli_command *const *command = cli->program->commands;
     for (; *command != NULL; command++)
-        if (!visit(context, "On this machine", *command))
+        if (!visit(context, "Local node", *command))
             return;
     for (size_t i = 0; i < sizeof(groups) / sizeof(groups[0]); i++)
         for (command = groups[i].commands; *command != NULL; command++)
@@ -139,7 +139,7 @@ void cli_each_command(const struct cli *cli, cli_command_visit visit, void *cont
                 return;
 }
 
-/* ---- failures */
+/* ---- errors */
 
 static void complain(struct cli *cli, const char *text)
 {
@@ -168,7 +168,7 @@ int cli_misused(struct cli *cli, const struct cli_arguments *arguments, const ch
     va_start(list, format);
     buf_printf(&text, "%s: ", arguments->command->name);
     buf_vprintf(&text, format, list);
-    buf_printf(&text, " ('shoal help %s' tells more)", arguments->command->name);
+    buf_printf(&text, " (see 'shoal help %s')", arguments->command->name);
     va_end(list);
     complain(cli, buf_text(&text));
     buf_fini(&text);
@@ -195,20 +195,20 @@ int cli_unknown_command(struct cli *cli, const char *name)
     else if (nearest.best != NULL)
         buf_printf(&text, "; did you mean '%s'?", nearest.best);
     else
-        buf_append_text(&text, " ('shoal help' lists them)");
+        buf_append_text(&text, " (see 'shoal help')");
     complain(cli, buf_text(&text));
     buf_fini(&text);
     return CLI_USAGE;
 }
 
-/* ---- finding the command */
+/* ---- command lookup */
 
 struct command_search {
     char *const *words;
     size_t words_count;
     const struct cli_command *best;
-    size_t best_words;  /* how many words its name has */
-    struct buf members; /* second words of the group that the first word names */
+    size_t best_words;  /* Number of words in the name of `best`. */
+    struct buf members; /* Subcommands of the group named by the first word. */
 };
 
 static size_t count_matching(const struct command_search *search, const char *name)
@@ -244,7 +244,7 @@ static bool match_command(void *context, const char *heading, const struct cli_c
     return true;
 }
 
-/* NULL: said. */
+/* Prints an error and returns NULL if no command matches. */
 static const struct cli_command *find_command(struct cli *cli, const struct cli_arguments *before,
                                               size_t *ret_words)
 {
@@ -254,7 +254,7 @@ static const struct cli_command *find_command(struct cli *cli, const struct cli_
     *ret_words = search.best_words;
     if (search.best == NULL && search.members.size_bytes > 0 && search.words_count < 2) {
         struct error error = ERROR_INIT;
-        (void)error_set(&error, ERROR_INVALID, "say what: shoal %s %s", search.words[0],
+        (void)error_set(&error, ERROR_INVALID, "specify a subcommand: shoal %s %s", search.words[0],
                         buf_text(&search.members));
         (void)cli_fail(cli, &error);
     } else if (search.best == NULL) {
@@ -269,7 +269,7 @@ static const struct cli_command *find_command(struct cli *cli, const struct cli_
     return search.best;
 }
 
-/* ---- the agent to talk to */
+/* ---- connecting to the agent */
 
 static const char *environment(const struct cli *cli, const char *name)
 {
@@ -304,13 +304,12 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
     return cli->client != NULL ? 0 : -1;
 }
 
-/* ---- one run */
+/* ---- dispatch */
 
 static int check_operands(struct cli *cli, const struct cli_arguments *arguments)
 {
     if (arguments->command->operands == CLI_OPERANDS_NONE && arguments->operands_count > 0)
-        return cli_misused(cli, arguments, "'%.100s' is too much: it takes no operands",
-                           arguments->operands[0]);
+        return cli_misused(cli, arguments, "unexpected argument '%.100s'", arguments->operands[0]);
     return CLI_OK;
 }
 
@@ -342,7 +341,7 @@ static int run_command(struct cli *cli, const struct cli_command *command,
         arguments_know(&arguments, cli_options_remote);
     arguments_know(&arguments, cli_options_help);
     if (!inherited_are_known(&arguments, before, &name))
-        return cli_misused(cli, &arguments, "it has no option --%s", name);
+        return cli_misused(cli, &arguments, "unknown option --%s", name);
     arguments_inherit(&arguments, before);
     if (arguments_parse(&arguments, argc, argv, command->own_operands, &error) < 0)
         return cli_misused(cli, &arguments, "%s", error.message);
@@ -384,7 +383,7 @@ static int run(struct cli *cli, int argc, char **argv)
     const struct cli_command *command = find_command(cli, &before, &words);
     if (command == NULL)
         return CLI_USAGE;
-    /* The last word of its name stands for the program. */
+    /* The last word of the command name serves as argv[0]. */
     char **rest = before.operands + words - 1;
     return run_command(cli, command, &before, (int)(before.operands_count - words) + 1, rest);
 }
@@ -392,13 +391,13 @@ static int run(struct cli *cli, int argc, char **argv)
 int cli_main(const struct cli_program *program, const struct cli_io *io, int argc, char **argv)
 {
     struct cli cli = {.program = program, .io = *io};
-    (void)signal(SIGPIPE, SIG_IGN); /* an agent that goes away is an error to report */
+    (void)signal(SIGPIPE, SIG_IGN); /* Report a lost connection as an error. */
     int code = run(&cli, argc, argv);
     client_free(cli.client);
     return output_finish(&cli, code);
 }
 
-/* ---- the real world */
+/* ---- the process environment */
 
 static const char *real_environment(const char *name)
 {

@@ -1,4 +1,4 @@
-/* What the rooms of this module share. */
+/* Declarations shared by the files of this module. */
 #ifndef SHOAL_CLI_INTERNAL_H
 #define SHOAL_CLI_INTERNAL_H
 
@@ -6,36 +6,37 @@
 
 struct client;
 
-/* One run of the program. */
+/* The state of one invocation. */
 struct cli {
     const struct cli_program *program;
     struct cli_io io;
-    struct client *client; /* made when first needed */
+    struct client *client; /* Created on first use. */
 };
 
 /* ---- cli.c */
-extern const struct cli_option cli_options_remote[]; /* of every remote command */
-extern const struct cli_option cli_options_help[];   /* of every command */
-/* `heading` is that of the command's group in `shoal help`. */
+extern const struct cli_option cli_options_remote[]; /* Accepted by every remote command. */
+extern const struct cli_option cli_options_help[];   /* Accepted by every command. */
+/* `heading` is the title of the command's group in `shoal help`. */
 typedef bool (*cli_command_visit)(void *context, const char *heading,
                                   const struct cli_command *command);
-/* All commands in the order of `shoal help`; the callback returns false to stop. */
+/* Visits all commands in the order of `shoal help`. The callback returns false to stop. */
 void cli_each_command(const struct cli *cli, cli_command_visit visit, void *context);
-/* The client for the server that the arguments or the environment name; -1: no transport for it. */
+/* Gets the client for the server named by the arguments or the environment. Returns -1 if no
+ * transport can be created. */
 int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct client **ret_client,
                 struct error *error);
 
-/* What the user typed is no command; returns CLI_USAGE. */
+/* Reports an unknown command and returns CLI_USAGE. */
 int cli_unknown_command(struct cli *cli, const char *name);
 
-/* ---- habits.c: what does here what this command does elsewhere; NULL: not known */
+/* Returns a hint about the Shoal equivalent of another tool's command, or NULL if there is none. */
 const char *cli_habit(const char *word);
 
 /* ---- help.c */
 void help_overview(const struct cli *cli, FILE *out);
 void help_command(const struct cli *cli, const struct cli_command *command, FILE *out);
 
-/* ---- the commands */
+/* ---- commands */
 extern const struct cli_command command_access_create;
 extern const struct cli_command command_access_list;
 extern const struct cli_command command_access_revoke;

@@ -10,12 +10,12 @@
 #include "base/memory.h"
 #include "http/response.h"
 
-/* An answer that is kept whole: a list of everything in a large cluster. */
-/* It keeps caches from answering (RFC 6455 1.3), and there are none on the way: any will do. */
-#define WEBSOCKET_KEY           "c2hvYWwgZXhlYyBjbGllbg=="
+/* The key only defeats caches (RFC 6455 1.3). None are on the path, so a constant is enough. */
+#define WEBSOCKET_KEY "c2hvYWwgZXhlYyBjbGllbg=="
+/* Limit for a buffered response, such as a list of everything in a large cluster. */
 #define RESPONSE_BODY_BYTES_MAX ((size_t)256 << 20)
 
-/* How long a request is repeated while the agent responds with 503 and Retry-After. A node needs
+/* How long a request is retried while the agent responds with 503 and Retry-After. A node needs
  * about a minute to receive the largest state at 100 Mbit/s. */
 #define RETRY_MS_MAX   300000
 #define RETRY_PAUSE_MS 250
@@ -28,22 +28,22 @@ struct client {
     uv_timer_t pause;
     uv_signal_t signals[2];
     bool interrupted;
-    char *address; /* for messages */
+    char *address; /* Used in error messages. */
     struct cli_transport transport;
-    void *stream; /* NULL: not connected */
+    void *stream; /* NULL when not connected. */
     struct http_response http;
-    /* The exchange under way. */
+    /* The exchange in progress. */
     const struct client_request *request;
     struct buf body;
     bool uploading;
-    bool heard; /* something of the answer has come */
+    bool heard; /* Part of the response has arrived. */
     bool done;
     bool failed;
-    bool hung_up; /* on_body had enough */
+    bool hung_up; /* `on_body` returned false. */
     struct error error;
 };
 
-/* ---- the end of an exchange */
+/* ---- finishing an exchange */
 
 static void drop_stream(struct client *client)
 {
@@ -71,7 +71,8 @@ static void on_silence(uv_timer_t *timer)
     struct client *client = timer->data;
     struct error error = ERROR_INIT;
     (void)error_set(
-        &error, ERROR_TIMEOUT, "the agent at %s is silent for %u s; try another one (--server)",
+        &error, ERROR_TIMEOUT,
+        "the agent at %s has not responded for %u s; try another one with --server",
         client->address,
         (client->request->silence_ms_max ? client->request->silence_ms_max : CLIENT_SILENCE_MS) /
             1000);
@@ -87,7 +88,7 @@ static void restart_silence(struct client *client)
                              limit_ms != 0 ? limit_ms : CLIENT_SILENCE_MS, 0);
 }
 
-/* ---- what comes */
+/* ---- receiving */
 
 static bool is_good(int status)
 {
@@ -108,8 +109,7 @@ static void on_data(void *context, struct bytes data)
 {
     struct client *client = context;
     struct error error = ERROR_INIT;
-    if (client->request ==
-        NULL) { /* nothing was asked: whatever it is, the next one starts afresh */
+    if (client->request == NULL) { /* Unsolicited data: the next request reconnects. */
         drop_stream(client);
         return;
     }
@@ -118,11 +118,11 @@ static void on_data(void *context, struct bytes data)
     restart_silence(client);
     int result = http_response_feed(&client->http, data, &error);
     if (result == 0 && client->body.overflowed)
-        result = error_set(&error, ERROR_LIMIT, "it answers with more than %zu MiB",
+        result = error_set(&error, ERROR_LIMIT, "the response exceeds %zu MiB",
                            RESPONSE_BODY_BYTES_MAX >> 20);
     if (result < 0) {
         drop_stream(client);
-        (void)error_prefix(&error, "the answer of %s makes no sense", client->address);
+        (void)error_prefix(&error, "invalid response from %s", client->address);
         fail(client, &error);
     } else if (client->hung_up) {
         drop_stream(client);
@@ -131,7 +131,7 @@ static void on_data(void *context, struct bytes data)
         client->request->on_writable(client->request->context);
     } else if (client->http.complete) {
         if (client->uploading || !client->http.keep_alive)
-            drop_stream(client); /* it does not want the rest */
+            drop_stream(client); /* The connection cannot be reused. */
         finish(client);
     }
 }
@@ -153,7 +153,7 @@ static void on_closed(void *context, const struct error *cause)
     }
 }
 
-/* ---- what goes */
+/* ---- sending */
 
 static void write_text(struct client *client, const struct buf *text)
 {
@@ -198,7 +198,8 @@ static void write_piece(struct client *client, const struct buf *piece)
             write_text(client, piece);
         return;
     }
-    buf_printf(&frame, "%zx\r\n", piece->size_bytes); /* an empty one is the last (RFC 9112 7.1) */
+    /* An empty chunk ends the body (RFC 9112 7.1). */
+    buf_printf(&frame, "%zx\r\n", piece->size_bytes);
     buf_append(&frame, piece->data, piece->size_bytes);
     buf_append_text(&frame, "\r\n");
     write_text(client, &frame);
@@ -253,7 +254,7 @@ uv_loop_t *client_loop(struct client *client)
     return &client->loop;
 }
 
-/* ---- an exchange */
+/* ---- requests */
 
 static int open_stream(struct client *client, struct error *error)
 {
@@ -291,8 +292,8 @@ static int exchange(struct client *client, const struct client_request *request,
     return client->failed ? -1 : 0;
 }
 
-/* `299 - "text"`, where a backslash comes before quotes and backslashes of the text (RFC 7234 5.5,
- * RFC 7230 3.2.6) */
+/* Extracts the text from `299 - "text"`, removing backslash escapes (RFC 7234 5.5, RFC 7230
+ * 3.2.6). */
 static char *warning_text(const char *value)
 {
     const char *first = strchr(value, '"');
@@ -337,7 +338,8 @@ static int request_once(struct client *client, const struct client_request *requ
     return 0;
 }
 
-/* The agent has not acted on such a request. A streamed body cannot be sent twice. */
+/* A 503 with Retry-After means the agent did not act on the request. A streamed body cannot be sent
+ * twice. */
 static bool is_to_be_repeated(const struct client *client, const struct client_request *request)
 {
     return client->http.status == 503 && request->body_next == NULL &&
@@ -377,7 +379,7 @@ void client_response_fini(struct client_response *response)
     buf_fini(&response->body);
 }
 
-/* ---- what an answer means */
+/* ---- interpreting responses */
 
 static enum error_code code_of(int status, const char *reason)
 {
@@ -409,7 +411,7 @@ int client_response_check(const struct client_response *response, struct error *
     if (message != NULL)
         (void)error_set(error, code, "%s", message);
     else
-        (void)error_set(error, code, "the agent answers with HTTP status %d and no reason",
+        (void)error_set(error, code, "the agent responded with HTTP status %d and no message",
                         response->status);
     json_decref(json);
     return -1;
@@ -427,8 +429,8 @@ int client_get(struct client *client, const char *path, json_t **ret_json, struc
     if (result == 0)
         json = json_loadb(buf_text(&response.body), response.body.size_bytes, 0, &problem);
     if (result == 0 && !json_is_object(json))
-        result = error_set(error, ERROR_CORRUPT, "the answer of %s makes no sense: %s",
-                           client->address, json != NULL ? "no JSON object" : problem.text);
+        result = error_set(error, ERROR_CORRUPT, "invalid response from %s: %s", client->address,
+                           json != NULL ? "not a JSON object" : problem.text);
     if (result == 0)
         *ret_json = json;
     else
@@ -437,7 +439,7 @@ int client_get(struct client *client, const char *path, json_t **ret_json, struc
     return result;
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
 static void on_pause_over(uv_timer_t *timer)
 {

@@ -8,7 +8,7 @@
 #include "spec/column.h"
 #include "spec/field.h"
 
-/* The next key of "app,tier"; NULL: there is no more. */
+/* Copies the next key of a list such as "app,tier" and returns the rest, or NULL at the end. */
 static const char *next_key(const char *keys, char key[static 320])
 {
     size_t length = keys != NULL ? strcspn(keys, ",") : 0;

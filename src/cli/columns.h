@@ -1,4 +1,4 @@
-/* What `get` shows of each kind: kubectl's columns. */
+/* The table columns that `get` prints for each kind, matching kubectl's. */
 #ifndef SHOAL_CLI_COLUMNS_H
 #define SHOAL_CLI_COLUMNS_H
 
@@ -10,11 +10,11 @@
 
 struct columns {
     const struct spec_kind_info *kind;
-    bool namespaces; /* -A: a column with them */
+    bool namespaces; /* Add a NAMESPACE column (-A). */
     bool wide;
-    bool labels;               /* a last column with all of them */
-    const char *label_columns; /* "app,tier": a column for each; NULL: none */
-    bool kinds;                /* names as "pod/x", for several kinds at once */
+    bool labels;               /* Add a final LABELS column. */
+    const char *label_columns; /* Label keys to show as columns ("app,tier"), or NULL. */
+    bool kinds;                /* Print names as "pod/x", for output with several kinds. */
     wall_ms_t now_wall_ms;
 };
 

@@ -1,8 +1,6 @@
-/*
- * shoal completion: scripts for shells, made from the tables of the commands. The scripts ask no
- * agent; they know commands, options, choices and kinds; where none of these fits, the shell offers
- * files.
- */
+/* shoal completion: generates shell completion scripts from the command tables. The scripts
+ * complete commands, options, choices and kinds without contacting an agent, and fall back to file
+ * names. */
 #include <string.h>
 
 #include "arguments.h"
@@ -13,8 +11,8 @@
 struct writer {
     const struct cli *cli;
     FILE *out;
-    const char *group; /* while second words are collected */
-    struct buf seen;   /* groups that were written */
+    const char *group; /* The group whose subcommands are being collected. */
+    struct buf seen;   /* Groups already written. */
 };
 
 static void words_of_option(FILE *out, const struct cli_option *options)
@@ -52,7 +50,7 @@ static void all_first_words(const struct cli *cli, FILE *out)
 
 /* ---- bash */
 
-/* The part of a case for options with a value: choices, or files. */
+/* Writes the `case` branches for options that take a value, offering choices or files. */
 static void bash_values(FILE *out, const struct cli_option *options)
 {
     for (; options != NULL && options->name != NULL; options++) {
@@ -179,7 +177,7 @@ static void write_bash(const struct cli *cli, FILE *out)
 
 /* ---- fish */
 
-/* Text within '...'. */
+/* Escapes `text` for use inside single quotes. */
 static void fish_text(FILE *out, const char *text)
 {
     for (; *text != '\0'; text++) {
@@ -216,7 +214,7 @@ static void fish_summary(FILE *out, const char *condition, const char *word, con
     (void)fputs("'\n", out);
 }
 
-/* The words of a command's name. */
+/* Writes the completions for each word of a command's name. */
 static void fish_name(FILE *out, const struct cli_command *command)
 {
     struct buf condition = BUF_INIT;
@@ -292,15 +290,16 @@ static int run_completion(struct cli *cli, const struct cli_arguments *arguments
     else if (strcmp(shell, "fish") == 0)
         write_fish(cli, out);
     else
-        return cli_misused(cli, arguments, "name the shell: bash, zsh or fish");
+        return cli_misused(cli, arguments, "specify a shell: bash, zsh or fish");
     return CLI_OK;
 }
 
 const struct cli_command command_completion = {
     .name = "completion",
     .synopsis = "bash|zsh|fish",
-    .summary = "print a script that completes commands in a shell",
-    .description = "The script knows commands, options, kinds and files; it asks no agent.",
+    .summary = "Print a shell completion script",
+    .description =
+        "The script completes commands, options, kinds and files without contacting an agent.",
     .examples = "source <(shoal completion bash)\n"
                 "shoal completion fish | source",
     .operands = CLI_OPERANDS_SHELLS,

@@ -1,4 +1,5 @@
-/* shoal convert: a Compose file as Kubernetes manifests. This reads what the file refers to. */
+/* shoal convert: converts a Compose file to Kubernetes manifests and reads the files it
+ * references. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -22,28 +23,28 @@ static const struct cli_option options[] = {
     {.name = "filename",
      .letter = 'f',
      .value = "FILE",
-     .help = "the Compose file, or - for stdin [compose.yaml or docker-compose.yml, here]"},
+     .help = "Compose file, or - for stdin (default: compose.yaml or docker-compose.yml)"},
     {.name = "profile",
      .value = "NAME",
-     .help = "with the services of this profile, too",
+     .help = "Also convert the services in this profile",
      .many = true},
     {.name = "project-name",
      .letter = 'p',
      .value = "NAME",
-     .help = "for labels and images [the file's `name`, or its folder]"},
+     .help = "Name for labels and images (default: the file's `name` or directory)"},
     {.name = NULL},
 };
 
 struct converting {
     struct cli *cli;
-    const char *name;  /* of the file, for messages */
-    char *folder;      /* where it is, absolute */
-    json_t *variables; /* of the file .env beside it */
+    const char *name;  /* File name, for messages. */
+    char *folder;      /* Absolute path of the file's directory. */
+    json_t *variables; /* From the .env file in that directory. */
 };
 
 /* ---- files */
 
-/* -1 with ERROR_LIMIT: it is too large to travel along. */
+/* Fails with ERROR_LIMIT if the file is too large to embed in a manifest. */
 static int read_small(const char *path, struct buf *text, struct error *error)
 {
     char piece[65536];
@@ -58,7 +59,7 @@ static int read_small(const char *path, struct buf *text, struct error *error)
     if (ferror(file) != 0)
         result = error_set_errno(error, errno, "cannot read %s", path);
     else if (text->size_bytes > COMPOSEFILE_CARRIED_BYTES_MAX)
-        result = error_set(error, ERROR_LIMIT, "%s has more than %zu bytes", path,
+        result = error_set(error, ERROR_LIMIT, "%s is larger than %zu bytes", path,
                            COMPOSEFILE_CARRIED_BYTES_MAX);
     (void)fclose(file);
     return result;
@@ -70,7 +71,7 @@ static int add_file(const char *path, json_t *files, struct error *error)
     struct buf text = BUF_INIT, encoded = BUF_INIT;
     int result = 0;
     if (name[0] == '\0' || name[strspn(name, NAME_CHARS)] != '\0')
-        result = error_set(error, ERROR_LIMIT, "%s: no key of a ConfigMap can be called so", name);
+        result = error_set(error, ERROR_LIMIT, "%s: not a valid ConfigMap key", name);
     else
         result = read_small(path, &text, error);
     if (result == 0) {
@@ -87,7 +88,7 @@ static int choose(const struct dirent *entry)
     return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
 }
 
-/* Few small files, and no folder among them. */
+/* Embeds a directory, which may contain only a few small regular files. */
 static int add_folder(const char *folder, json_t *files, struct error *error)
 {
     struct dirent **entries = NULL;
@@ -102,7 +103,8 @@ static int add_folder(const char *folder, json_t *files, struct error *error)
         buf_printf(&path, "%s/%s", folder, entries[i]->d_name);
         if (result == 0 && (stat(buf_text(&path), &about) < 0 || !S_ISREG(about.st_mode) ||
                             (sum_bytes += (size_t)about.st_size) > COMPOSEFILE_CARRIED_BYTES_MAX))
-            result = error_set(error, ERROR_LIMIT, "%s: not few small files", folder);
+            result = error_set(error, ERROR_LIMIT,
+                               "%s: directory is too large or contains non-regular files", folder);
         if (result == 0)
             result = add_file(buf_text(&path), files, error);
         buf_fini(&path);
@@ -147,7 +149,7 @@ static int read_files(void *context, const char *path, bool *ret_folder, json_t 
     else if (S_ISREG(about.st_mode))
         result = add_file(buf_text(&full), files, error);
     else
-        result = error_set(error, ERROR_LIMIT, "%s is no file", buf_text(&full));
+        result = error_set(error, ERROR_LIMIT, "%s is not a regular file", buf_text(&full));
     *ret_folder = result == 0 ? S_ISDIR(about.st_mode) : false;
     buf_fini(&full);
     if (result == 0)
@@ -169,7 +171,7 @@ static const char *variable(void *context, const char *name)
 static json_t *read_variables(const char *folder)
 {
     struct buf path = BUF_INIT, text = BUF_INIT;
-    struct error ignored = ERROR_INIT; /* most projects have none */
+    struct error ignored = ERROR_INIT; /* Most projects have no .env file. */
     buf_printf(&path, "%s/.env", folder);
     int result = read_small(buf_text(&path), &text, &ignored);
     json_t *variables = composefile_variables(result == 0 ? buf_text(&text) : "");
@@ -215,7 +217,7 @@ static int read_text(struct cli *cli, const char *name, struct buf *text, struct
     return 0;
 }
 
-/* The folder of the file, whose name is that of the project, too. */
+/* Returns the directory that contains the file. Its name is the default project name. */
 static char *find_folder(const char *name)
 {
     struct buf folder = BUF_INIT;
@@ -241,7 +243,7 @@ static int print(struct cli *cli, const json_t *objects, struct error *error)
     return result;
 }
 
-/* A label takes letters, digits, "-", "_" and "."; a folder may be called anything. */
+/* Turns a directory name into a valid label value (letters, digits, "-", "_" and "."). */
 static void clean_project(char *name)
 {
     for (char *at = name; *at != '\0'; at++)
@@ -261,7 +263,7 @@ static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
     json_t *objects = NULL;
     const char *name = find_file(arguments);
     if (name == NULL)
-        return cli_misused(cli, arguments, "say which Compose file: -f FILE");
+        return cli_misused(cli, arguments, "specify a Compose file with -f FILE");
     struct converting converting = {.cli = cli, .name = name, .folder = find_folder(name)};
     converting.variables = read_variables(converting.folder);
     const char *folder = strrchr(converting.folder, '/');
@@ -299,13 +301,15 @@ static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_convert = {
     .name = "convert",
     .synopsis = "[-f FILE]",
-    .summary = "make Kubernetes manifests from a Compose file",
+    .summary = "Convert a Compose file to Kubernetes manifests",
     .description =
-        "Each service becomes a Deployment (a DaemonSet if it is global, a Job if it ends), with "
-        "a\n"
-        "Service of its name. Published ports are open at every machine, named volumes become\n"
-        "claims, and small files of the project travel along. Notes say what differs. Nothing is\n"
-        "applied: keep the manifests, they are what the cluster goes by from now on.",
+        "Each service becomes a Deployment (a DaemonSet if global, a Job if it runs to "
+        "completion)\n"
+        "and a Service of the same name. Published ports are opened on every node, named volumes\n"
+        "become PersistentVolumeClaims, and small project files are embedded. Differences in "
+        "behavior\n"
+        "are printed as notes. Nothing is applied: save the manifests and maintain them from now "
+        "on.",
     .examples = "shoal convert > app.yaml; shoal apply -f app.yaml\n"
                 "docker compose config | shoal convert -f -   # with files that include others",
     .options = options,

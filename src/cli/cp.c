@@ -1,5 +1,5 @@
-/* shoal cp: files between this machine and a container, as a tar stream. The files here are read or
- * written by a thread, so that the loop is free for the stream. */
+/* shoal cp: copies files to and from a container as a tar stream. A thread reads or writes the
+ * local files, so that the event loop stays free for the stream. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -14,35 +14,41 @@
 #include "tarball/tarball.h"
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the pod [default]"},
-    {.name = "container", .letter = 'c', .value = "NAME", .help = "which one, if it has several"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the pod (default: default)"},
+    {.name = "container",
+     .letter = 'c',
+     .value = "NAME",
+     .help = "Container name, if the pod has several"},
     {.name = NULL},
 };
 
-/* One end of a copy: "[NAMESPACE/]POD:PATH", "pod/POD:PATH" or "PATH". */
+/* A source or destination: "[NAMESPACE/]POD:PATH", "pod/POD:PATH" or "PATH". */
 struct spot {
-    char *namespace_name, *pod; /* pod NULL: here */
+    char *namespace_name, *pod; /* `pod` is NULL for a local path. */
     const char *path;
 };
 
 struct files {
     struct cli *cli;
     const char *path;
-    const char *name; /* of what comes */
-    int fd;           /* this side of the pipe */
+    const char *name; /* Name of the incoming file or directory. */
+    int fd;           /* The thread's end of the pipe. */
     bool packs;
     int result;
     struct error error;
 };
 
-/* A path that begins with '/' or '.' is one here, also with a colon. */
+/* A path that starts with '/' or '.' is local even if it contains a colon. */
 static struct spot parse_spot(const char *text, const char *namespace_name)
 {
     const char *colon = text[0] != '/' && text[0] != '.' ? strchr(text, ':') : NULL;
     const char *slash = strchr(text, '/');
     if (colon == NULL)
         return (struct spot){.path = text};
-    if (strncmp(text, "pod/", 4) == 0) { /* as `get -o name` prints it */
+    if (strncmp(text, "pod/", 4) == 0) { /* The form that `get -o name` prints. */
         text += 4;
         slash = NULL;
     }
@@ -59,7 +65,7 @@ static void spot_fini(struct spot *spot)
     mem_free(spot->pod);
 }
 
-/* ---- the files here */
+/* ---- local files */
 
 static void say(void *user, const char *text)
 {
@@ -77,7 +83,7 @@ static void work(void *user)
     close(files->fd);
 }
 
-/* The last part of the path in the container, which its files keep here. */
+/* Returns the last component of the container path, which names the local copy. */
 static char *last_name(const char *path)
 {
     size_t end = strlen(path);
@@ -101,12 +107,12 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     struct files files = {.cli = cli, .path = here->path, .name = name, .packs = !out};
     if (pipe2(fds, O_CLOEXEC) < 0)
         return error_set_errno(error, errno, "pipe");
-    (void)signal(SIGPIPE, SIG_IGN); /* either side may end first, and says why */
+    (void)signal(SIGPIPE, SIG_IGN); /* Either side may stop first and report its own error. */
     files.fd = fds[out ? 0 : 1];
     FILE *stream = fdopen(fds[out ? 1 : 0], out ? "w" : "r");
     int result = uv_thread_create(&thread, work, &files);
     if (stream == NULL || result < 0)
-        abort(); /* no memory */
+        abort(); /* Out of memory. */
     session_path(there->namespace_name, there->pod, "exec", !out, false,
                  cli_value(arguments, "container"), &path);
     buf_printf(&path, "&copy=%s&path=", out ? "out" : "in");
@@ -116,7 +122,7 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     bool ended_here = ferror(stream) != 0;
     (void)fclose(stream);
     (void)uv_thread_join(&thread);
-    /* What went wrong there has been said, and is the reason for what did here. */
+    /* A remote failure was already printed and is the cause of any local one. */
     if (result == 0 && files.result < 0 && (*ret_code == 0 || ended_here)) {
         *error = files.error;
         result = -1;
@@ -132,12 +138,13 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     int code = CLI_OK;
     if (cli_operands_count(arguments) != 2)
-        return cli_misused(cli, arguments, "name what to copy, and where to");
+        return cli_misused(cli, arguments, "specify a source and a destination");
     struct spot from = parse_spot(cli_operand(arguments, 0), resource_namespace(arguments));
     struct spot to = parse_spot(cli_operand(arguments, 1), resource_namespace(arguments));
     bool out = from.pod != NULL;
     if (out == (to.pod != NULL))
-        code = cli_misused(cli, arguments, "one of the two is POD:PATH, the other a path here");
+        code =
+            cli_misused(cli, arguments, "one argument must be POD:PATH and the other a local path");
     else if (from.path[0] == '\0' || to.path[0] == '\0')
         code = cli_misused(cli, arguments, "a path is missing");
     else if (!out && access(from.path, R_OK) < 0)
@@ -154,13 +161,14 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_cp = {
     .name = "cp",
     .synopsis = "[NAMESPACE/]POD:PATH PATH | PATH [NAMESPACE/]POD:PATH",
-    .summary = "copy files and folders into a container or out of it",
-    .description = "The image needs no tar. Permissions and times stay; in the container, "
-                   "everything belongs to\n"
-                   "its user. A folder goes into one that is there; out of a container, its "
-                   "contents do. Links\n"
-                   "that lead out of what is copied stay behind.",
-    .examples = "shoal cp site web-0:/srv              # /srv/site, if /srv is there\n"
+    .summary = "Copy files and directories to and from containers",
+    .description =
+        "The image does not need tar. Permissions and times are preserved, and files copied in "
+        "are\n"
+        "owned by the container's user. If the destination directory exists, an upload is placed\n"
+        "inside it and a download is merged into it. Links that point outside the copy are "
+        "skipped.",
+    .examples = "shoal cp site web-0:/srv              # creates /srv/site if /srv exists\n"
                 "shoal cp web-0:/etc/nginx ./nginx\n"
                 "shoal cp shop/db-0:/tmp/dump.sql . -c main",
     .options = options,

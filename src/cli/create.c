@@ -1,4 +1,4 @@
-/* shoal create, expose: objects from a command line instead of a manifest */
+/* shoal create and expose: create objects from command-line options instead of a manifest. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -8,43 +8,61 @@
 #include "spec/field.h"
 
 static const struct cli_option create_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where to make it [default]"},
-    {.name = "image", .value = "IMAGE", .help = "of the container of a deployment, job or cronjob"},
-    {.name = "replicas", .value = "COUNT", .help = "of a deployment [1]"},
-    {.name = "port", .value = "PORT", .help = "on which its container listens"},
-    {.name = "schedule", .value = "TIMES", .help = "of a cronjob, as in '30 2 * * *'"},
-    {.name = "from", .value = "KIND/NAME", .help = "a job as this cronjob makes it, now"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace to create it in (default: default)"},
+    {.name = "image", .value = "IMAGE", .help = "Container image of a deployment, job or cronjob"},
+    {.name = "replicas",
+     .value = "COUNT",
+     .help = "Number of replicas of a deployment (default: 1)"},
+    {.name = "port", .value = "PORT", .help = "Port that the container exposes"},
+    {.name = "schedule",
+     .value = "TIMES",
+     .help = "Cron schedule of a cronjob, such as '30 2 * * *'"},
+    {.name = "from", .value = "KIND/NAME", .help = "CronJob to create a job from"},
     {.name = "from-literal",
      .value = "KEY=TEXT",
-     .help = "an entry of a configmap or secret",
+     .help = "Key and literal value to add to a configmap or secret",
      .many = true},
     {.name = "from-file",
      .value = "[KEY=]FILE",
-     .help = "the same with what the file has",
+     .help = "File to add to a configmap or secret",
      .many = true},
-    {.name = "cert", .value = "FILE", .help = "of a secret tls: the certificate, as PEM"},
-    {.name = "key", .value = "FILE", .help = "its private key"},
+    {.name = "cert", .value = "FILE", .help = "PEM certificate of a tls secret"},
+    {.name = "key", .value = "FILE", .help = "PEM private key of a tls secret"},
     {.name = "docker-server",
      .value = "HOST",
-     .help = "of a secret docker-registry: whose password it is [Docker Hub]"},
-    {.name = "docker-username", .value = "NAME", .help = "who logs in there"},
-    {.name = "docker-password", .value = "TEXT", .help = "with which password"},
-    {.name = "output", .letter = 'o', .value = "yaml|json", .help = "print the manifest instead"},
-    {.name = "dry-run", .help = "let the agent check it, and make nothing"},
+     .help = "Registry of a docker-registry secret (default: Docker Hub)"},
+    {.name = "docker-username", .value = "NAME", .help = "Username for the registry"},
+    {.name = "docker-password", .value = "TEXT", .help = "Password for the registry"},
+    {.name = "output",
+     .letter = 'o',
+     .value = "yaml|json",
+     .help = "Print the manifest instead of creating the resource"},
+    {.name = "dry-run", .help = "Validate on the agent without creating anything"},
     {.name = NULL},
 };
 static const struct cli_option expose_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
-    {.name = "port", .value = "PORT", .help = "of the service"},
-    {.name = "target-port", .value = "PORT", .help = "of the pods [the same]"},
-    {.name = "type", .value = "ClusterIP|NodePort|LoadBalancer", .help = "[ClusterIP]"},
-    {.name = "name", .value = "NAME", .help = "of the service [that of the workload]"},
-    {.name = "output", .letter = 'o', .value = "yaml|json", .help = "print the manifest instead"},
-    {.name = "dry-run", .help = "let the agent check it, and make nothing"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "port", .value = "PORT", .help = "Port that the service listens on"},
+    {.name = "target-port", .value = "PORT", .help = "Port on the pods (default: same as --port)"},
+    {.name = "type",
+     .value = "ClusterIP|NodePort|LoadBalancer",
+     .help = "Type of the service (default: ClusterIP)"},
+    {.name = "name", .value = "NAME", .help = "Name of the service (default: the workload's name)"},
+    {.name = "output",
+     .letter = 'o',
+     .value = "yaml|json",
+     .help = "Print the manifest instead of creating the resource"},
+    {.name = "dry-run", .help = "Validate on the agent without creating anything"},
     {.name = NULL},
 };
 
-/* Makes it, or prints it. Takes `object`. */
+/* Creates the object, or prints it if --output is given. Takes ownership of `object`. */
 static int finish(struct cli *cli, const struct cli_arguments *arguments, struct client *client,
                   const struct spec_kind_info *kind, json_t *object)
 {
@@ -98,7 +116,7 @@ static int put_deployment(const struct cli_arguments *arguments, json_t *object,
     const char *image = cli_value(arguments, "image"), *name = field_text(object, "metadata.name");
     long replicas = 1, port = 0;
     if (image == NULL)
-        return error_set(error, ERROR_INVALID, "say which image: --image IMAGE");
+        return error_set(error, ERROR_INVALID, "--image IMAGE is required");
     if (arguments_number(arguments, "replicas", 0, 100000, &replicas, error) < 0 ||
         arguments_number(arguments, "port", 1, 65535, &port, error) < 0)
         return -1;
@@ -118,13 +136,14 @@ static int put_deployment(const struct cli_arguments *arguments, json_t *object,
 
 /* ---- jobs and cronjobs */
 
-/* What runs the image, with the operands after the name as its command. NULL: there is none. */
+/* Returns a Job spec whose command is the operands after the name, or NULL if --image is
+ * missing. */
 static json_t *job_spec(const struct cli_arguments *arguments, const char *name,
                         const char *restart_policy, struct error *error)
 {
     const char *image = cli_value(arguments, "image");
     if (image == NULL) {
-        (void)error_set(error, ERROR_INVALID, "say which image: --image IMAGE");
+        (void)error_set(error, ERROR_INVALID, "--image IMAGE is required");
         return NULL;
     }
     json_t *container = json_pack("{s:s, s:s}", "name", name, "image", image);
@@ -142,7 +161,7 @@ static int put_cronjob(const struct cli_arguments *arguments, json_t *object, st
 {
     const char *schedule = cli_value(arguments, "schedule");
     if (schedule == NULL)
-        return error_set(error, ERROR_INVALID, "say when: --schedule '30 2 * * *'");
+        return error_set(error, ERROR_INVALID, "--schedule is required, such as '30 2 * * *'");
     json_t *spec = job_spec(arguments, field_text(object, "metadata.name"), "OnFailure", error);
     if (spec == NULL)
         return -1;
@@ -152,7 +171,7 @@ static int put_cronjob(const struct cli_arguments *arguments, json_t *object, st
     return 0;
 }
 
-/* The Job that the CronJob makes, but for its name: it belongs to it, too. */
+/* Fills in the Job from the CronJob's template and makes the CronJob its owner. */
 static void put_copy(json_t *object, const json_t *cronjob)
 {
     json_t *metadata = json_object_get(object, "metadata");
@@ -185,7 +204,7 @@ static int put_job(struct cli *cli, const struct cli_arguments *arguments, json_
     bool known = spec_kind_find(kind) == &spec_kind_cronjob;
     mem_free(kind);
     if (!known)
-        return error_set(error, ERROR_INVALID, "--from is cronjob/NAME, not '%.100s'", from);
+        return error_set(error, ERROR_INVALID, "--from must be cronjob/NAME, not '%.100s'", from);
     if (cli_connect(cli, arguments, client, error) < 0 ||
         resource_get(*client, &spec_kind_cronjob, resource_namespace(arguments), slash + 1,
                      &cronjob, error) < 0)
@@ -195,7 +214,7 @@ static int put_job(struct cli *cli, const struct cli_arguments *arguments, json_
     return 0;
 }
 
-/* ---- the commands */
+/* ---- commands */
 
 static int run_create(struct cli *cli, const struct cli_arguments *arguments)
 {
@@ -203,7 +222,7 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
     const struct spec_kind_info *kind = NULL;
     struct client *client = NULL;
     if (cli_operands_count(arguments) < 2)
-        return cli_misused(cli, arguments, "say what to create: KIND NAME");
+        return cli_misused(cli, arguments, "specify what to create: KIND NAME");
     if (resource_find_kind(cli_operand(arguments, 0), &kind, &error) < 0)
         return cli_fail(cli, &error);
     bool runs = kind == &spec_kind_job || kind == &spec_kind_cronjob;
@@ -225,9 +244,10 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
         result = create_secret_entries(arguments, name_at == 2 ? cli_operand(arguments, 1) : NULL,
                                        object, &error);
     else if (kind != &spec_kind_namespace && kind != &spec_kind_serviceaccount)
-        result = error_set(&error, ERROR_INVALID,
-                           "%s need a manifest: `shoal explain %s`, `shoal apply -f FILE`",
-                           kind->plural, kind->singular);
+        result =
+            error_set(&error, ERROR_INVALID,
+                      "%s require a manifest; see `shoal explain %s` and `shoal apply -f FILE`",
+                      kind->plural, kind->singular);
     if (result == 0)
         return finish(cli, arguments, client, kind, object);
     json_decref(object);
@@ -235,7 +255,7 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
                           : cli_misused(cli, arguments, "%s", error.message);
 }
 
-/* A Service for the pods that the workload's selector finds. */
+/* Creates a Service for the pods that match the workload's selector. */
 static int run_expose(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -249,16 +269,16 @@ static int run_expose(struct cli *cli, const struct cli_arguments *arguments)
         arguments_number(arguments, "target-port", 1, 65535, &target_port, &error) < 0)
         code = cli_misused(cli, arguments, "%s", error.message);
     else if (resources.items[0].name == NULL || resources.count != 1 || port == 0)
-        code = cli_misused(cli, arguments, "say what, and on which port: KIND/NAME --port PORT");
+        code = cli_misused(cli, arguments, "specify a workload and a port: KIND/NAME --port PORT");
     else if (cli_connect(cli, arguments, &client, &error) < 0 ||
              resource_get(client, resources.items[0].kind, resource_namespace(arguments),
                           resources.items[0].name, &workload, &error) < 0)
         code = cli_fail(cli, &error);
     json_t *selector = field_selector(workload);
-    if (selector == NULL) /* of a pod: its own labels */
+    if (selector == NULL) /* A pod has no selector, so use its labels. */
         selector = field_at(workload, "metadata.labels");
     if (code == CLI_OK && json_object_size(selector) == 0)
-        code = cli_misused(cli, arguments, "%s has no labels by which its pods are found",
+        code = cli_misused(cli, arguments, "%s has no selector or labels to match its pods",
                            resources.items[0].name);
     if (code == CLI_OK) {
         const char *name = cli_value(arguments, "name"), *type = cli_value(arguments, "type");
@@ -280,10 +300,10 @@ const struct cli_command command_create = {
     .name = "create",
     .synopsis =
         "deployment|job|cronjob|configmap|secret [TYPE]|namespace|serviceaccount NAME [COMMAND...]",
-    .summary = "make an object without a manifest",
+    .summary = "Create a resource without a manifest",
     .description =
-        "With -o yaml it only prints the manifest, as a beginning for one of your own. Manifests\n"
-        "that you have go to `shoal apply -f FILE`. The type of a secret is generic, tls or\n"
+        "With -o yaml, prints the manifest instead, as a starting point for your own. To create\n"
+        "resources from manifests, use `shoal apply -f FILE`. A secret's TYPE is generic, tls or\n"
         "docker-registry.",
     .examples = "shoal create deployment web --image registry.example/web:1 --replicas 3\n"
                 "shoal create cronjob clean --image busybox:1 --schedule '@daily' -- rm -r /tmp/x\n"
@@ -300,8 +320,8 @@ const struct cli_command command_create = {
 const struct cli_command command_expose = {
     .name = "expose",
     .synopsis = "KIND/NAME --port PORT",
-    .summary = "make a service for the pods of a workload",
-    .description = "Its pods then answer under its name in the whole cluster.",
+    .summary = "Expose a workload as a new service",
+    .description = "The pods become reachable under the service's name throughout the cluster.",
     .examples = "shoal expose deployment/web --port 80 --target-port 8080\n"
                 "shoal expose deployment/web --port 80 --type LoadBalancer",
     .options = expose_options,

@@ -8,7 +8,7 @@
 #include "base/buf.h"
 #include "base/memory.h"
 
-#define FILE_BYTES_MAX ((size_t)1 << 20) /* Kubernetes' limit of a ConfigMap */
+#define FILE_BYTES_MAX ((size_t)1 << 20) /* Kubernetes' size limit for a ConfigMap. */
 #define DOCKER_HUB     "https://index.docker.io/v1/"
 
 static int read_file(const char *path, struct buf *text, struct error *error)
@@ -28,7 +28,8 @@ static int read_file(const char *path, struct buf *text, struct error *error)
     return 0;
 }
 
-/* What is no text goes to binaryData, and all of a Secret to data, as base64. */
+/* Adds one entry. Secret values go into `data` as base64, and non-UTF-8 ConfigMap values into
+ * `binaryData`. */
 static void put_entry(json_t *object, bool secret, const char *key, struct bytes value)
 {
     json_t *text = secret ? NULL : json_stringn((const char *)value.data, value.size_bytes);
@@ -47,7 +48,7 @@ static void put_entry(json_t *object, bool secret, const char *key, struct bytes
     (void)json_object_set_new(map, key, text);
 }
 
-/* Those of --from-literal and --from-file. */
+/* Adds the entries from --from-literal and --from-file. */
 static int put_given(const struct cli_arguments *arguments, json_t *object, bool secret,
                      struct error *error)
 {
@@ -55,7 +56,7 @@ static int put_given(const struct cli_arguments *arguments, json_t *object, bool
         const char *given = cli_value_at(arguments, "from-literal", i);
         const char *equals = strchr(given, '=');
         if (equals == NULL || equals == given)
-            return error_set(error, ERROR_INVALID, "--from-literal is KEY=TEXT, not '%.100s'",
+            return error_set(error, ERROR_INVALID, "--from-literal must be KEY=TEXT, not '%.100s'",
                              given);
         char *key = mem_strndup(given, (size_t)(equals - given));
         put_entry(object, secret, key,
@@ -86,7 +87,7 @@ int create_configmap_entries(const struct cli_arguments *arguments, json_t *obje
     return put_given(arguments, object, false, error);
 }
 
-/* ---- types of Secrets */
+/* ---- Secret types */
 
 static int put_file(const struct cli_arguments *arguments, const char *option, const char *key,
                     json_t *object, struct error *error)
@@ -94,7 +95,7 @@ static int put_file(const struct cli_arguments *arguments, const char *option, c
     const char *path = cli_value(arguments, option);
     struct buf text = BUF_INIT;
     if (path == NULL)
-        return error_set(error, ERROR_INVALID, "say which files: --cert FILE --key FILE");
+        return error_set(error, ERROR_INVALID, "--cert FILE and --key FILE are required");
     int result = read_file(path, &text, error);
     if (result == 0)
         put_entry(object, true, key, (struct bytes){text.data, text.size_bytes});
@@ -110,7 +111,7 @@ static int put_tls(const struct cli_arguments *arguments, json_t *object, struct
     return put_file(arguments, "key", "tls.key", object, error);
 }
 
-/* As `docker login` writes ~/.docker/config.json. */
+/* Uses the format of ~/.docker/config.json. */
 static int put_login(const struct cli_arguments *arguments, json_t *object, struct error *error)
 {
     const char *server = cli_value(arguments, "docker-server");
@@ -119,7 +120,7 @@ static int put_login(const struct cli_arguments *arguments, json_t *object, stru
     struct buf pair = BUF_INIT, encoded = BUF_INIT;
     if (name == NULL || password == NULL)
         return error_set(error, ERROR_INVALID,
-                         "say who logs in: --docker-username NAME --docker-password TEXT");
+                         "--docker-username NAME and --docker-password TEXT are required");
     buf_printf(&pair, "%s:%s", name, password);
     base64_encode((struct bytes){pair.data, pair.size_bytes}, &encoded);
     json_t *config =
@@ -128,7 +129,8 @@ static int put_login(const struct cli_arguments *arguments, json_t *object, stru
     buf_fini(&pair);
     buf_fini(&encoded);
     if (config == NULL)
-        return error_set(error, ERROR_INVALID, "the server, name or password is not UTF-8");
+        return error_set(error, ERROR_INVALID,
+                         "the server, username or password is not valid UTF-8");
     char *text = json_dumps(config, JSON_COMPACT);
     (void)json_object_set_new(object, "type", json_string("kubernetes.io/dockerconfigjson"));
     put_entry(object, true, ".dockerconfigjson",
@@ -148,5 +150,5 @@ int create_secret_entries(const struct cli_arguments *arguments, const char *typ
     if (strcmp(type, "docker-registry") == 0)
         return put_login(arguments, object, error);
     return error_set(error, ERROR_INVALID,
-                     "a secret is generic, tls or docker-registry, not '%.60s'", type);
+                     "the secret type must be generic, tls or docker-registry, not '%.60s'", type);
 }

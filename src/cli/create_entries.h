@@ -1,4 +1,4 @@
-/* What `shoal create` puts into ConfigMaps and Secrets. */
+/* Builds the data of ConfigMaps and Secrets for `shoal create`. */
 #ifndef SHOAL_CLI_CREATE_ENTRIES_H
 #define SHOAL_CLI_CREATE_ENTRIES_H
 
@@ -6,11 +6,11 @@
 
 #include "arguments.h"
 
-/* Both add to `object`, a manifest, what the options of the command line say. ERROR_INVALID: an
- * option is missing or wrong; or a file cannot be read. */
+/* Adds the entries from the command-line options to the manifest `object`. Fails if a file cannot
+ * be read, or with ERROR_INVALID if an option is missing or invalid. */
 int create_configmap_entries(const struct cli_arguments *arguments, json_t *object,
                              struct error *error);
-/* `type` as kubectl calls it: generic, tls or docker-registry. NULL: generic. */
+/* Does the same for a Secret. `type` is generic, tls or docker-registry; NULL means generic. */
 int create_secret_entries(const struct cli_arguments *arguments, const char *type, json_t *object,
                           struct error *error);
 

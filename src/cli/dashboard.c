@@ -1,4 +1,4 @@
-/* shoal dashboard */
+/* shoal dashboard: serves the web dashboard on the loopback address. */
 #include "dashboard.h"
 
 #include <netinet/in.h>
@@ -19,7 +19,7 @@ static const struct cli_option options[] = {
     {.name = "port",
      .letter = 'p',
      .value = "PORT",
-     .help = "where to listen; 0: any free one [8600]"},
+     .help = "Local port, or 0 for any free port (default: 8600)"},
     {.name = NULL},
 };
 
@@ -49,7 +49,7 @@ static int listen_here(struct dashboard *dashboard, uint16_t port, struct error 
         status = uv_listen((uv_stream_t *)&dashboard->listener, BACKLOG, on_connection);
     if (status < 0)
         return error_set(error, ERROR_UNAVAILABLE,
-                         "port %u of this machine: %s; choose another with --port", port,
+                         "cannot listen on port %u: %s; choose another with --port", port,
                          uv_strerror(status));
     (void)uv_tcp_getsockname(&dashboard->listener, (struct sockaddr *)&address, &size);
     dashboard->port = ntohs(address.sin_port);
@@ -68,8 +68,9 @@ static void serve(struct dashboard *dashboard)
     uv_loop_t *loop = client_loop(dashboard->client);
     FILE *out = dashboard->cli->io.out;
     (void)fprintf(out,
-                  "Open http://localhost:%u/?key=%s\n\nThe link works once. Ctrl-C ends the "
-                  "dashboard. From another computer, first: ssh -L %u:localhost:%u THIS-MACHINE\n",
+                  "Open http://localhost:%u/?key=%s\n\n"
+                  "The link works once. Press Ctrl-C to stop. From another computer, first run: "
+                  "ssh -L %u:localhost:%u THIS-HOST\n",
                   dashboard->port, dashboard->key, dashboard->port, dashboard->port);
     (void)fflush(out);
     for (size_t i = 0; i < 2; i++) {
@@ -97,7 +98,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     uint16_t port = 0;
     if (!parse_port(cli_value(arguments, "port"), &port))
-        return cli_misused(cli, arguments, "--port is a number up to 65535");
+        return cli_misused(cli, arguments, "--port must be a number from 0 to 65535");
     struct dashboard *dashboard = MEM_NEW(struct dashboard);
     dashboard->cli = cli;
     dashboard->server = cli_value(arguments, "server");
@@ -106,7 +107,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     make_secret(dashboard->cookie);
     int result = cli_connect(cli, arguments, &dashboard->client, &error);
     json_t *version = NULL;
-    if (result == 0) /* fails now rather than in the browser */
+    if (result == 0) /* Fail here instead of in the browser. */
         result = client_get(dashboard->client, "/version", &version, &error);
     json_decref(version);
     if (result == 0) {
@@ -125,10 +126,10 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_dashboard = {
     .name = "dashboard",
     .synopsis = "",
-    .summary = "show the cluster in a browser",
+    .summary = "Open a web dashboard for the cluster",
     .description =
-        "Prints a link to open. The page is served from this machine's loopback address and\n"
-        "does what the caller may do.",
+        "Prints a link to open in a browser. The page is served on the loopback address and has\n"
+        "the same permissions as the user who runs the command.",
     .examples = "shoal dashboard\nshoal dashboard --port 9000",
     .options = options,
     .operands = CLI_OPERANDS_NONE,

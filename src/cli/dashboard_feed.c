@@ -1,4 +1,4 @@
-/* Several watches in one answer, because browsers open few connections to one server. */
+/* Multiplexes several watches into one response, because browsers limit connections per server. */
 #include <stdio.h>
 #include <string.h>
 
@@ -15,9 +15,9 @@ struct feed;
 struct watched {
     struct feed *feed;
     size_t place;
-    void *stream; /* NULL: gone */
+    void *stream; /* NULL once closed. */
     struct http_response http;
-    struct buf line; /* that has not ended yet */
+    struct buf line; /* The incomplete last line. */
 };
 
 struct feed {
@@ -63,7 +63,7 @@ static void on_body(void *context, struct bytes data)
     }
 }
 
-/* The page begins anew with all of them. */
+/* Closes the response, which makes the page restart all watches. */
 static void give_up(struct watched *watched)
 {
     visitor_finish(watched->feed->visitor);
@@ -75,7 +75,8 @@ static void on_data(void *context, struct bytes data)
     struct error error = ERROR_INIT;
     int result = http_response_feed(&watched->http, data, &error);
     if (result == 0 && watched->http.complete && watched->http.status != 200) {
-        buf_append_byte(&watched->line, '\n'); /* a Status: why it may not be watched */
+        /* The body is a Status that explains the rejection. */
+        buf_append_byte(&watched->line, '\n');
         send_line(watched);
         return;
     }
@@ -108,7 +109,7 @@ static bool watch(struct feed *feed, const struct spec_kind_info *kind, struct e
     watched->http.context = watched;
     buf_append_text(&head, "GET ");
     resource_path(kind, NULL, NULL, &head);
-    /* A bookmark follows the objects that there are already: then the page has them all. */
+    /* A bookmark follows the existing objects, which tells the page that its list is complete. */
     buf_append_text(&head, "?watch=1&sendInitialEvents=true HTTP/1.1\r\nHost: shoal\r\n"
                            "Connection: close\r\n\r\n");
     feed->transport->write(watched->stream, (struct bytes){head.data, head.size_bytes});

@@ -18,14 +18,14 @@ static bool is(struct bytes text, const char *wanted)
     return text.size_bytes == strlen(wanted) && memcmp(text.data, wanted, text.size_bytes) == 0;
 }
 
-/* In constant time. */
+/* Compares in constant time. */
 static bool is_secret(struct bytes text, const char *secret)
 {
     return secret[0] != '\0' && text.size_bytes == DASHBOARD_SECRET_CHARS &&
            sodium_memcmp(text.data, secret, DASHBOARD_SECRET_CHARS) == 0;
 }
 
-/* By one of the names that only this machine has for itself. */
+/* Returns true if Host and Origin name this server's loopback address. */
 static bool is_own(const struct http_head *head, uint16_t port)
 {
     static const char *const names[] = {"localhost", "127.0.0.1"};
@@ -40,7 +40,7 @@ static bool is_own(const struct http_head *head, uint16_t port)
     return false;
 }
 
-/* "a=1; shoal-8600=SECRET" (RFC 6265 4.2.1) */
+/* Looks for the session cookie in a header such as "a=1; shoal-8600=SECRET" (RFC 6265 4.2.1). */
 static bool has_cookie(const struct http_head *head, const char *cookie, uint16_t port)
 {
     struct bytes rest = field(head, "cookie");

@@ -1,18 +1,18 @@
-/* Requests of the page that an agent answers: bytes go through in both directions, also those of a
- * WebSocket, after a head that says nothing of the browser. */
+/* Proxies the page's API requests, including WebSockets, to an agent. Browser-specific headers are
+ * removed, and all other bytes pass through unchanged. */
 #include <string.h>
 
 #include "base/memory.h"
 #include "dashboard.h"
 #include "output.h"
 
-/* The agent waits while the browser has not read this much. */
+/* The connection is closed if the browser falls this far behind. */
 #define AHEAD_BYTES_MAX ((size_t)64 << 20)
 
 struct relay {
     struct visitor *visitor;
     const struct cli_transport *transport;
-    void *stream; /* NULL: gone */
+    void *stream; /* NULL once closed. */
 };
 
 static void on_end(struct visitor *visitor)
@@ -59,7 +59,7 @@ static void on_closed(void *context, const struct error *error)
     visitor_finish(relay->visitor);
 }
 
-/* Of the browser's own business the agent hears nothing. */
+/* Returns true for headers that are forwarded. Cookies and other browser headers are not. */
 static bool is_passed_on(struct bytes name)
 {
     static const char *const passed[] = {

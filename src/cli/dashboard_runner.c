@@ -1,5 +1,5 @@
-/* Commands of this program that the page runs for the user: what a button does is what the command
- * does, and the page can show it. */
+/* Runs shoal commands on behalf of the page, so that each button does exactly what a command does
+ * and the page can display that command. */
 #include <jansson.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -12,20 +12,20 @@
 #define OUTPUT_BYTES_MAX ((size_t)4 << 20)
 
 struct runner {
-    struct visitor *visitor; /* NULL: gone; the command is ended */
+    struct visitor *visitor; /* NULL after a disconnect, which terminates the command. */
     uint64_t body_bytes;
     json_t *request;
     uv_process_t process;
-    uv_pipe_t input, outputs[2]; /* what it says, and what it complains of: shown as one */
+    uv_pipe_t input, outputs[2]; /* stdout and stderr are merged. */
     uv_write_t write;
-    unsigned open_count; /* handles that are not closed yet */
+    unsigned open_count; /* Handles not yet closed. */
     struct buf said;
     int64_t code;
-    bool streams; /* the page reads along, such as `logs -f` */
+    bool streams; /* Output is streamed to the page, as for `logs -f`. */
     char bytes[4096];
 };
 
-/* Those that end by themselves and ask nothing. */
+/* Returns true for the commands that the page may run. None of them is interactive. */
 static bool is_offered(const char *command)
 {
     static const char *const offered[] = {
@@ -81,7 +81,7 @@ static void close_handle(uv_handle_t *handle)
         uv_close(handle, on_handle_closed);
 }
 
-/* The page has gone while the command runs. */
+/* Handles a browser disconnect while the command is running. */
 static void on_end(struct visitor *visitor)
 {
     struct runner *runner = visitor->state;
@@ -107,7 +107,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
     *ret_buffer = uv_buf_init(runner->bytes, sizeof(runner->bytes));
 }
 
-/* A page that does not read as fast as a command writes misses the rest. */
+/* Streams output to the page, and disconnects a page that falls too far behind. */
 static void pass_on(struct runner *runner, struct bytes data)
 {
     if (visitor_queued_bytes(runner->visitor) > OUTPUT_BYTES_MAX)
@@ -172,7 +172,7 @@ static void start(struct runner *runner, char **arguments)
         close_handle((uv_handle_t *)&runner->input);
 }
 
-/* False: there is no such command, or not for here. */
+/* Returns false if the command is unknown or not allowed. */
 static bool run_command(struct runner *runner)
 {
     static const char head[] = "HTTP/1.1 200 OK\r\nContent-Type: text/plain; charset=utf-8\r\n"
@@ -206,7 +206,7 @@ static bool run_command(struct runner *runner)
 static void on_input(struct visitor *visitor)
 {
     struct runner *runner = visitor->state;
-    static const char text[] = "say which command to run: {\"command\": [\"scale\", ...]}";
+    static const char text[] = "the body must name a command: {\"command\": [\"scale\", ...]}";
     if (visitor->input.size_bytes < runner->body_bytes || runner->request != NULL)
         return;
     runner->request = json_loadb((const char *)visitor->input.data, runner->body_bytes, 0, NULL);
@@ -217,7 +217,7 @@ static void on_input(struct visitor *visitor)
 
 void runner_begin(struct visitor *visitor, const struct http_head *head)
 {
-    static const char text[] = "the body needs a length of at most 8 MiB";
+    static const char text[] = "the body must have a Content-Length of at most 8 MiB";
     if (head->body != HTTP_BODY_SIZED || head->body_bytes > DASHBOARD_BODY_BYTES_MAX) {
         visitor_answer(visitor, 413, "text/plain", "",
                        (struct bytes){(const uint8_t *)text, sizeof(text) - 1});

@@ -11,7 +11,7 @@ struct output {
     uint8_t data[];
 };
 
-/* ---- ends */
+/* ---- closing */
 
 static void on_closed(uv_handle_t *handle)
 {
@@ -93,7 +93,7 @@ void visitor_answer(struct visitor *visitor, unsigned status, const char *type,
     visitor_finish(visitor);
 }
 
-/* ---- what it wants */
+/* ---- routing */
 
 static void refuse(struct visitor *visitor, unsigned status, const char *text)
 {
@@ -106,7 +106,7 @@ static bool begins(struct bytes target, const char *prefix)
     return target.size_bytes >= strlen(prefix) && memcmp(target.data, prefix, strlen(prefix)) == 0;
 }
 
-/* Nothing but what is listed here runs in the page, and no other page may show it. */
+/* Restricts the page to its own resources and forbids embedding it in other pages. */
 #define POLICY                                                                                     \
     "Content-Security-Policy: default-src 'self'; style-src 'self' 'unsafe-inline'; "              \
     "img-src 'self' data:; frame-ancestors 'none'; base-uri 'none'; form-action 'none'\r\n"        \
@@ -127,10 +127,10 @@ static bool serve_file(struct visitor *visitor, struct bytes target)
     return false;
 }
 
-/* The link has done its work: it leads nobody in any more, and does not stay in the address bar. */
+/* Invalidates the one-time link, sets the cookie, and removes the key from the address bar. */
 static void let_in(struct visitor *visitor)
 {
-    /* No redirection: that would count as coming from wherever the link stood, without cookie. */
+    /* An HTTP redirect would count as cross-site, so the browser would omit the cookie. */
     static const char page[] = "<!doctype html><link rel=icon href=data:,>"
                                "<meta http-equiv=refresh content=\"0; url=/\">";
     struct dashboard *dashboard = visitor->dashboard;
@@ -150,8 +150,8 @@ static void serve(struct visitor *visitor, const struct http_head *head)
     switch (gate_judge(head, dashboard->key, dashboard->cookie, dashboard->port)) {
     case GATE_STRANGE:
         refuse(visitor, 403,
-               "This link was used already, or is not the one that `shoal dashboard` printed.\n"
-               "Start `shoal dashboard` again and open the link that it prints.\n");
+               "This link is invalid or has already been used.\n"
+               "Run `shoal dashboard` again and open the link that it prints.\n");
         return;
     case GATE_ENTER:
         let_in(visitor);
@@ -167,7 +167,7 @@ static void serve(struct visitor *visitor, const struct http_head *head)
     else if (begins(target, "/run") && http_text_is(head->method, "POST"))
         runner_begin(visitor, head);
     else if (!serve_file(visitor, target))
-        refuse(visitor, 404, "There is nothing here.\n");
+        refuse(visitor, 404, "Not found.\n");
 }
 
 /* ---- reading */
@@ -179,7 +179,7 @@ static void read_head(struct visitor *visitor)
     const struct bytes input = {visitor->input.data, visitor->input.size_bytes};
     enum http_verdict verdict = http_read_request(input, head, &status);
     if (verdict == HTTP_REFUSED)
-        refuse(visitor, status, "This is no request of HTTP/1.1.\n");
+        refuse(visitor, status, "Invalid HTTP/1.1 request.\n");
     if (verdict == HTTP_COMPLETE) {
         visitor->headed = true;
         serve(visitor, head);

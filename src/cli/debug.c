@@ -1,4 +1,4 @@
-/* shoal debug: a container with tools in a running pod. */
+/* shoal debug: adds an ephemeral debugging container to a running pod. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,12 +11,20 @@
 #define LOOK_MS 100
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the pod [default]"},
-    {.name = "image", .value = "IMAGE", .help = "what has the tools"},
-    {.name = "target", .value = "CONTAINER", .help = "see the processes of that one, too"},
-    {.name = "container", .letter = 'c', .value = "NAME", .help = "how to call it [debugger-N]"},
-    {.name = "stdin", .letter = 'i', .help = "pass on what is typed or piped in"},
-    {.name = "tty", .letter = 't', .help = "give it a terminal"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the pod (default: default)"},
+    {.name = "image", .value = "IMAGE", .help = "Image for the debug container"},
+    {.name = "target",
+     .value = "CONTAINER",
+     .help = "Share the process namespace of this container"},
+    {.name = "container",
+     .letter = 'c',
+     .value = "NAME",
+     .help = "Name of the debug container (default: debugger-N)"},
+    {.name = "stdin", .letter = 'i', .help = "Pass stdin to the container"},
+    {.name = "tty", .letter = 't', .help = "Allocate a TTY for the debug container"},
     {.name = NULL},
 };
 
@@ -35,7 +43,7 @@ static int get_pod(const struct debugging *debugging, json_t **ret_pod, struct e
                         ret_pod, error);
 }
 
-/* The first number that no earlier one has. */
+/* Uses --container, or else "debugger-N" with the next unused number. */
 static int choose_name(struct debugging *debugging, struct error *error)
 {
     const char *given = cli_value(debugging->arguments, "container");
@@ -56,7 +64,7 @@ static json_t *make_patch(const struct debugging *debugging)
 {
     const struct cli_arguments *arguments = debugging->arguments;
     const char *target = cli_value(arguments, "target");
-    /* Once: the program hears of the end of what is piped in. */
+    /* stdinOnce lets the program see EOF when piped input ends. */
     json_t *container =
         json_pack("{s:s, s:s, s:b, s:b, s:b}", "name", buf_text(&debugging->name), "image",
                   cli_value(arguments, "image"), "stdin", (int)debugging->input, "stdinOnce",
@@ -79,7 +87,7 @@ static int add(const struct debugging *debugging, struct error *error)
     json_t *patch = make_patch(debugging);
     char *text = patch != NULL ? json_dumps(patch, JSON_COMPACT) : NULL;
     if (text == NULL)
-        return error_set(error, ERROR_INVALID, "the command line is not UTF-8");
+        return error_set(error, ERROR_INVALID, "the command line is not valid UTF-8");
     resource_path(spec_kind_info(SPEC_KIND_POD), resource_namespace(debugging->arguments),
                   buf_text(&debugging->pod), &path);
     buf_append_text(&path, "/ephemeralcontainers");
@@ -88,7 +96,7 @@ static int add(const struct debugging *debugging, struct error *error)
         .path = buf_text(&path),
         .content_type = "application/strategic-merge-patch+json",
         .body = {(const uint8_t *)text, strlen(text)},
-        .silence_ms_max = CLIENT_SILENCE_NEVER, /* while the image comes */
+        .silence_ms_max = CLIENT_SILENCE_NEVER, /* The image pull may be slow. */
     };
     int result = client_request(debugging->client, &request, &response, error);
     if (result == 0) {
@@ -101,7 +109,8 @@ static int add(const struct debugging *debugging, struct error *error)
     return result;
 }
 
-/* 1: it runs; 0: it has ended, with that code. */
+/* Waits for the container to start. Returns 1 if it is running, or 0 if it has exited with
+ * `*ret_code`. */
 static int await_start(const struct debugging *debugging, int *ret_code, struct error *error)
 {
     for (;;) {
@@ -130,7 +139,7 @@ static bool on_text(void *context, struct bytes data)
            fflush(cli->io.out) == 0;
 }
 
-/* What it writes until it ends, and also what it wrote before anybody looked. */
+/* Prints the container's output from the beginning until it exits. */
 static int follow_log(const struct debugging *debugging, struct error *error)
 {
     struct client_response response;
@@ -164,7 +173,7 @@ static int attach(const struct debugging *debugging, struct error *error)
     int result = session_run(debugging->cli, debugging->client, buf_text(&path), debugging->input,
                              debugging->terminal, &ignored, error);
     buf_fini(&path);
-    /* It may have ended since it was looked at. */
+    /* The container may have exited since the last check. */
     return result < 0 && error->code == ERROR_CONFLICT ? follow_log(debugging, error) : result;
 }
 
@@ -175,7 +184,7 @@ static int talk(const struct debugging *debugging, int *ret_code, struct error *
         return -1;
     bool talks = state > 0 && (debugging->input || debugging->terminal);
     int result = talks ? attach(debugging, error) : follow_log(debugging, error);
-    while (result == 0 && state > 0) { /* its status may come a moment later */
+    while (result == 0 && state > 0) { /* The exit status may arrive slightly later. */
         state = await_start(debugging, ret_code, error);
         if (state > 0)
             client_sleep(debugging->client, LOOK_MS);
@@ -194,7 +203,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     int code = CLI_OK;
     if (cli_operands_count(arguments) == 0 || cli_value(arguments, "image") == NULL)
         return cli_misused(cli, arguments,
-                           "name a pod and an image: shoal debug -it POD --image busybox");
+                           "specify a pod and an image: shoal debug -it POD --image busybox");
     if (cli_connect(cli, arguments, &debugging.client, &error) < 0 ||
         pod_choose(cli, debugging.client, resource_namespace(arguments), cli_operand(arguments, 0),
                    &debugging.pod, &error) < 0 ||
@@ -209,11 +218,11 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_debug = {
     .name = "debug",
     .synopsis = "POD | KIND/NAME [--] [COMMAND [ARGUMENT...]]",
-    .summary = "run a container with tools in a running pod",
+    .summary = "Run a debugging container in a running pod",
     .description =
-        "It has the pod's network and, with --target, sees the processes of a container, whose "
-        "files\n"
-        "are in /proc/1/root. The pod goes on as if nothing had happened. A pod takes 8 of them.",
+        "The container shares the pod's network. With --target it also sees that container's "
+        "processes,\n"
+        "and its files under /proc/1/root. The pod is not restarted. The limit is 8 per pod.",
     .examples = "shoal debug -it web-0 --image busybox --target main\n"
                 "shoal debug web-0 --image busybox -- wget -qO- localhost:8080/health",
     .options = options,

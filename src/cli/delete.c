@@ -1,4 +1,4 @@
-/* shoal delete */
+/* shoal delete: deletes objects and waits for their pods to terminate. */
 #include <string.h>
 
 #include "ack.h"
@@ -12,37 +12,40 @@
 
 #define POLL_MS      200
 #define TIMEOUT_TEXT "2m"
-/* The pods that keep a delete waiting are named up to this many. */
+/* Maximum number of remaining pods listed by name. */
 #define WAITING_SHOWN_MAX 5
 
 static const struct cli_option options[] = {
     {.name = "filename",
      .letter = 'f',
      .value = "FILE",
-     .help = "what this file, folder or - (stdin) names",
+     .help = "File, directory or - (stdin) with the resources to delete",
      .many = true},
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "look there [default]"},
-    {.name = "selector", .letter = 'l', .value = "LABELS", .help = "all that have these labels"},
-    {.name = "all", .help = "all objects of the kind that the namespace has"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Delete resources that match this label selector"},
+    {.name = "all", .help = "Delete all resources of the kind in the namespace"},
     {.name = "grace-period",
      .value = "SECONDS",
-     .help = "how long pods have to end [as their specs say]"},
-    {.name = "now", .help = "the same as --grace-period 1"},
-    {.name = "force", .help = "the same as --grace-period 0"},
+     .help = "Time for pods to terminate (default: from the pod spec)"},
+    {.name = "now", .help = "Same as --grace-period 1"},
+    {.name = "force", .help = "Same as --grace-period 0"},
     {.name = "cascade",
      .value = "background|foreground|orphan",
-     .help = "what they own goes after them, before them, or stays [background]"},
-    {.name = "wait", .help = "until the pods have ended, too [true]"},
-    {.name = "timeout", .value = "DURATION", .help = "of the wait [" TIMEOUT_TEXT "]"},
+     .help = "Delete dependents afterward, first, or not at all (default: background)"},
+    {.name = "wait", .help = "Wait for the pods to terminate (default: true)"},
+    {.name = "timeout", .value = "DURATION", .help = "Time to wait (default: " TIMEOUT_TEXT ")"},
     ACK_OPTIONS,
-    {.name = "ignore-not-found", .help = "what is not there is no failure"},
+    {.name = "ignore-not-found", .help = "Treat a missing resource as success"},
     {.name = NULL},
 };
 
-/* What was deleted and whose pods still may run. */
+/* A deleted object whose pods may still be running. */
 struct gone {
     enum spec_kind kind;
-    char *namespace_name; /* of its pods */
+    char *namespace_name; /* The namespace of its pods. */
     char *uid;
 };
 
@@ -50,7 +53,7 @@ struct deletion {
     struct cli *cli;
     struct client *client;
     bool ignore_not_found;
-    struct buf query; /* of every request; may be empty */
+    struct buf query; /* Appended to every request; may be empty. */
     struct gone *gone;
     size_t gone_count, gone_capacity;
     int code;
@@ -75,8 +78,7 @@ static void note_answer(struct deletion *deletion, enum spec_kind kind, const ch
     json_decref(json);
 }
 
-/* A pod is known by the uid it has before: one that is made again under the same name is another.
- */
+/* Fetches the pod before deletion to learn its UID, since a replacement may reuse the name. */
 static json_t *get_pod(struct deletion *deletion, const char *namespace_name, const char *name)
 {
     struct error error = ERROR_INIT;
@@ -127,7 +129,7 @@ static bool belongs(const struct gone *gone, const json_t *pod)
     return field_find(field_at(pod, "metadata.ownerReferences"), "uid", gone->uid) != NULL;
 }
 
-/* How many are left; their names are appended. */
+/* Returns the number of remaining pods and appends their names. */
 static size_t count_left(const struct deletion *deletion, const json_t *pods, struct buf *names)
 {
     size_t count = 0;
@@ -170,12 +172,12 @@ static int await_end(struct deletion *deletion, uint64_t timeout_ms, const char 
         result = look(deletion, &left, &names, &error);
         if (result < 0 || left == 0)
             break;
-        output_progress(deletion->cli, "waiting for %zu pod%s to end:%s", left, left > 1 ? "s" : "",
-                        buf_text(&names));
+        output_progress(deletion->cli, "waiting for %zu pod%s to terminate:%s", left,
+                        left > 1 ? "s" : "", buf_text(&names));
         if (client_now_ms(deletion->client) >= until_ms) {
-            result =
-                error_set(&error, ERROR_TIMEOUT, "deleted, but after %s %zu pod%s still there:%s",
-                          timeout, left, left > 1 ? "s are" : " is", buf_text(&names));
+            result = error_set(&error, ERROR_TIMEOUT,
+                               "deleted, but after %s %zu pod%s still terminating:%s", timeout,
+                               left, left > 1 ? "s are" : " is", buf_text(&names));
             break;
         }
         client_sleep(deletion->client, POLL_MS);
@@ -214,7 +216,7 @@ static void delete_selected(struct deletion *deletion, const struct spec_kind_in
         0)
         deletion->code = cli_fail(deletion->cli, &error);
     else if (json_array_size(items) == 0)
-        (void)fprintf(deletion->cli->io.err, "No such %s.\n", kind->plural);
+        (void)fprintf(deletion->cli->io.err, "No %s found.\n", kind->plural);
     for (size_t i = 0; i < json_array_size(items); i++)
         delete_one(deletion, kind, namespace_name,
                    field_text(json_array_get(items, i), "metadata.name"));
@@ -234,10 +236,11 @@ static int delete_named(struct deletion *deletion, const struct cli_arguments *a
                    ? cli_misused(deletion->cli, arguments, "%s", error.message)
                    : cli_fail(deletion->cli, &error);
     else if (many && resources.items[0].name != NULL)
-        code = cli_misused(deletion->cli, arguments, "give names, or --selector, or --all");
+        code = cli_misused(deletion->cli, arguments,
+                           "specify only one of names, --selector and --all");
     else if (!many && resources.items[0].name == NULL)
         code = cli_misused(deletion->cli, arguments,
-                           "name what to delete: KIND NAME, KIND -l LABELS, or -f FILE");
+                           "specify what to delete: KIND NAME, KIND -l LABELS, or -f FILE");
     for (size_t i = 0; code == CLI_OK && many && i < resources.count; i++)
         delete_selected(deletion, resources.items[i].kind, resource_namespace(arguments), selector);
     for (size_t i = 0; code == CLI_OK && !many && i < resources.count; i++)
@@ -259,12 +262,14 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
     if (when_parse_duration(timeout, &timeout_ms, &error) < 0)
         return cli_misused(deletion->cli, arguments, "--timeout: %s", error.message);
     if (files == (cli_operands_count(arguments) > 0))
-        return cli_misused(deletion->cli, arguments, "name what to delete: KIND NAME, or -f FILE");
+        return cli_misused(deletion->cli, arguments,
+                           "specify what to delete: KIND NAME, or -f FILE");
     if (selector != NULL && files)
-        return cli_misused(deletion->cli, arguments, "give -f FILE or --selector, not both");
+        return cli_misused(deletion->cli, arguments,
+                           "-f FILE and --selector cannot be used together");
     if (selector != NULL && selector[strspn(selector, " ")] == '\0')
         return cli_misused(deletion->cli, arguments,
-                           "--selector is empty; --all deletes everything");
+                           "--selector is empty; use --all to delete everything");
     if (cli_connect(deletion->cli, arguments, &deletion->client, &error) < 0)
         return cli_fail(deletion->cli, &error);
     int code = files ? delete_files(deletion, arguments) : delete_named(deletion, arguments);
@@ -275,7 +280,7 @@ static int run(struct deletion *deletion, const struct cli_arguments *arguments)
     return deletion->code != CLI_OK ? deletion->code : code;
 }
 
-/* A choice of --cascade as the API calls it. */
+/* Maps a --cascade value to the API's propagation policy. */
 static const char *policy_of(const char *cascade)
 {
     return strcmp(cascade, "background") == 0   ? "Background"
@@ -318,10 +323,11 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_delete = {
     .name = "delete",
     .synopsis = "-f FILE | KIND NAME... | KIND/NAME... | KIND -l LABELS",
-    .summary = "remove objects, and end their pods",
-    .description =
-        "Waits until the pods have ended (see --wait). A pod of a deployment is replaced by a new\n"
-        "one: delete the deployment to end it for good. A namespace takes everything in it along.",
+    .summary = "Delete resources by file, name or label selector",
+    .description = "Waits until the pods have terminated (see --wait). A deleted pod of a "
+                   "deployment is replaced;\n"
+                   "to remove it permanently, delete the deployment. Deleting a namespace deletes "
+                   "its contents.",
     .examples = "shoal delete deployment web\n"
                 "shoal delete -f web.yaml\n"
                 "shoal delete pods -l app=web --now\n"

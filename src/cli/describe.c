@@ -1,4 +1,4 @@
-/* shoal describe */
+/* shoal describe: the command and its formatting helpers. */
 #include "describe.h"
 
 #include <stdarg.h>
@@ -15,8 +15,8 @@
 #define NAME_COLUMN 18
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "look there [default]"},
-    {.name = "all-namespaces", .letter = 'A', .help = "look everywhere"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
     {.name = NULL},
 };
 
@@ -108,7 +108,8 @@ static void amounts(const struct describe *describe, const char *name, json_t *p
     buf_fini(&text);
 }
 
-/* Where a variable's text comes from: "the pod's status.podIP", "password of the Secret db". */
+/* Describes the source of a variable, such as "the pod's status.podIP" or "password of the Secret
+ * db". */
 static void origin(const json_t *from, struct buf *text)
 {
     static const struct {
@@ -155,7 +156,7 @@ static void mounts(const struct describe *describe, const json_t *list)
         const json_t *item = json_array_get(list, i);
         describe_format(describe, i == 0 ? "Mounts" : "", "%s from %s%s",
                         field_text(item, "mountPath"), field_text(item, "name"),
-                        field_true(item, "readOnly") ? " (read only)" : "");
+                        field_true(item, "readOnly") ? " (read-only)" : "");
     }
 }
 
@@ -182,7 +183,7 @@ void describe_container(const struct describe *describe, const json_t *container
     buf_fini(&ports);
 }
 
-/* ---- pods in a table */
+/* ---- pod tables */
 
 static bool is_wanted(const json_t *pod, const char *node, const char *owner_uid)
 {
@@ -243,7 +244,7 @@ int describe_pods(const struct describe *describe, const char *namespace_name, c
 
 /* ---- the command */
 
-/* Kinds that have more to tell than they contain; the others are shown by describe_plain. */
+/* Kinds with a specialized description. The others use describe_plain(). */
 static int (*const describers[SPEC_KINDS_COUNT])(const struct describe *describe,
                                                  const json_t *object, struct error *error) = {
     [SPEC_KIND_POD] = describe_pod,
@@ -321,11 +322,12 @@ static int run_describe(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_describe = {
     .name = "describe",
     .synopsis = "KIND [NAME...] | KIND/NAME...",
-    .summary = "tell all about objects, and why they are not well",
-    .description =
-        "For pods: where, the state of each container and how it ended before. For deployments:\n"
-        "its pods, and for what has no pod yet the reason. For nodes: what is taken of them, and\n"
-        "by which pods. For services: the pods behind them, or why nobody answers.",
+    .summary = "Show details of a resource",
+    .description = "For pods, shows the node and each container's current and last state. For "
+                   "deployments, shows\n"
+                   "the pods and why any are missing. For nodes, shows allocated resources and the "
+                   "pods that use\n"
+                   "them. For services, shows the endpoints, or why there are none.",
     .examples = "shoal describe pod web-0\n"
                 "shoal describe deployment web\n"
                 "shoal describe node host1",

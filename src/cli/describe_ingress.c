@@ -1,4 +1,4 @@
-/* describe ingress: where requests come in, where they go, and what keeps them from it. */
+/* shoal describe ingress: addresses, routing rules, canaries and problems. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -86,7 +86,7 @@ static void problems(const struct describe *describe, const json_t *ingress)
         describe_line(describe, "Problem", json_text(json_array_get(list, i)));
 }
 
-/* ---- versions: an Ingress and its canaries */
+/* ---- an Ingress and its canaries */
 
 static bool decode(const json_t *ingress, struct spec_ingress *ret_ingress)
 {
@@ -137,7 +137,8 @@ static void add_version(struct table *table, const json_t *object,
     table_cell(table, failed_count > 0 ? TONE_BAD : TONE_NONE, "%lld", failed_count);
 }
 
-/* Returns how many others share a route with `own`: its canaries, or what it is a canary of. */
+/* Adds the Ingresses that share a route with `own` (its canaries or its primary) and returns their
+ * number. */
 static size_t add_others(struct table *table, const json_t *list, const struct spec_ingress *own)
 {
     size_t count = 0;
@@ -164,10 +165,10 @@ static void tell_rivals(const struct describe *describe, const json_t *list,
             continue;
         if (other.canary.weight_total == 0 && strcmp(other.name, own->name) != 0 &&
             share_a_route(own, &other))
-            describe_format(
-                describe, "Problem",
-                "the Ingress %s has one of these routes, too: the older one gets its requests",
-                other.name);
+            describe_format(describe, "Problem",
+                            "the Ingress %s has one of the same routes; the older Ingress receives "
+                            "the requests",
+                            other.name);
         spec_ingress_fini(&other);
     }
 }
@@ -185,7 +186,7 @@ static int versions(const struct describe *describe, const json_t *object, struc
     table_init(&table);
     table.indent = "  ";
     table_column(&table, "INGRESS");
-    table_column(&table, "TAKES");
+    table_column(&table, "WEIGHT");
     table_column(&table, "REQUESTS HERE");
     table_column(&table, "FAILED");
     add_version(&table, object, &own);
@@ -194,7 +195,7 @@ static int versions(const struct describe *describe, const json_t *object, struc
         table_print(&table, describe->cli, true);
     } else if (result == 0 && own.canary.weight_total > 0) {
         describe_line(describe, "Problem",
-                      "no other Ingress of the namespace has a host and path of this canary: it "
+                      "no other Ingress in the namespace has this canary's host and path, so it "
                       "gets no requests");
     }
     table_fini(&table);
@@ -213,7 +214,7 @@ int describe_ingress(const struct describe *describe, const json_t *object, stru
     describe_line(describe, "Class", field_text(object, "spec.ingressClassName"));
     addresses(describe, object);
     describe_format(
-        describe, "Requests", "%lld at this agent's machine, %lld failed, %lld ms each",
+        describe, "Requests", "%lld on this node, %lld failed, %lld ms on average",
         (long long)field_number(object, "status.shoal.requestsHere.total", 0),
         (long long)field_number(object, "status.shoal.requestsHere.serverErrors", 0),
         (long long)field_number(object, "status.shoal.requestsHere.meanMilliseconds", 0));

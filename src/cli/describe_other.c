@@ -1,4 +1,4 @@
-/* describe deployment, daemonset, job, node, namespace, secret */
+/* shoal describe for workloads, nodes, namespaces, Secrets and all remaining kinds. */
 #include <string.h>
 
 #include "base/base64.h"
@@ -17,13 +17,13 @@ static void replicas(const struct describe *describe, const json_t *deployment)
         const char *path;
         const char *name;
     } counts[] = {
-        {"status.replicas", "there"},
+        {"status.replicas", "total"},
         {"status.updatedReplicas", "up to date"},
         {"status.readyReplicas", "ready"},
         {"status.availableReplicas", "available"},
     };
     struct buf text = BUF_INIT;
-    buf_printf(&text, "%lld wanted", (long long)field_number(deployment, "spec.replicas", 1));
+    buf_printf(&text, "%lld desired", (long long)field_number(deployment, "spec.replicas", 1));
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
         if (field_at(deployment, counts[i].path) != NULL)
             buf_printf(&text, ", %lld %s", (long long)field_number(deployment, counts[i].path, 0),
@@ -32,7 +32,7 @@ static void replicas(const struct describe *describe, const json_t *deployment)
     buf_fini(&text);
 }
 
-/* "25%" or 1. */
+/* Appends an int-or-string value such as 1 or "25%". */
 static void bound(const json_t *json, struct buf *text)
 {
     if (json_is_string(json))
@@ -52,13 +52,13 @@ static void strategy(const struct describe *describe, const json_t *deployment)
         bound(surge, &text);
         buf_append_text(&text, " more and ");
         bound(unavailable, &text);
-        buf_append_text(&text, " fewer than wanted");
+        buf_append_text(&text, " fewer than desired");
     }
     describe_line(describe, "Strategy", buf_text(&text));
     buf_fini(&text);
 }
 
-/* A StatefulSet's. */
+/* Prints a StatefulSet's update strategy. */
 static void member_strategy(const struct describe *describe, const json_t *statefulset)
 {
     struct buf text = BUF_INIT;
@@ -67,7 +67,7 @@ static void member_strategy(const struct describe *describe, const json_t *state
     buf_printf(&text, "%s, %s", field_text(statefulset, "spec.podManagementPolicy"),
                field_text(statefulset, "spec.updateStrategy.type"));
     if (partition > 0)
-        buf_printf(&text, "; the first %lld keep the template that they run", partition);
+        buf_printf(&text, "; the first %lld keep their current template", partition);
     describe_line(describe, "Strategy", buf_text(&text));
     buf_fini(&text);
 }
@@ -133,14 +133,13 @@ static void conflicts(const struct describe *describe, const json_t *object)
     }
 }
 
-/* A DaemonSet's replicas and strategy. */
+/* Prints a DaemonSet's pod counts and update strategy. */
 static void nodes(const struct describe *describe, const json_t *daemonset)
 {
     const json_t *unavailable =
         field_at(daemonset, "spec.updateStrategy.rollingUpdate.maxUnavailable");
     struct buf text = BUF_INIT;
-    describe_format(describe, "Nodes",
-                    "%lld should have a pod, %lld up to date, %lld ready, %lld available",
+    describe_format(describe, "Nodes", "%lld desired, %lld up to date, %lld ready, %lld available",
                     (long long)field_number(daemonset, "status.desiredNumberScheduled", 0),
                     (long long)field_number(daemonset, "status.updatedNumberScheduled", 0),
                     (long long)field_number(daemonset, "status.numberReady", 0),
@@ -160,7 +159,7 @@ static void nodes(const struct describe *describe, const json_t *daemonset)
 static void completions(const struct describe *describe, const json_t *job)
 {
     describe_format(describe, "Completions",
-                    "%lld wanted, %lld succeeded, %lld running, %lld failed",
+                    "%lld desired, %lld succeeded, %lld running, %lld failed",
                     (long long)field_number(job, "spec.completions", 1),
                     (long long)field_number(job, "status.succeeded", 0),
                     (long long)field_number(job, "status.active", 0),
@@ -209,7 +208,7 @@ static void capacity(const struct describe *describe, json_t *allocatable, const
     table_init(&table);
     table.indent = "  ";
     table_column(&table, "RESOURCE");
-    table_column(&table, "TAKEN/OF");
+    table_column(&table, "ALLOCATED/TOTAL");
     table_column(&table, "");
     json_object_foreach(allocatable, name, value)
     {
@@ -271,7 +270,7 @@ int describe_namespace(const struct describe *describe, const json_t *object, st
     return describe_pods(describe, field_text(object, "metadata.name"), NULL, NULL, error);
 }
 
-/* ---- secrets: who looks over a shoulder sees sizes, not values */
+/* ---- Secrets (only the sizes of values are shown) */
 
 int describe_secret(const struct describe *describe, const json_t *object, struct error *error)
 {

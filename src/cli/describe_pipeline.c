@@ -1,4 +1,4 @@
-/* describe pipelinerun */
+/* shoal describe pipelinerun: the status and results of each step. */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -27,7 +27,7 @@ static void add_duration(const json_t *step, wall_ms_t now_wall_ms, struct table
     table_cell(table, TONE_NONE, "%s", text);
 }
 
-/* "accuracy=0.93 loss=0.1" */
+/* Appends outputs in the form "accuracy=0.93 loss=0.1". */
 static void put_outputs(json_t *outputs, struct buf *text)
 {
     const char *name = NULL;
@@ -36,7 +36,7 @@ static void put_outputs(json_t *outputs, struct buf *text)
         buf_printf(text, "%s%s=%s", text->size_bytes > 0 ? " " : "", name, json_text(value));
 }
 
-/* What it wrote, or why it did not succeed. */
+/* Adds the step's outputs, or the reason it did not succeed. */
 static void add_result(const json_t *step, struct table *table)
 {
     const char *reused = field_text(step, "reused");
@@ -71,7 +71,7 @@ void pipeline_print_steps(const struct cli *cli, const json_t *run, const char *
     table_fini(&table);
 }
 
-/* Of a step that ran for each combination of some parameters. */
+/* Prints the results of a step that ran once per parameter combination. */
 static void print_results(const struct describe *describe, const json_t *step)
 {
     const json_t *results = json_object_get(step, "results");
@@ -103,7 +103,7 @@ int describe_pipelinerun(const struct describe *describe, const json_t *run, str
     describe_line(describe, "Namespace", field_text(run, "metadata.namespace"));
     describe_line(describe, "Pipeline", field_text(run, "spec.pipeline"));
     describe_time(describe, "Created", field_text(run, "metadata.creationTimestamp"));
-    describe_time(describe, "Ended", field_text(run, "status.completionTime"));
+    describe_time(describe, "Finished", field_text(run, "status.completionTime"));
     describe_pairs(describe, "Parameters", pairs, NULL);
     describe_line(describe, "Status", field_text(run, "status.phase"));
     describe_line(describe, "Message", field_text(run, "status.message"));

@@ -1,4 +1,4 @@
-/* describe pod */
+/* shoal describe pod: container states and conditions. */
 #include <string.h>
 
 #include "describe.h"
@@ -28,7 +28,7 @@ static void container_state(const struct describe *describe, const char *name, c
     }
 }
 
-/* "example.com/gpu gpu-0, example.com/gpu gpu-1" */
+/* Prints allocated devices, such as "example.com/gpu gpu-0, example.com/gpu gpu-1". */
 static void devices(const struct describe *describe, const json_t *kinds)
 {
     struct buf text = BUF_INIT;
@@ -63,7 +63,7 @@ static void container(const struct describe *describe, const json_t *spec, const
                     (long long)field_number(status, "restartCount", 0));
 }
 
-/* By the spec, with their status; those of a workload that is gone have only that. */
+/* Prints each container's spec and status. Pods of a deleted workload have only a status. */
 static void containers(const struct describe *describe, const json_t *pod, const char *title,
                        const char *specs_at, const char *statuses_at)
 {
@@ -94,7 +94,7 @@ static void conditions(const struct describe *describe, const json_t *pod)
         const json_t *item = json_array_get(list, i);
         const char *reason = field_text(item, "reason");
         const char *message = field_text(item, "message");
-        if (strcmp(message, said) == 0) /* ContainersReady and Ready have one reason */
+        if (strcmp(message, said) == 0) /* ContainersReady and Ready share a message. */
             message = "";
         else
             said = message;
@@ -116,7 +116,7 @@ static void owner(const struct describe *describe, const json_t *pod)
                         field_text(json_array_get(list, 0), "name"), slot != NULL ? ", slot " : "",
                         slot != NULL ? slot : "");
     if (adopted != NULL && strcmp(adopted, "true") == 0)
-        describe_line(describe, "Adopted", "yes: it was running when its agent started again");
+        describe_line(describe, "Adopted", "yes: it was already running when its agent restarted");
 }
 
 int describe_pod(const struct describe *describe, const json_t *pod, struct error *error)

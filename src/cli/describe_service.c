@@ -1,4 +1,4 @@
-/* describe service */
+/* shoal describe service: addresses, ports and endpoints. */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -15,12 +15,12 @@ static void addresses(const struct describe *describe, const json_t *service)
         buf_printf(&machines, "%s%s", i > 0 ? ", " : "",
                    field_text(json_array_get(ingress, i), "ip"));
     describe_line(describe, "Address", field_text(service, "spec.clusterIP"));
-    describe_line(describe, "Machines", buf_text(&machines));
-    describe_line(describe, "Leads to", field_text(service, "spec.externalName"));
+    describe_line(describe, "Nodes", buf_text(&machines));
+    describe_line(describe, "External name", field_text(service, "spec.externalName"));
     buf_fini(&machines);
 }
 
-/* "http  80/TCP to the pods' http; port 31234 of the machines" */
+/* Prints one line per port, with its target port and node port. */
 static void ports(const struct describe *describe, const json_t *service)
 {
     const json_t *list = field_at(service, "spec.ports");
@@ -36,7 +36,7 @@ static void ports(const struct describe *describe, const json_t *service)
         else
             buf_printf(&text, "%lld of the pods", (long long)json_integer_value(to));
         if (node_port != 0)
-            buf_printf(&text, "; also port %lld of every machine", node_port);
+            buf_printf(&text, "; also port %lld on every node", node_port);
         describe_line(describe, i == 0 ? "Ports" : "", buf_text(&text));
         buf_fini(&text);
     }
@@ -107,7 +107,7 @@ int describe_service(const struct describe *describe, const json_t *service, str
     if (!external)
         describe_pairs(describe, "Selector", field_at(service, "spec.selector"), NULL);
     for (size_t i = 0; i < json_array_size(conditions); i++)
-        describe_line(describe, i == 0 ? "Trouble" : "",
+        describe_line(describe, i == 0 ? "Problem" : "",
                       field_text(json_array_get(conditions, i), "message"));
     return external ? 0 : endpoints(describe, service, error);
 }

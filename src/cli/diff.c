@@ -1,4 +1,4 @@
-/* shoal diff */
+/* shoal diff: compares manifests with the live objects. */
 #include <string.h>
 
 #include "apply.h"
@@ -7,7 +7,7 @@
 #include "spec/field.h"
 #include "spec/yaml_out.h"
 
-/* As `diff` has it: 1 is a difference, and what fails is more. */
+/* Exit codes, as in diff(1). */
 #define DIFFERS 1
 #define FAILED  2
 
@@ -15,13 +15,16 @@ static const struct cli_option options[] = {
     {.name = "filename",
      .letter = 'f',
      .value = "FILE",
-     .help = "a file, a folder (its *.yaml, *.yml and *.json), or - for stdin",
+     .help = "File, directory (*.yaml, *.yml and *.json), or - for stdin",
      .many = true},
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "for objects that name none"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace for objects that do not specify one"},
     {.name = NULL},
 };
 
-/* Takes `object`, which may be NULL. */
+/* Takes ownership of `object`, which may be NULL. */
 static int as_yaml(json_t *object, struct buf *text, struct error *error)
 {
     int result = 0;
@@ -36,7 +39,7 @@ static int as_yaml(json_t *object, struct buf *text, struct error *error)
     return result;
 }
 
-/* 0: no difference; 1: there is one; -1: it failed. */
+/* Returns 1 if the objects differ, 0 if they do not, and -1 on error. */
 static int diff_one(const struct cli *cli, struct client *client,
                     const struct manifest_object *item, struct error *error)
 {
@@ -73,7 +76,8 @@ static int run_diff(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     int code = CLI_OK;
     if (cli_values_count(arguments, "filename") == 0)
-        return cli_misused(cli, arguments, "say what to compare: -f FILE, a folder, or -");
+        return cli_misused(cli, arguments,
+                           "specify what to compare with -f FILE, a directory, or -");
     if (manifests_load(cli, arguments, &manifests) != CLI_OK)
         code = FAILED;
     else if (cli_connect(cli, arguments, &client, &error) < 0) {
@@ -96,9 +100,10 @@ static int run_diff(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_diff = {
     .name = "diff",
     .synopsis = "-f FILE",
-    .summary = "show what `apply` would change",
-    .description = "Changes nothing. Ends with 0 when there is no difference, with 1 when there is "
-                   "one, and\nwith 2 when it could not compare.",
+    .summary = "Show what `apply` would change",
+    .description = "Changes nothing. The exit code is 0 if there are no differences, 1 if there "
+                   "are, and 2 if\n"
+                   "the comparison failed.",
     .examples = "shoal diff -f web.yaml\n"
                 "shoal diff -f manifests/ || shoal apply -f manifests/",
     .options = options,

@@ -1,4 +1,4 @@
-/* shoal cordon, uncordon, drain */
+/* shoal cordon, uncordon and drain: prepare nodes for maintenance. */
 #include "drain.h"
 
 #include <stdlib.h>
@@ -16,18 +16,22 @@
 
 static const struct cli_option options[] = {{.name = NULL}};
 static const struct cli_option drain_options[] = {
-    {.name = "timeout", .value = "DURATION", .help = "give up after this [" TIMEOUT_TEXT "]"},
-    {.name = "force", .help = "delete also pods that were applied by themselves"},
-    {.name = "move-volumes", .help = "first move the node's volumes to other nodes"},
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait before giving up (default: " TIMEOUT_TEXT ")"},
+    {.name = "force", .help = "Also delete pods that have no controller"},
+    {.name = "move-volumes", .help = "Move the node's volumes to other nodes first"},
     {.name = "grace-period",
      .value = "SECONDS",
-     .help = "how long pods have to end [as their specs say]"},
-    {.name = "ignore-daemonsets", .help = "taken for kubectl's sake: their pods stay anyway"},
-    {.name = "delete-emptydir-data", .help = "the same: it goes with its pod anyway"},
+     .help = "Time for pods to terminate (default: from the pod spec)"},
+    {.name = "ignore-daemonsets",
+     .help = "Accepted for kubectl compatibility; DaemonSet pods are always ignored"},
+    {.name = "delete-emptydir-data",
+     .help = "Accepted for kubectl compatibility; emptyDir data is always deleted"},
     {.name = NULL},
 };
 
-/* The operands as names of nodes; false: there are none or too many. */
+/* Reads the operands as node names. Returns false if there are none or too many. */
 static bool take_nodes(const struct cli_arguments *arguments, struct resources *ret_nodes)
 {
     *ret_nodes = (struct resources){.count = 0};
@@ -45,7 +49,7 @@ static int mark(struct cli *cli, const struct cli_arguments *arguments, bool cor
 {
     struct resources nodes;
     if (!take_nodes(arguments, &nodes))
-        return cli_misused(cli, arguments, "name the nodes");
+        return cli_misused(cli, arguments, "specify one or more nodes");
     return patch_all(cli, arguments, &nodes, NULL, PATCH_MERGE,
                      json_pack("{s:{s:b}}", "spec", "unschedulable", (int)cordon),
                      cordon ? "cordoned" : "uncordoned");
@@ -63,7 +67,7 @@ static int run_uncordon(struct cli *cli, const struct cli_arguments *arguments)
 
 /* ---- drain */
 
-/* Pods that belong to the machine stay with it; what has ended is in nobody's way. */
+/* DaemonSet pods and finished pods are not evicted. */
 static bool is_to_go(const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
@@ -71,7 +75,7 @@ static bool is_to_go(const json_t *pod)
            strcmp(phase, "Succeeded") != 0 && strcmp(phase, "Failed") != 0;
 }
 
-/* Nobody would start it again. */
+/* Returns true if the pod has no controller to recreate it. */
 static bool is_alone(const json_t *pod)
 {
     return json_array_size(field_at(pod, "metadata.ownerReferences")) == 0;
@@ -99,15 +103,15 @@ static bool drains(const struct drain *drain, const json_t *pod)
            (drain->budgets == NULL || (!is_alone(pod) && is_selected(drain->budgets, pod)));
 }
 
-/* One drain under way. */
+/* A drain in progress. */
 struct draining {
     const struct drain *drain;
     const char *node;
-    json_t *told;    /* uid of a pod -> what was said of it last */
-    struct buf wait; /* why the last pod that was put off stays; empty: none was */
+    json_t *told;    /* Maps a pod's UID to the last message printed for it. */
+    struct buf wait; /* Why the last blocked pod was not evicted; empty if none was blocked. */
 };
 
-/* Says what becomes of a pod, unless that was the last thing said of it. */
+/* Prints a pod's progress, unless the message repeats the previous one. */
 static void tell(struct draining *draining, const json_t *pod, const char *what)
 {
     FILE *out = draining->drain->cli->io.out;
@@ -120,14 +124,14 @@ static void tell(struct draining *draining, const json_t *pod, const char *what)
     (void)json_object_set_new(draining->told, uid, json_string(what));
 }
 
-/* Warns if the pod cannot start elsewhere, because the data of one of its claims is here. */
+/* Warns if the pod cannot start elsewhere because one of its volumes is on this node. */
 static void warn_of_volumes(const struct draining *draining, const json_t *pod)
 {
     const json_t *volumes = field_at(pod, "spec.volumes");
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         const char *name =
             field_text(json_array_get(volumes, i), "persistentVolumeClaim.claimName");
-        struct error ignored = ERROR_INIT; /* the user may not be allowed to read claims */
+        struct error ignored = ERROR_INIT; /* The user may not be allowed to read PVCs. */
         json_t *claim = NULL;
         if (name[0] != '\0' &&
             resource_get(draining->drain->client, &spec_kind_persistentvolumeclaim,
@@ -141,14 +145,14 @@ static void warn_of_volumes(const struct draining *draining, const json_t *pod)
     }
 }
 
-/* The budget says more than the answer's message does. */
+/* Reports a blocked eviction, preferring the budget's explanation to the generic message. */
 static void put_off(struct draining *draining, const json_t *pod,
                     const struct client_response *response, const struct error *error)
 {
     json_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
     const char *cause = field_text(json_array_get(field_at(json, "details.causes"), 0), "message");
     buf_clear(&draining->wait);
-    buf_printf(&draining->wait, "pod/%s waits: %s", field_text(pod, "metadata.name"),
+    buf_printf(&draining->wait, "pod/%s is waiting: %s", field_text(pod, "metadata.name"),
                cause[0] != '\0' ? cause : error->message);
     tell(draining, pod, buf_text(&draining->wait));
     json_decref(json);
@@ -167,7 +171,7 @@ static char *eviction_of(const json_t *pod, long grace_s)
     return body;
 }
 
-/* 0 also if a budget puts it off: it is looked at again. */
+/* Also returns 0 if a budget blocks the eviction; the next round retries it. */
 static int evict(struct draining *draining, const json_t *pod, struct error *error)
 {
     struct client_response response;
@@ -192,7 +196,8 @@ static int evict(struct draining *draining, const json_t *pod, struct error *err
             tell(draining, pod, buf_text(&text));
         } else if (refusal.code == ERROR_LIMIT) {
             put_off(draining, pod, &response, &refusal);
-        } else if (refusal.code != ERROR_NOT_FOUND) { /* else it is gone already */
+            /* ERROR_NOT_FOUND means the pod is already gone. */
+        } else if (refusal.code != ERROR_NOT_FOUND) {
             *error = refusal;
             result = -1;
         }
@@ -202,7 +207,7 @@ static int evict(struct draining *draining, const json_t *pod, struct error *err
     return result;
 }
 
-/* Evicts what is there; `ret_left_count`: how many pods that was. */
+/* Runs one round of evictions and counts the pods that were still on the node. */
 static int evict_all(struct draining *draining, const char *query, size_t *ret_left_count,
                      struct error *error)
 {
@@ -218,7 +223,7 @@ static int evict_all(struct draining *draining, const char *query, size_t *ret_l
         ++*ret_left_count;
         if (is_alone(pod) && !drain->force)
             result = error_set(error, ERROR_INVALID,
-                               "pod/%s was applied by itself and would be gone: --force",
+                               "pod/%s has no controller and would not be recreated; use --force",
                                field_text(pod, "metadata.name"));
         else if (field_at(pod, "metadata.deletionTimestamp") == NULL)
             result = evict(draining, pod, error);
@@ -240,7 +245,7 @@ int drain_node(const struct drain *drain, const char *node, struct error *error)
     while (result == 0 && left_count > 0) {
         result = evict_all(&draining, buf_text(&query), &left_count, error);
         if (result == 0 && left_count > 0 && client_now_ms(drain->client) >= drain->until_ms)
-            result = error_set(error, ERROR_TIMEOUT, "node %s: %zu pod%s still there%s%s", node,
+            result = error_set(error, ERROR_TIMEOUT, "node %s: %zu pod%s still running%s%s", node,
                                left_count, left_count > 1 ? "s are" : " is",
                                draining.wait.size_bytes > 0 ? "; " : "", buf_text(&draining.wait));
         else if (result == 0 && left_count > 0)
@@ -284,8 +289,8 @@ static int run_drain(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_cordon = {
     .name = "cordon",
     .synopsis = "NODE...",
-    .summary = "start no new pods on machines",
-    .description = "What runs there goes on. The machine must answer.",
+    .summary = "Mark nodes as unschedulable",
+    .description = "Running pods are not affected. The node must be reachable.",
     .examples = "shoal cordon m3",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
@@ -296,7 +301,7 @@ const struct cli_command command_cordon = {
 const struct cli_command command_uncordon = {
     .name = "uncordon",
     .synopsis = "NODE...",
-    .summary = "let machines take pods again",
+    .summary = "Mark nodes as schedulable",
     .description = "See `shoal cordon`.",
     .examples = "shoal uncordon m3",
     .options = options,
@@ -308,11 +313,12 @@ const struct cli_command command_uncordon = {
 const struct cli_command command_drain = {
     .name = "drain",
     .synopsis = "NODE...",
-    .summary = "move all pods off machines, to work on them",
+    .summary = "Drain nodes in preparation for maintenance",
     .description =
-        "Cordons the machines, ends their pods, which start elsewhere, and waits until all are\n"
-        "gone. Pods of DaemonSets stay. A pod waits while its PodDisruptionBudget needs it.\n"
-        "A pod whose volume is on the node cannot start elsewhere, and waits until the node is\n"
+        "Cordons the nodes, evicts their pods so that they start elsewhere, and waits until all "
+        "are\n"
+        "gone. DaemonSet pods are not evicted, and PodDisruptionBudgets can delay an eviction.\n"
+        "A pod whose volume is on the node cannot start elsewhere and waits until the node is\n"
         "uncordoned. With --move-volumes, the data moves first, as in `shoal volume move`.",
     .examples = "shoal drain m3 && ssh m3 reboot\n"
                 "shoal uncordon m3",

@@ -1,4 +1,4 @@
-/* Ends the pods of a machine by evictions, which PodDisruptionBudgets put off. */
+/* Evicts the pods of a node, respecting PodDisruptionBudgets. */
 #ifndef SHOAL_CLI_DRAIN_H
 #define SHOAL_CLI_DRAIN_H
 
@@ -10,15 +10,16 @@
 struct drain {
     struct cli *cli;
     struct client *client;
-    uint64_t until_ms; /* by client_now_ms */
-    long grace_s;      /* -1: as the pods say */
-    bool force;        /* also pods that were applied by themselves */
-    /* Only pods go that these PodDisruptionBudgets select and that somebody starts again. NULL: all
-     * but those of DaemonSets. */
+    uint64_t until_ms; /* Deadline on the client_now_ms() clock. */
+    long grace_s;      /* -1 uses each pod's own grace period. */
+    bool force;        /* Also evict pods that have no controller. */
+    /* If set, evict only pods that have a controller and match these PodDisruptionBudgets. If NULL,
+     * evict all pods except those of DaemonSets. */
     const json_t *budgets;
 };
 
-/* Evicts until none is left, and says so. ERROR_TIMEOUT: some are, with the reason of the last. */
+/* Evicts pods until none is left, printing progress. Fails with ERROR_TIMEOUT, which includes the
+ * reason the last pod was blocked. */
 int drain_node(const struct drain *drain, const char *node, struct error *error);
 
 #endif

@@ -1,4 +1,4 @@
-/* shoal edit */
+/* shoal edit: edits objects in the user's editor. */
 #include <errno.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -12,7 +12,10 @@
 #define FILE_BYTES_MAX ((size_t)8 << 20)
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
     {.name = NULL},
 };
 
@@ -21,7 +24,7 @@ struct edit {
     struct client *client;
     const struct resource *resource;
     const char *namespace_name;
-    char file[64]; /* what the editor sees */
+    char file[64]; /* The temporary file. */
 };
 
 /* ---- the file */
@@ -32,14 +35,16 @@ static int write_file(const struct edit *edit, const char *complaint, const char
     FILE *file = fopen(edit->file, "w");
     if (file == NULL)
         return error_set_errno(error, errno, "cannot write %s", edit->file);
-    (void)fprintf(file, "# Change it, save and leave. Without a change nothing happens.\n");
+    (void)fprintf(
+        file, "# Edit the object below, then save and exit. An unchanged file cancels the edit.\n");
     if (complaint != NULL)
-        (void)fprintf(file, "# It was not taken: %.*s\n", (int)strcspn(complaint, "\n"), complaint);
+        (void)fprintf(file, "# The edit was rejected: %.*s\n", (int)strcspn(complaint, "\n"),
+                      complaint);
     (void)fprintf(file, "#\n%s", text);
     return fclose(file) == 0 ? 0 : error_set_errno(error, errno, "cannot write %s", edit->file);
 }
 
-/* Without the lines that begin with '#'. */
+/* Reads the file, skipping lines that start with '#'. */
 static int read_file(const struct edit *edit, struct buf *text, struct error *error)
 {
     char *line = NULL;
@@ -56,7 +61,7 @@ static int read_file(const struct edit *edit, struct buf *text, struct error *er
     return text->overflowed ? error_set(error, ERROR_LIMIT, "%s is too long", edit->file) : 0;
 }
 
-/* Runs what the environment names, with its arguments ("code --wait"). */
+/* Runs the editor named by the environment, which may include arguments ("code --wait"). */
 static int run_editor(const struct edit *edit, struct error *error)
 {
     static const char *const names[] = {"SHOAL_EDITOR", "KUBE_EDITOR", "VISUAL", "EDITOR"};
@@ -79,7 +84,7 @@ static int run_editor(const struct edit *edit, struct error *error)
     if (!good)
         (void)error_set(error, ERROR_INVALID, "the editor '%.100s' failed%s",
                         editor != NULL ? editor : "vi",
-                        editor != NULL ? "" : "; name another with $EDITOR");
+                        editor != NULL ? "" : "; set $EDITOR to use another");
     buf_fini(&command);
     return good ? 0 : -1;
 }
@@ -122,7 +127,7 @@ static int replace(const struct edit *edit, const struct buf *text, struct error
     return result;
 }
 
-/* Opens the editor again with what was wrong, until the change is taken or nothing was changed. */
+/* Reopens the editor with the error until the agent accepts the change or the file is unchanged. */
 static int edit_until_taken(struct edit *edit, struct buf *text, struct error *error)
 {
     struct buf edited = BUF_INIT, title = BUF_INIT;
@@ -144,7 +149,7 @@ static int edit_until_taken(struct edit *edit, struct buf *text, struct error *e
                 result = error_set(error, ERROR_INVALID, "%s: not changed: %s", buf_text(&title),
                                    complaint);
             else
-                (void)fprintf(edit->cli->io.err, "Nothing was changed.\n");
+                (void)fprintf(edit->cli->io.err, "Edit canceled, no changes made.\n");
         } else if (replace(edit, &edited, error) == 0) {
             goes_on = false;
             (void)fprintf(edit->cli->io.out, "%s edited\n", buf_text(&title));
@@ -170,10 +175,11 @@ static int edit_one(struct edit *edit, struct error *error)
         buf_fini(&text);
         return -1;
     }
-    int fd = mkstemps(edit->file, (int)strlen(".yaml")); /* 0600: it may be a Secret */
+    /* Mode 0600, since the object may be a Secret. */
+    int fd = mkstemps(edit->file, (int)strlen(".yaml"));
     if (fd < 0) {
         buf_fini(&text);
-        return error_set_errno(error, errno, "cannot make %s", edit->file);
+        return error_set_errno(error, errno, "cannot create %s", edit->file);
     }
     (void)close(fd);
     int result = edit_until_taken(edit, &text, error);
@@ -192,7 +198,7 @@ static int run_edit(struct cli *cli, const struct cli_arguments *arguments)
         code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (resources.items[0].name == NULL)
-        code = cli_misused(cli, arguments, "name what to edit: KIND NAME, or KIND/NAME");
+        code = cli_misused(cli, arguments, "specify what to edit: KIND NAME, or KIND/NAME");
     else if (cli_connect(cli, arguments, &edit.client, &error) < 0)
         code = cli_fail(cli, &error);
     for (size_t i = 0; code == CLI_OK && i < resources.count; i++) {
@@ -207,11 +213,12 @@ static int run_edit(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_edit = {
     .name = "edit",
     .synopsis = "KIND NAME... | KIND/NAME...",
-    .summary = "change objects in your editor",
+    .summary = "Edit a resource in your editor",
     .description =
-        "Opens $SHOAL_EDITOR, $KUBE_EDITOR, $VISUAL or $EDITOR, else vi. What is wrong is said in "
-        "the\nfile, and it opens again. If somebody else changed the object meanwhile, nothing is\n"
-        "overwritten. A manifest that is applied later changes it back.",
+        "Opens $SHOAL_EDITOR, $KUBE_EDITOR, $VISUAL, $EDITOR or vi. If the edit is rejected, the "
+        "file\n"
+        "reopens with the error. Concurrent changes by others are never overwritten. Applying a\n"
+        "manifest later reverts the edit.",
     .examples = "shoal edit deployment web\n"
                 "EDITOR='code --wait' shoal edit configmap/settings",
     .options = options,

@@ -1,4 +1,4 @@
-/* shoal events */
+/* shoal events: lists and watches events. */
 #include "events.h"
 
 #include <string.h>
@@ -10,26 +10,24 @@
 #define DESCRIBED_COUNT_MAX 20
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of what is in it [default]"},
-    {.name = "all-namespaces", .letter = 'A', .help = "of everything"},
-    {.name = "for",
-     .value = "KIND/NAME",
-     .help = "the same as KIND/NAME alone: of this object, and of its pods"},
-    {.name = "types", .value = "TYPES", .help = "only those: Warning, Normal"},
-    {.name = "watch", .letter = 'w', .help = "then go on and show what happens"},
-    {.name = "no-headers", .help = "rows alone"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
+    {.name = "for", .value = "KIND/NAME", .help = "Show only events for this object and its pods"},
+    {.name = "types", .value = "TYPES", .help = "Show only these event types: Warning, Normal"},
+    {.name = "watch", .letter = 'w', .help = "After listing, watch for new events"},
+    {.name = "no-headers", .help = "Do not print headers"},
     {.name = NULL},
 };
 
 struct events {
     struct cli *cli;
     struct client *client;
-    const char *namespace_name; /* NULL: all */
+    const char *namespace_name; /* NULL for all namespaces. */
     const struct spec_kind_info *kind;
-    const char *name; /* NULL: of all objects */
+    const char *name; /* NULL for all objects. */
     const char *types;
     struct table table;
-    bool headers; /* are still to be written */
+    bool headers; /* The header row has not been printed yet. */
     struct buf line;
 };
 
@@ -57,7 +55,7 @@ static struct columns columns_of(const struct events *events)
     };
 }
 
-/* The last `count_max` of those that are wanted. Returns how many. */
+/* Prints the last `count_max` matching events and returns how many it printed. */
 static size_t show(struct events *events, const json_t *items, size_t count_max)
 {
     const struct columns columns = columns_of(events);
@@ -97,7 +95,7 @@ int events_describe(const struct describe *describe, const struct spec_kind_info
     struct events events = {
         .cli = describe->cli,
         .client = describe->client,
-        /* Those of cluster-wide objects are in the namespace default. */
+        /* Events of cluster-scoped objects are in the default namespace. */
         .namespace_name =
             kind->namespaced ? field_text(object, "metadata.namespace") : SPEC_NAMESPACE_DEFAULT,
         .kind = kind,
@@ -122,7 +120,7 @@ int events_describe(const struct describe *describe, const struct spec_kind_info
     return 0;
 }
 
-/* ---- watching: one JSON document a line */
+/* ---- watching (one JSON document per line) */
 
 static bool on_watch(void *context, struct bytes data)
 {
@@ -190,7 +188,7 @@ static int run(struct events *events, const struct cli_arguments *arguments)
     return result < 0 ? cli_fail(events->cli, &error) : CLI_OK;
 }
 
-/* From the operands; --for is read as one. */
+/* Reads the object from the operands or from --for. */
 static int take_subject(const struct cli_arguments *arguments, struct events *events,
                         struct resources *subject, struct error *error)
 {
@@ -199,7 +197,7 @@ static int take_subject(const struct cli_arguments *arguments, struct events *ev
     if (operand == NULL && objects.operands_count == 0)
         return 0;
     if (operand != NULL && objects.operands_count > 0)
-        return error_set(error, ERROR_INVALID, "either KIND/NAME or --for, not both");
+        return error_set(error, ERROR_INVALID, "KIND/NAME and --for cannot be used together");
     if (operand != NULL) {
         objects.operands = &operand;
         objects.operands_count = 1;
@@ -207,7 +205,7 @@ static int take_subject(const struct cli_arguments *arguments, struct events *ev
     if (resources_parse(&objects, subject, error) < 0)
         return -1;
     if (subject->items[0].name == NULL || subject->count != 1)
-        return error_set(error, ERROR_INVALID, "name one object: KIND/NAME");
+        return error_set(error, ERROR_INVALID, "specify one object: KIND/NAME");
     events->kind = subject->items[0].kind;
     events->name = subject->items[0].name;
     if (!events->kind->namespaced && events->namespace_name != NULL)
@@ -239,10 +237,11 @@ static int run_events(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_events = {
     .name = "events",
     .synopsis = "[KIND/NAME] [-w]",
-    .summary = "show what happened lately, and why",
-    .description =
-        "Where pods were started, why containers end or do not start, which machines came and\n"
-        "went. Each machine keeps its newest 500 until its agent restarts; equal ones are counted.",
+    .summary = "List recent events",
+    .description = "Events record where pods started, why containers exited or failed to start, "
+                   "and which nodes\n"
+                   "joined or left. Each node keeps its latest 500 until its agent restarts. "
+                   "Repeats are counted.",
     .examples = "shoal events\n"
                 "shoal events deployment/web\n"
                 "shoal events -A --types Warning -w",

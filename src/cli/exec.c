@@ -1,14 +1,20 @@
-/* shoal exec: a program in a running container, with this terminal as its own. */
+/* shoal exec: runs a command in a running container. */
 #include "output.h"
 #include "pod_choice.h"
 #include "resource.h"
 #include "session.h"
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the pod [default]"},
-    {.name = "container", .letter = 'c', .value = "NAME", .help = "which one, if it has several"},
-    {.name = "stdin", .letter = 'i', .help = "pass on what is typed or piped in"},
-    {.name = "tty", .letter = 't', .help = "give the program a terminal"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the pod (default: default)"},
+    {.name = "container",
+     .letter = 'c',
+     .value = "NAME",
+     .help = "Container name, if the pod has several"},
+    {.name = "stdin", .letter = 'i', .help = "Pass stdin to the container"},
+    {.name = "tty", .letter = 't', .help = "Allocate a TTY for the command"},
     {.name = NULL},
 };
 
@@ -21,7 +27,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     bool terminal = cli_flag(arguments, "tty", false);
     int code = SESSION_NOT_RUN;
     if (cli_operands_count(arguments) < 2)
-        return cli_misused(cli, arguments, "name a pod and a command: shoal exec -it POD sh");
+        return cli_misused(cli, arguments, "specify a pod and a command: shoal exec -it POD sh");
     int result = cli_connect(cli, arguments, &client, &error);
     if (result == 0)
         result = pod_choose(cli, client, resource_namespace(arguments), cli_operand(arguments, 0),
@@ -45,8 +51,8 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_exec = {
     .name = "exec",
     .synopsis = "POD | KIND/NAME [--] COMMAND [ARGUMENT...]",
-    .summary = "run a program in a running container",
-    .description = "Ends with the program's exit code. Any agent leads to every pod.",
+    .summary = "Execute a command in a container",
+    .description = "Exits with the command's exit code. Any agent can reach any pod.",
     .examples = "shoal exec -it web-0 sh                       # a shell\n"
                 "shoal exec deployment/web cat /etc/hosts\n"
                 "tar -c site | shoal exec -i web-0 tar -x -C /srv",

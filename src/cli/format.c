@@ -12,7 +12,8 @@
 
 /* ---- parsing */
 
-/* "NAME:.metadata.name"; a path may have commas and colons in brackets. */
+/* Parses one column such as "NAME:.metadata.name". A path may contain commas and colons inside
+ * brackets. */
 static int take_column(struct format *format, const char *text, size_t size_bytes,
                        struct error *error)
 {
@@ -22,7 +23,8 @@ static int take_column(struct format *format, const char *text, size_t size_byte
     if (colon == NULL || colon == column)
         result = error_set(
             error, ERROR_INVALID,
-            "a custom column is TITLE:PATH, such as NAME:.metadata.name, not '%.100s'", column);
+            "a custom column must be TITLE:PATH, such as NAME:.metadata.name, not '%.100s'",
+            column);
     else if (format->columns_count == TABLE_COLUMNS_MAX)
         result = error_set(error, ERROR_LIMIT, "more than %d custom columns", TABLE_COLUMNS_MAX);
     else {
@@ -82,7 +84,7 @@ bool format_is_custom(const struct format *format)
     return format->template != NULL || format->columns_count > 0;
 }
 
-/* Text for scripts goes out as it is, but not onto a terminal that it could take over. */
+/* Prints the template verbatim, except that control characters are replaced on a terminal. */
 static void print_template(const struct format *format, const struct cli *cli, json_t *json)
 {
     struct buf text = BUF_INIT;
@@ -134,8 +136,8 @@ void format_print(const struct format *format, const struct cli *cli, json_t *js
 /* ---- sorting */
 
 struct sorted {
-    json_t *object, *key; /* key NULL: it has none */
-    size_t place;         /* before: equal ones stay in their order */
+    json_t *object, *key; /* `key` is NULL if the field is missing. */
+    size_t place;         /* Original position, which keeps the sort stable. */
 };
 
 static int compare(const void *left, const void *right)

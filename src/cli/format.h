@@ -1,5 +1,4 @@
-/* Output that the user describes by paths: `-o jsonpath=`, `-o custom-columns=`, and `--sort-by`.
- */
+/* JSONPath-based output: `-o jsonpath=`, `-o custom-columns=` and `--sort-by`. */
 #ifndef SHOAL_CLI_FORMAT_H
 #define SHOAL_CLI_FORMAT_H
 
@@ -11,26 +10,26 @@ struct format_column {
     struct jsonpath *path;
 };
 
-/* Zeroed: objects are shown as their kind says. */
+/* A zeroed struct selects the kind's default output. */
 struct format {
-    struct jsonpath *template; /* of jsonpath=; NULL: none */
+    struct jsonpath *template; /* From jsonpath=, or NULL. */
     struct format_column columns[TABLE_COLUMNS_MAX];
     size_t columns_count;
-    struct jsonpath *sort; /* NULL: by name */
+    struct jsonpath *sort; /* NULL sorts by name. */
 };
 
-/* `output` is the value of -o, `sort_by` that of --sort-by; each may be NULL. On failure, too, the
- * format must be freed. */
+/* Parses the values of -o and --sort-by, either of which may be NULL. Call format_fini() even after
+ * a failure. */
 int format_parse(const char *output, const char *sort_by, struct format *ret_format,
                  struct error *error);
 void format_fini(struct format *format);
 
-/* Whether format_print() shows the objects. */
+/* Returns true if the objects must be printed with format_print(). */
 bool format_is_custom(const struct format *format);
-/* `json`: an object, or a List. */
+/* `json` is an object or a List. */
 void format_print(const struct format *format, const struct cli *cli, json_t *json, bool headers);
-/* By what --sort-by finds in each: numbers by size, text with numbers in it as people count, and
- * first those that lack it. */
+/* Sorts by the --sort-by field: numbers numerically, strings in natural order, and objects without
+ * the field first. */
 void format_sort(const struct format *format, json_t *objects);
 
 #endif

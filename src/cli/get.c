@@ -1,4 +1,4 @@
-/* shoal get */
+/* shoal get: lists and watches objects. */
 #include <string.h>
 
 #include "columns.h"
@@ -7,23 +7,28 @@
 #include "spec/field.h"
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "look there [default]"},
-    {.name = "all-namespaces", .letter = 'A', .help = "look everywhere"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
     {.name = "output",
      .letter = 'o',
      .value = "wide|json|yaml|name|jsonpath=|custom-columns=",
-     .help = "more columns, whole objects, names alone, or the named fields"},
-    {.name = "sort-by", .value = "PATH", .help = "in the order of this field: .metadata.name"},
+     .help = "Output format"},
+    {.name = "sort-by", .value = "PATH", .help = "Sort by this field, such as .metadata.name"},
     {.name = "selector",
      .letter = 'l',
      .value = "LABELS",
-     .help = "only those: app=web,tier in (a, b)"},
-    {.name = "field-selector", .value = "FIELDS", .help = "only those: status.phase=Running"},
-    {.name = "watch", .letter = 'w', .help = "then go on and show what changes"},
-    {.name = "no-headers", .help = "rows alone"},
-    {.name = "show-labels", .help = "a last column with all labels"},
-    {.name = "label-columns", .letter = 'L', .value = "KEYS", .help = "a column for each label"},
-    {.name = "show-managed-fields", .help = "in whole objects: who manages which field"},
+     .help = "Label selector, such as app=web,tier in (a, b)"},
+    {.name = "field-selector",
+     .value = "FIELDS",
+     .help = "Field selector, such as status.phase=Running"},
+    {.name = "watch", .letter = 'w', .help = "After listing, watch for changes"},
+    {.name = "no-headers", .help = "Do not print headers"},
+    {.name = "show-labels", .help = "Show all labels as the last column"},
+    {.name = "label-columns",
+     .letter = 'L',
+     .value = "KEYS",
+     .help = "Show these labels as columns"},
+    {.name = "show-managed-fields", .help = "Keep managedFields in JSON and YAML output"},
     {.name = NULL},
 };
 
@@ -35,15 +40,15 @@ struct get {
     const char *output;
     struct format format;
     const char *label_columns;
-    const char *namespace_name; /* NULL: all */
-    struct buf selectors;       /* of every list: "labelSelector=...&", or nothing */
+    const char *namespace_name; /* NULL for all namespaces. */
+    struct buf selectors;       /* Query prefix such as "labelSelector=...&"; may be empty. */
     bool all_namespaces, headers, many_kinds, managed_fields, labels;
     struct table table;
-    json_t *found;   /* for json and yaml */
-    json_t *known;   /* while watching: "namespace/name" -> object */
-    struct buf line; /* of the watch, not yet complete */
+    json_t *found;   /* Collected objects, for JSON and YAML output. */
+    json_t *known;   /* While watching, maps "namespace/name/uid" to the object. */
+    struct buf line; /* The incomplete last line of the watch. */
     size_t shown_count;
-    bool gap; /* an empty line before the next table */
+    bool gap; /* Print an empty line before the next table. */
     int code;
 };
 
@@ -65,14 +70,14 @@ static struct columns columns_of(const struct get *get, const struct spec_kind_i
     };
 }
 
-/* ---- finding */
+/* ---- fetching */
 
 static void complain(struct get *get, const struct error *error)
 {
     get->code = cli_fail(get->cli, error);
 }
 
-/* Appends what the resource means to `objects`. */
+/* Appends the objects that `resource` refers to. */
 static void collect(struct get *get, const struct resource *resource, json_t *objects)
 {
     struct error error = ERROR_INIT;
@@ -94,7 +99,7 @@ static void collect(struct get *get, const struct resource *resource, json_t *ob
     }
 }
 
-/* ---- showing */
+/* ---- printing */
 
 static void show_table(struct get *get, const struct spec_kind_info *kind, const json_t *objects)
 {
@@ -132,7 +137,7 @@ static void show(struct get *get, const struct spec_kind_info *kind, json_t *obj
         show_table(get, kind, objects);
 }
 
-/* Who manages which field is long, and seldom what is looked for. */
+/* Removes managedFields, which is long and rarely needed. */
 static void hide_managed(const struct get *get, json_t *json)
 {
     json_t *items = json_object_get(json, "items");
@@ -149,7 +154,7 @@ static int write_document(struct get *get, json_t *json)
     hide_managed(get, json);
     if (format_is_custom(&get->format)) {
         format_print(&get->format, get->cli, json, get->headers);
-        get->headers = false; /* of what changes later */
+        get->headers = false; /* Watch updates omit the header. */
         return CLI_OK;
     }
     return output_document(get->cli, json, is_output(get, "yaml"), &error) < 0
@@ -211,7 +216,7 @@ static void take_event(const struct watching *watching, const json_t *event)
     buf_fini(&id);
 }
 
-/* One JSON document a line. */
+/* Parses one JSON document per line. */
 static bool on_watch(void *context, struct bytes data)
 {
     const struct watching *watching = context;
@@ -265,7 +270,7 @@ static int watch(struct get *get, const struct resource *resource, const json_t 
 
 /* ---- the command */
 
-/* Names of one kind go into one table, although each is asked for by itself. */
+/* Fetches named objects one by one, but prints each kind as one table. */
 static void get_all(struct get *get, const struct resources *resources)
 {
     for (size_t i = 0; i < resources->count;) {
@@ -293,7 +298,7 @@ static int finish(struct get *get, const struct resources *resources)
     }
     if (single && json_array_size(get->found) == 1)
         return write_document(get, json_array_get(get->found, 0));
-    if (single) /* it was said that it is not there */
+    if (single) /* The "not found" error was already printed. */
         return get->code;
     json_t *list = json_pack("{s:s, s:s, s:{s:s}, s:O}", "apiVersion", "v1", "kind", "List",
                              "metadata", "resourceVersion", "", "items", get->found);
@@ -331,12 +336,12 @@ static int run(struct get *get, const struct cli_arguments *arguments,
     struct error error = ERROR_INIT;
     bool watching = cli_flag(arguments, "watch", false);
     if (watching && resources->count != 1)
-        return cli_misused(get->cli, arguments, "--watch follows one kind or one object");
+        return cli_misused(get->cli, arguments, "--watch requires a single kind or object");
     if (count_keys(get->label_columns) > LABEL_COLUMNS_MAX)
         return cli_misused(get->cli, arguments, "--label-columns takes at most %d keys",
                            LABEL_COLUMNS_MAX);
     if (get->all_namespaces && resources->items[0].name != NULL)
-        return cli_misused(get->cli, arguments, "a name and --all-namespaces do not go together");
+        return cli_misused(get->cli, arguments, "a name cannot be used with --all-namespaces");
     if (cli_connect(get->cli, arguments, &get->client, &error) < 0)
         return cli_fail(get->cli, &error);
     if (is_output(get, "json") || is_output(get, "yaml") || format_is_custom(&get->format))
@@ -398,16 +403,17 @@ static int run_get(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_get = {
     .name = "get",
     .synopsis = "KIND[,KIND...] [NAME...] | KIND/NAME...",
-    .summary = "list objects",
-    .description = "`shoal api-resources` tells the kinds and their short names; `all` is every\n"
-                   "workload with its pods and Services. Any agent shows the whole cluster.",
-    .examples = "shoal get pods                        # of the namespace default\n"
-                "shoal get pods -A -o wide             # everywhere, with address and node\n"
+    .summary = "Display one or many resources",
+    .description = "`shoal api-resources` lists the kinds and their short names. `all` selects all "
+                   "workloads,\n"
+                   "pods and Services. Any agent can show the whole cluster.",
+    .examples = "shoal get pods                        # in the default namespace\n"
+                "shoal get pods -A -o wide             # in all namespaces, with IP and node\n"
                 "shoal get deployment web -o yaml\n"
-                "shoal get pods -w                     # and follow what changes\n"
+                "shoal get pods -w                     # watch for changes\n"
                 "shoal get pods --sort-by .status.startTime -L app\n"
                 "shoal get pod web-0 -o jsonpath='{.status.podIP}'\n"
-                "shoal get nodes -o wide               # with what is taken of each",
+                "shoal get nodes -o wide               # with allocated resources",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,

@@ -1,4 +1,4 @@
-/* shoal gossip status: the protocol's own health, as one agent sees it. */
+/* shoal gossip status: shows the membership protocol's health as one agent sees it. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,11 +11,8 @@
 #define WATCH_MS 1000
 
 static const struct cli_option options[] = {
-    {.name = "output",
-     .letter = 'o',
-     .value = "wide|json|yaml",
-     .help = "wide: more columns; else as the agent tells it"},
-    {.name = "watch", .letter = 'w', .help = "show it again every second"},
+    {.name = "output", .letter = 'o', .value = "wide|json|yaml", .help = "Output format"},
+    {.name = "watch", .letter = 'w', .help = "Refresh every second"},
     {.name = NULL},
 };
 
@@ -37,7 +34,7 @@ static void add_state(const json_t *member, struct table *table)
     table_cell(table, tone, "%s", state);
 }
 
-/* Milliseconds with as many digits as matter; "-" for ourselves and for what is not known. */
+/* Adds a round-trip time in milliseconds, or "-" for the local node and unknown values. */
 static void add_rtt(const json_t *member, const char *field, struct table *table)
 {
     long long rtt_us = (long long)field_number(member, field, 0);
@@ -49,7 +46,7 @@ static void add_rtt(const json_t *member, const char *field, struct table *table
         table_cell(table, TONE_NONE, "%lld ms", rtt_us / 1000);
 }
 
-/* How long ago something was; "-" for ourselves. */
+/* Adds an elapsed time, or "-" for the local node. */
 static void add_ago(const json_t *member, const char *name, struct table *table)
 {
     int64_t ago_ms = field_number(member, name, -1);
@@ -143,7 +140,8 @@ static void show_members(struct cli *cli, const json_t *members, bool wide)
     table_print(&table, cli, true);
     for (size_t i = 0; i < count; i++)
         if (field_true(order[i], "nameShared"))
-            (void)fprintf(cli->io.out, "%sName of %s: another live member has it too%s\n",
+            (void)fprintf(cli->io.out,
+                          "%sName conflict: %s has the same name as another live node%s\n",
                           output_tone(cli, TONE_WARN), field_text(order[i], "id"),
                           output_tone(cli, TONE_NONE));
     table_fini(&table);
@@ -152,7 +150,7 @@ static void show_members(struct cli *cli, const json_t *members, bool wide)
 
 /* ---- counters */
 
-/* Pairs of name and number below a heading; `zeros`: also those that are 0. */
+/* Prints counters under a heading. Zero counters are omitted unless `zeros` is set. */
 static void show_counters(struct cli *cli, const char *heading, json_t *counters, bool zeros)
 {
     struct table table;
@@ -188,7 +186,7 @@ static void show_keys(struct cli *cli, const json_t *keys)
     buf_fini(&text);
 }
 
-/* Nothing before a peer has told its time. */
+/* Prints the clock offset, once at least one peer has reported its time. */
 static void show_clock(struct cli *cli, const json_t *clock)
 {
     long long ahead_ms = (long long)field_number(clock, "aheadMs", 0);
@@ -218,14 +216,15 @@ static void show(struct cli *cli, const json_t *gossip, bool wide)
     (void)fprintf(out, "%s\n", buf_text(&text));
     show_keys(cli, field_at(gossip, "keys"));
     show_clock(cli, field_at(gossip, "clock"));
-    (void)fprintf(out, "Local health: %lld (0 is well)%s\n\n",
+    (void)fprintf(out, "Local health: %lld (0 is healthy)%s\n\n",
                   (long long)field_number(gossip, "localHealth", 0),
-                  field_true(gossip, "holding") ? "; healing is held: many members vanished at once"
-                                                : "");
+                  field_true(gossip, "holding")
+                      ? "; failover is paused: many nodes disappeared at once"
+                      : "");
     show_members(cli, field_at(gossip, "members"), wide);
     show_counters(cli, "Protocol", field_at(gossip, "protocol"), true);
     show_counters(cli, "Network", field_at(gossip, "net"), false);
-    show_counters(cli, "Refused, by reason", field_at(gossip, "refused"), false);
+    show_counters(cli, "Rejected, by reason", field_at(gossip, "refused"), false);
     buf_fini(&text);
 }
 
@@ -244,7 +243,7 @@ static int show_once(struct cli *cli, struct client *client, const char *output,
     return result;
 }
 
-/* Before what is shown again: on a terminal in the place of the last. */
+/* Separates refreshes, or clears the screen on a terminal. */
 static void show_again(struct cli *cli, bool first, const char *output)
 {
     bool document = strcmp(output, "json") == 0 || strcmp(output, "yaml") == 0;
@@ -279,15 +278,17 @@ static int run_gossip_status(struct cli *cli, const struct cli_arguments *argume
 const struct cli_command command_gossip_status = {
     .name = "gossip status",
     .synopsis = "",
-    .summary = "show the protocol's own health: members, suspicions, counters",
+    .summary = "Show gossip membership, suspicions and counters",
     .description =
-        "Of each member: its state and since when, its incarnation (how often it refuted), the\n"
-        "round trip, when it was last heard, and who accuses it while it is suspect. The digest\n"
-        "is equal on members that hold the same state. Refused packets are counted by reason.\n"
-        "Wide adds the distance (round trip by network coordinates), the generation (its start), "
-        "the newest of its own records that came here, how\n"
-        "long ago its digest was equal to ours, and its software. The same numbers are served to\n"
-        "Prometheus as /metrics.",
+        "For each node, shows its state, incarnation (the number of refutations), round-trip "
+        "time,\n"
+        "last contact and, while it is suspect, its accusers. Nodes with the same state have the\n"
+        "same digest. Rejected packets are counted by reason.\n"
+        "-o wide adds the distance (round trip estimated from network coordinates), the "
+        "generation\n"
+        "(start time), the age of its newest record, when its digest last matched, and its "
+        "version.\n"
+        "Prometheus can scrape the same values from /metrics.",
     .examples = "shoal gossip status\n"
                 "shoal gossip status -w\n"
                 "curl --unix-socket /run/shoal/shoal.sock http://shoal/metrics",

@@ -1,4 +1,4 @@
-/* Commands that people know from kubectl and docker, and what does the same here. */
+/* Hints that map kubectl and docker commands to their Shoal equivalents. */
 #include <string.h>
 
 #include "cli_internal.h"
@@ -7,34 +7,34 @@ static const struct {
     const char *word;
     const char *here;
 } habits[] = {
-    {"auth", "`kubectl auth can-i` answers here, too; `shoal access list` shows who may what"},
-    {"build", "`shoal image build -t NAME DIR` makes an image from a Dockerfile"},
+    {"auth", "use `kubectl auth can-i`, or `shoal access list` to see credentials"},
+    {"build", "`shoal image build -t NAME DIR` builds an image from a Dockerfile"},
     {"cat", "`shoal get KIND NAME -o yaml` shows an object"},
     {"cluster-info", "`shoal status` shows the cluster"},
-    {"config", "`shoal kubeconfig` writes the file for kubectl; --server or $SHOAL_SERVER says "
-               "which agent `shoal` asks"},
-    {"images", "`shoal image list` shows them"},
+    {"config", "`shoal kubeconfig` writes a kubeconfig; --server or $SHOAL_SERVER selects the "
+               "agent for `shoal`"},
+    {"images", "`shoal image list` lists images"},
     {"info", "`shoal status` shows the cluster"},
-    {"inspect", "`shoal describe KIND NAME` and `shoal get KIND NAME -o yaml` tell all"},
+    {"inspect", "`shoal describe KIND NAME` and `shoal get KIND NAME -o yaml` show details"},
     {"join", "`shoal agent --join HOST --token-file FILE` joins a cluster"},
-    {"kill", "`shoal delete pod NAME` ends a pod"},
-    {"load", "`shoal image load FILE` takes an archive of images"},
+    {"kill", "`shoal delete pod NAME` terminates a pod"},
+    {"load", "`shoal image load FILE` loads an image archive"},
     {"login",
-     "`shoal create secret docker-registry` keeps a registry's password for imagePullSecrets"},
+     "`shoal create secret docker-registry` stores registry credentials for imagePullSecrets"},
     {"ls", "`shoal get KIND` lists objects"},
-    {"nodes", "`shoal get nodes` lists them"},
-    {"pods", "`shoal get pods` lists them"},
-    {"ps", "`shoal get pods` lists them"},
-    {"pull", "pods pull their images themselves; `shoal image pull` does it before"},
-    {"replace", "`shoal apply -f FILE` changes what is there"},
-    {"restart", "`shoal rollout restart KIND/NAME` replaces pods step by step"},
+    {"nodes", "`shoal get nodes` lists nodes"},
+    {"pods", "`shoal get pods` lists pods"},
+    {"ps", "`shoal get pods` lists pods"},
+    {"pull", "pods pull their images automatically; `shoal image pull` pulls one in advance"},
+    {"replace", "`shoal apply -f FILE` updates existing objects"},
+    {"restart", "`shoal rollout restart KIND/NAME` performs a rolling restart"},
     {"rm", "`shoal delete KIND NAME` removes an object"},
     {"rmi", "`shoal image rm` removes images"},
-    {"set env", "`shoal edit KIND NAME` changes variables"},
+    {"set env", "`shoal edit KIND NAME` changes environment variables"},
     {"set resources", "`shoal edit KIND NAME` changes requests and limits"},
     {"start", "`shoal agent` starts a node, `shoal apply -f FILE` a workload"},
-    {"stats", "`shoal top pods` shows who uses processor and memory"},
-    {"stop", "`shoal delete KIND NAME` ends a workload"},
+    {"stats", "`shoal top pods` shows CPU and memory usage"},
+    {"stop", "`shoal delete KIND NAME` stops a workload"},
     {"taint", "`shoal edit node NAME` changes its spec.taints"},
 };
 

@@ -1,4 +1,4 @@
-/* Help, made from the tables of the commands. */
+/* shoal help: generates help text from the command tables. */
 #include <string.h>
 
 #include "base/buf.h"
@@ -16,7 +16,7 @@ static void heading(const struct cli *cli, FILE *out, const char *text)
 struct overview {
     const struct cli *cli;
     FILE *out;
-    const char *heading; /* the last one; NULL: without headings */
+    const char *heading; /* The last heading printed; NULL disables headings. */
 };
 
 static bool summarise(void *context, const char *group, const struct cli_command *command)
@@ -59,18 +59,18 @@ static void show_options(FILE *out, const struct cli_option *options)
 void help_overview(const struct cli *cli, FILE *out)
 {
     struct overview overview = {.cli = cli, .out = out, .heading = ""};
-    (void)fprintf(out, "Shoal runs containers on many machines without a control plane. Any agent "
-                       "answers every command.\n");
+    (void)fprintf(out, "Shoal runs containers across many nodes without a control plane. Any agent "
+                       "can serve any command.\n");
     heading(cli, out, "Usage");
     (void)fputs("  shoal COMMAND [OPTIONS]\n", out);
     cli_each_command(cli, summarise, &overview);
-    heading(cli, out, "Options of the commands that ask an agent");
+    heading(cli, out, "Connection options");
     show_options(out, cli_options_remote);
-    heading(cli, out, "Begin with");
-    (void)fputs("  shoal agent               # on the first machine; it says how others join\n"
-                "  shoal apply -f web.yaml   # anywhere\n"
-                "  shoal status\n"
-                "\n'shoal help COMMAND' tells all about one command.\n",
+    heading(cli, out, "Getting started");
+    (void)fputs("  shoal agent               # on the first node; prints how to join others\n"
+                "  shoal apply -f web.yaml   # on any node\n"
+                "  shoal status\n\n"
+                "Use 'shoal help COMMAND' for more information about a command.\n",
                 out);
 }
 
@@ -108,7 +108,7 @@ void help_command(const struct cli *cli, const struct cli_command *command, FILE
 struct help_search {
     const char *name;
     const struct cli_command *exact;
-    size_t members_count; /* of the group with this name */
+    size_t members_count; /* Number of subcommands under `name`. */
     const struct cli *cli;
 };
 
@@ -160,8 +160,8 @@ static int run_help(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_help = {
     .name = "help",
     .synopsis = "[COMMAND]",
-    .summary = "tell all about a command",
-    .description = "Without COMMAND: the list of commands.",
+    .summary = "Show help for a command",
+    .description = "Without COMMAND, lists all commands.",
     .examples = "shoal help get\nshoal help image load",
     .operands = CLI_OPERANDS_COMMANDS,
     .run = run_help,

@@ -1,4 +1,4 @@
-/* shoal history */
+/* shoal history: lists the stored versions of an object. */
 #include <stdlib.h>
 
 #include "resource.h"
@@ -7,8 +7,11 @@
 #include "table.h"
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "look there [default]"},
-    {.name = "output", .letter = 'o', .value = "json", .help = "with the whole objects"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "output",
+     .letter = 'o',
+     .value = "json",
+     .help = "Output format; JSON includes the full objects"},
     {.name = NULL},
 };
 
@@ -47,7 +50,7 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
     int result = resources_parse(arguments, &resources, &error);
     if (result == 0 && (resources.count != 1 || resources.items[0].name == NULL)) {
         resources_fini(&resources);
-        return cli_misused(cli, arguments, "say of what: shoal history KIND NAME");
+        return cli_misused(cli, arguments, "specify an object: shoal history KIND NAME");
     }
     if (result == 0)
         result = cli_connect(cli, arguments, &client, &error);
@@ -74,12 +77,11 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_history = {
     .name = "history",
     .synopsis = "KIND NAME | KIND/NAME",
-    .summary = "show the versions of an object: who wrote each, when, and what became of it",
+    .summary = "Show the version history of a resource",
     .description =
-        "As far as the agent asked remembers them: at most ten earlier ones. Replaced: whoever "
-        "wrote\n"
-        "the next had seen it. ConflictLost: it was written at the same time as another one, on\n"
-        "another machine, and the other one won; with -o json it can be taken up again.",
+        "Lists up to ten earlier versions that the agent remembers. Replaced means that the next\n"
+        "writer had seen the version. ConflictLost means that a concurrent write on another node\n"
+        "won; use -o json to recover the lost content.",
     .examples = "shoal history deployment web\n"
                 "shoal history deploy/web -o json",
     .options = options,

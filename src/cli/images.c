@@ -1,4 +1,4 @@
-/* shoal image load, shoal image list */
+/* shoal image load and list. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 #include "table.h"
 
 #define PIECE_BYTES ((size_t)128 << 10)
-/* Unpacking a large image keeps an agent silent for a while. */
+/* The agent sends nothing while it unpacks a large image. */
 #define UNPACK_MS_MAX (10 * 60 * 1000)
 #define PROGRESS_MS   100
 
@@ -23,10 +23,10 @@ struct upload {
     struct cli *cli;
     const char *name;
     FILE *file;
-    uint64_t size_bytes; /* CLIENT_BODY_UNKNOWN: a pipe */
+    uint64_t size_bytes; /* CLIENT_BODY_UNKNOWN for a pipe. */
     uint64_t sent_bytes;
     wall_ms_t shown_wall_ms;
-    bool quiet; /* the caller says what became of it */
+    bool quiet; /* The caller prints the result. */
 };
 
 static void show_progress(struct upload *upload)
@@ -55,14 +55,13 @@ static int next_piece(void *context, struct buf *piece, struct error *error)
     uint8_t data[PIECE_BYTES];
     size_t wanted = sizeof(data);
     if (upload->size_bytes - upload->sent_bytes < wanted)
-        wanted =
-            (size_t)(upload->size_bytes - upload->sent_bytes); /* it may have grown meanwhile */
+        wanted = (size_t)(upload->size_bytes - upload->sent_bytes); /* The file may have grown. */
     size_t size_bytes = wanted > 0 ? fread(data, 1, wanted, upload->file) : 0;
     if (ferror(upload->file) != 0)
         return error_set_errno(error, errno, "cannot read");
     if (size_bytes == 0 && upload->size_bytes != CLIENT_BODY_UNKNOWN &&
         upload->sent_bytes < upload->size_bytes)
-        return error_set(error, ERROR_IO, "the file became shorter while it was read");
+        return error_set(error, ERROR_IO, "the file was truncated while it was being read");
     buf_append(piece, data, size_bytes);
     upload->sent_bytes += size_bytes;
     show_progress(upload);
@@ -79,7 +78,7 @@ static void say_loaded(struct upload *upload, const struct client_response *resp
         output_plain(&text, json_text(json_array_get(references, i)));
     }
     (void)fprintf(upload->cli->io.out, "%s: loaded %s on ", upload->name,
-                  text.size_bytes > 0 ? buf_text(&text) : "an image without a name");
+                  text.size_bytes > 0 ? buf_text(&text) : "an untagged image");
     buf_clear(&text);
     output_plain(&text, field_text(json, "node"));
     (void)fprintf(upload->cli->io.out, "%s\n", buf_text(&text));
@@ -132,10 +131,10 @@ static int load(struct cli *cli, struct client *client, const char *path, struct
     if (fstat(fileno(upload.file), &about) < 0)
         result = error_set_errno(error, errno, "%s", upload.name);
     else if (S_ISDIR(about.st_mode))
-        result = error_set(error, ERROR_INVALID,
-                           "%s is a folder; send it as an archive: tar -C %s -cf - . | shoal image "
-                           "load -",
-                           path, path);
+        result = error_set(
+            error, ERROR_INVALID,
+            "%s is a directory; send it as an archive: tar -C %s -cf - . | shoal image load -",
+            path, path);
     else if (S_ISREG(about.st_mode) && !standard)
         upload.size_bytes = (uint64_t)about.st_size;
     if (result == 0 && send_archive(&upload, client, error) < 0)
@@ -150,7 +149,7 @@ static int run_load(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "name an archive, or - for stdin");
+        return cli_misused(cli, arguments, "specify an archive, or - for stdin");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++)
@@ -162,10 +161,10 @@ static int run_load(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_image_load = {
     .name = "image load",
     .synopsis = "FILE...",
-    .summary = "give an archive of images to an agent",
+    .summary = "Load images from an archive",
     .description =
-        "Takes archives of OCI layouts and of 'docker save', compressed or not; - is stdin.\n"
-        "Any node of the cluster can then run them: three members keep them for all.",
+        "Accepts OCI layout and 'docker save' archives, compressed or not. Use - for stdin.\n"
+        "The images are replicated to three nodes, and any node can run them.",
     .examples = "shoal image load web.tar\n"
                 "docker save web:1 | shoal image load -\n"
                 "shoal image load web.tar --server host2 --token-file token",
@@ -177,8 +176,8 @@ const struct cli_command command_image_load = {
 /* ---- list */
 
 static const struct cli_option list_options[] = {
-    {.name = "output", .letter = 'o', .value = "json", .help = "as the agent tells it"},
-    {.name = "no-headers", .help = "rows alone"},
+    {.name = "output", .letter = 'o', .value = "json", .help = "Output format"},
+    {.name = "no-headers", .help = "Do not print headers"},
     {.name = NULL},
 };
 
@@ -191,7 +190,7 @@ static void add_image(struct cli *cli, const json_t *image, struct table *table)
     int64_t size_bytes = field_number(image, "sizeBytes", 0);
     if (strncmp(id, "sha256:", 7) == 0)
         id += 7;
-    do { /* a row for each of its names */
+    do { /* One row per reference. */
         size_t length = strcspn(references, " ");
         table_cell(table, TONE_NONE, "%.*s", length > 0 ? (int)length : 6,
                    length > 0 ? references : "<none>");
@@ -217,7 +216,8 @@ static void show_list(struct cli *cli, const json_t *list, bool headers)
     for (size_t i = 0; i < json_array_size(items); i++)
         add_image(cli, json_array_get(items, i), &table);
     if (table_is_empty(&table))
-        (void)fprintf(cli->io.err, "No images on this node: shoal image load FILE\n");
+        (void)fprintf(cli->io.err,
+                      "No images found on this node. To add one: shoal image load FILE\n");
     else
         table_print(&table, cli, headers);
     table_fini(&table);
@@ -247,8 +247,8 @@ const struct cli_command command_image_list = {
     .name = "image list",
     .also = "image ls",
     .synopsis = "",
-    .summary = "show the images on the node of an agent",
-    .description = "A row for each name of each image.",
+    .summary = "List the images on a node",
+    .description = "Prints one row for each name of each image.",
     .examples = "shoal image list\n"
                 "shoal image list --server host2 --token-file token",
     .options = list_options,

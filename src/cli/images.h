@@ -1,4 +1,4 @@
-/* What the commands for images share. */
+/* Helpers shared by the image commands. */
 #ifndef SHOAL_CLI_IMAGES_H
 #define SHOAL_CLI_IMAGES_H
 
@@ -8,9 +8,9 @@
 #include "cli_internal.h"
 #include "client.h"
 
-/* Has the agent get an image, shows how far it is, and says where it is then. */
+/* Requests that the agent pull an image, shows progress, and prints the node that has it. */
 int cli_pull_image(struct cli *cli, struct client *client, const char *image, struct error *error);
-/* Gives the agent an archive of images. */
+/* Uploads an image archive to the agent. */
 int cli_send_images(struct cli *cli, struct client *client, FILE *file, uint64_t size_bytes,
                     struct error *error);
 

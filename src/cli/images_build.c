@@ -1,5 +1,5 @@
-/* shoal image build: the program builds, this asks the local agent for images and gives it the
- * result. */
+/* shoal image build: parses the options, pulls base images through the local agent, and loads the
+ * result into it. The build itself is `cli_program.image_build`. */
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,15 +10,20 @@
 #include "spec/field.h"
 
 static const struct cli_option options[] = {
-    {.name = "tag", .letter = 't', .value = "NAME", .help = "what the image is called"},
-    {.name = "file", .letter = 'f', .value = "FILE", .help = "the Dockerfile [DIR/Dockerfile]"},
+    {.name = "tag", .letter = 't', .value = "NAME", .help = "Name and tag of the image"},
+    {.name = "file",
+     .letter = 'f',
+     .value = "FILE",
+     .help = "Path of the Dockerfile (default: DIR/Dockerfile)"},
     {.name = "build-arg",
      .value = "NAME=VALUE",
-     .help = "for ARG NAME; without a value that of the environment",
+     .help = "Value for ARG NAME; without =VALUE, taken from the environment",
      .many = true},
-    {.name = "target", .value = "STAGE", .help = "stop after this stage [the last one]"},
-    {.name = "no-cache", .help = "run all steps again"},
-    {.name = "progress", .value = "HOW", .help = "plain, or quiet: the image's id alone [plain]"},
+    {.name = "target", .value = "STAGE", .help = "Stage to build (default: the last)"},
+    {.name = "no-cache", .help = "Do not use the build cache"},
+    {.name = "progress",
+     .value = "HOW",
+     .help = "plain, or quiet to print only the image ID (default: plain)"},
     {.name = NULL},
 };
 
@@ -27,7 +32,7 @@ struct building {
     const struct cli_arguments *arguments;
 };
 
-/* A new connection each time: steps may take hours. */
+/* Opens a new connection each time, because build steps may take hours. */
 static int connect_anew(const struct building *building, struct client **ret_client,
                         struct error *error)
 {
@@ -53,7 +58,7 @@ static int load(void *context, int fd, struct error *error)
     int copy = dup(fd);
     FILE *file = copy < 0 ? NULL : fdopen(copy, "rb");
     int result = file == NULL || fstat(fd, &status) < 0
-                     ? error_set_errno(error, errno, "read the image")
+                     ? error_set_errno(error, errno, "cannot read the image")
                      : connect_anew(building, &client, error);
     if (result == 0)
         result = cli_send_images(building->cli, client, file, (uint64_t)status.st_size, error);
@@ -62,7 +67,7 @@ static int load(void *context, int fd, struct error *error)
     return result;
 }
 
-/* Where the agent has its images: on this machine, since it is asked by the local socket. */
+/* Gets the agent's data directory, which is on this host because the agent is local. */
 static int find_data_dir(const struct building *building, char **ret_path, struct error *error)
 {
     struct client *client = NULL;
@@ -92,12 +97,12 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
     if (server == NULL)
         server = cli->io.environment("SHOAL_SERVER");
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "name one folder, such as .");
+        return cli_misused(cli, arguments, "specify one build context directory, such as .");
     if (server != NULL && strncmp(server, "unix:", 5) != 0)
         return cli_misused(cli, arguments,
-                           "images are built on a machine with an agent: run this there");
+                           "building requires a local agent; run this command on a node");
     if (progress != NULL && strcmp(progress, "plain") != 0 && strcmp(progress, "quiet") != 0)
-        return cli_misused(cli, arguments, "--progress is plain or quiet, not '%s'", progress);
+        return cli_misused(cli, arguments, "--progress must be plain or quiet, not '%s'", progress);
     if (find_data_dir(&building, &data_dir, &error) < 0)
         return cli_fail(cli, &error);
     size_t count = cli_values_count(arguments, "build-arg");
@@ -128,11 +133,12 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_image_build = {
     .name = "image build",
     .synopsis = "[-t NAME] DIR",
-    .summary = "make an image from a Dockerfile",
+    .summary = "Build an image from a Dockerfile",
     .description =
-        "Runs the steps on this machine, as root, in containers like those of pods, but with the\n"
-        "network of the machine. Steps whose input has not changed are taken from the images that\n"
-        "the node has. Any node of the cluster can then run the image.",
+        "Runs the steps on this node as root, in containers that use the host network. Steps "
+        "whose\n"
+        "inputs have not changed are reused from the node's images. Any node in the cluster can\n"
+        "then run the image.",
     .examples = "shoal image build -t shop:1 .\n"
                 "shoal image build -t shop:1 -f deploy/Dockerfile --build-arg VERSION=3 .\n"
                 "shoal image build -t shop-test --target test .",

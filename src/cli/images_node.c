@@ -1,4 +1,4 @@
-/* shoal image pull, shoal image rm, shoal image prune */
+/* shoal image pull, rm and prune. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,7 +18,7 @@ struct pulling {
     const char *image;
     struct buf line;
     char node[256];
-    struct error error; /* what the agent says */
+    struct error error; /* The error reported by the agent. */
 };
 
 static void take_line(struct pulling *pulling)
@@ -73,7 +73,7 @@ int cli_pull_image(struct cli *cli, struct client *client, const char *image, st
         *error = pulling.error;
         result = error->code != ERROR_NONE
                      ? -1
-                     : error_set(error, ERROR_UNAVAILABLE, "the agent broke off");
+                     : error_set(error, ERROR_UNAVAILABLE, "the agent closed the connection");
     }
     if (result == 0)
         (void)fprintf(cli->io.out, "%s: pulled on %s\n", image, pulling.node);
@@ -122,7 +122,7 @@ static int run_each(struct cli *cli, const struct cli_arguments *arguments,
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "name an image");
+        return cli_misused(cli, arguments, "specify an image");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++)
@@ -154,8 +154,9 @@ static int run_prune(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_image_pull = {
     .name = "image pull",
     .synopsis = "IMAGE...",
-    .summary = "get images onto the node of an agent",
-    .description = "Pods do this by themselves; before, it makes their start quicker.",
+    .summary = "Pull images onto a node",
+    .description =
+        "Pods pull their images automatically. Pulling in advance makes them start faster.",
     .examples = "shoal image pull nginx:1.14.2",
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
@@ -166,10 +167,10 @@ const struct cli_command command_image_rm = {
     .name = "image rm",
     .also = "image remove",
     .synopsis = "IMAGE...",
-    .summary = "remove images from the node of an agent",
+    .summary = "Remove images from a node",
     .description =
-        "Refused while containers run them there. A name that was loaded by hand is forgotten\n"
-        "in the whole cluster; other nodes delete their copies when they need the room.",
+        "Fails while containers on the node use the image. The name of a manually loaded image is\n"
+        "removed from the whole cluster; other nodes delete their copies when they need the space.",
     .examples = "shoal image rm web:1",
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
@@ -179,11 +180,11 @@ const struct cli_command command_image_rm = {
 const struct cli_command command_image_prune = {
     .name = "image prune",
     .synopsis = "",
-    .summary = "delete the images that nobody needs from the node of an agent",
+    .summary = "Remove unused images from a node",
     .description =
-        "Those that no workload names, in no version that can be gone back to, that nobody\n"
-        "loaded by hand, and that no container runs. Nodes do so by themselves when less than\n"
-        "15% of their disk is free.",
+        "Removes images that no workload or earlier revision references, that were not loaded\n"
+        "manually, and that no container uses. Nodes prune automatically when less than 15% of\n"
+        "their disk is free.",
     .examples = "shoal image prune",
     .operands = CLI_OPERANDS_NONE,
     .remote = true,

@@ -1,4 +1,4 @@
-/* shoal image save: an image as an archive of the kind that 'docker save' makes. */
+/* shoal image save: exports an image in the 'docker save' archive format. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -11,13 +11,14 @@
 #include "resource.h"
 #include "spec/field.h"
 
-#define BLOCK_BYTES ((size_t)512) /* of a tar (POSIX.1-2017 pax, "ustar Interchange Format") */
-/* Eleven octal digits. */
+/* The tar block size (POSIX.1-2017 pax, "ustar Interchange Format"). */
+#define BLOCK_BYTES ((size_t)512)
+/* The tar size field has eleven octal digits. */
 #define ENTRY_BYTES_MAX (((uint64_t)1 << 33) - 1)
 
 struct archive {
     FILE *file;
-    uint64_t left_bytes; /* of the entry being written */
+    uint64_t left_bytes; /* Remaining in the current entry. */
     bool failed;
 };
 
@@ -52,7 +53,7 @@ static void end_entry(struct archive *archive, uint64_t size_bytes)
     put(archive, zeros, (BLOCK_BYTES - size_bytes % BLOCK_BYTES) % BLOCK_BYTES);
 }
 
-/* ---- what the agent has */
+/* ---- downloading from the agent */
 
 static bool on_blob(void *context, struct bytes data)
 {
@@ -66,7 +67,7 @@ static bool on_blob(void *context, struct bytes data)
     return !archive->failed;
 }
 
-/* "sha256:<hex>" -> "<hex><ending>" */
+/* Converts "sha256:<hex>" to "<hex><ending>". */
 static void name_entry(const json_t *descriptor, const char *ending, char name[static 100])
 {
     const char *digest = field_text(descriptor, "digest");
@@ -87,7 +88,7 @@ static int save_blob(struct client *client, const char *image, const json_t *des
     buf_printf(&path,
                "/shoal/v1/blobs/%s?size=%" PRId64 "&image=", field_text(descriptor, "digest"),
                size_bytes);
-    resource_escape(&path, image); /* a part that the node lacks comes from the registry */
+    resource_escape(&path, image); /* Lets the agent fetch a missing blob from the registry. */
     const struct client_request request = {
         .method = "GET", .path = buf_text(&path), .on_body = on_blob, .context = archive};
     int result = client_request(client, &request, &response, error);
@@ -162,9 +163,9 @@ static int run_save(struct cli *cli, const struct cli_arguments *arguments)
     const char *path = cli_value(arguments, "output");
     struct archive archive = {.file = cli->io.out};
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "name one image");
+        return cli_misused(cli, arguments, "specify one image");
     if (path == NULL && isatty(fileno(cli->io.out)))
-        return cli_misused(cli, arguments, "an archive is nothing for a terminal: -o FILE");
+        return cli_misused(cli, arguments, "cannot write an archive to a terminal; use -o FILE");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     if (path != NULL && (archive.file = fopen(path, "wbe")) == NULL) {
@@ -175,21 +176,25 @@ static int run_save(struct cli *cli, const struct cli_arguments *arguments)
     if (path != NULL) {
         (void)fclose(archive.file);
         if (result < 0)
-            (void)unlink(path); /* half an archive helps nobody */
+            (void)unlink(path); /* Do not leave a partial archive. */
     }
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
 static const struct cli_option save_options[] = {
-    {.name = "output", .letter = 'o', .value = "FILE", .help = "instead of standard output"},
+    {.name = "output",
+     .letter = 'o',
+     .value = "FILE",
+     .help = "Write to this file instead of stdout"},
     {.name = NULL},
 };
 
 const struct cli_command command_image_save = {
     .name = "image save",
     .synopsis = "IMAGE",
-    .summary = "write an image of the node of an agent as an archive",
-    .description = "For 'shoal image load', 'docker load' and the like.",
+    .summary = "Save an image to an archive",
+    .description =
+        "The archive can be read by 'shoal image load', 'docker load' and compatible tools.",
     .examples = "shoal image save web:1 -o web.tar",
     .options = save_options,
     .operands = CLI_OPERANDS_OTHER,

@@ -7,7 +7,7 @@
 #include "base/jsontext.h"
 #include "jsonpath_internal.h"
 
-/* ---- steps: each appends what it finds in `value` */
+/* ---- steps; each appends its matches in `value` to `found` */
 
 static json_t *walk(const struct jsonpath_path *path, json_t *document, json_t *current);
 
@@ -32,7 +32,7 @@ static void add_all(json_t *value, json_t *found)
         (void)json_array_extend(found, value);
 }
 
-/* As deep as jansson parses: 2048 levels. */
+/* Recursion is bounded by jansson's parse limit of 2048 levels. */
 static void add_anywhere(json_t *value, json_t *found)
 {
     json_t *children = json_array();
@@ -119,7 +119,7 @@ static void apply(const struct jsonpath_step *step, json_t *document, json_t *va
     }
 }
 
-/* All that the path finds; a new array. */
+/* Returns a new array of the values that the path matches. */
 static json_t *walk(const struct jsonpath_path *path, json_t *document, json_t *current)
 {
     json_t *values = json_pack("[O]", path->from_root ? document : current);
@@ -142,7 +142,7 @@ json_t *jsonpath_find(const struct jsonpath *path, json_t *document)
     return walk(&path->parts[0].path, document, document);
 }
 
-/* ---- text */
+/* ---- printing */
 
 void jsonpath_print_value(const json_t *value, struct buf *out)
 {
@@ -155,7 +155,7 @@ void jsonpath_print_value(const json_t *value, struct buf *out)
     free(text);
 }
 
-/* The parts from `first` to before `end`. As deep as ranges stand in ranges. */
+/* Prints the parts from `first` up to but excluding `end`. Recurses once per nested range. */
 static void print_parts(const struct jsonpath *jsonpath, size_t first, size_t end, json_t *document,
                         json_t *current, struct buf *out)
 {

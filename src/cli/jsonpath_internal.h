@@ -1,4 +1,4 @@
-/* What a JSONPath template consists of: made by jsonpath_parse.c, read by jsonpath.c. */
+/* The parsed form of a JSONPath template, built by jsonpath_parse.c and evaluated by jsonpath.c. */
 #ifndef SHOAL_CLI_JSONPATH_INTERNAL_H
 #define SHOAL_CLI_JSONPATH_INTERNAL_H
 
@@ -14,32 +14,33 @@ enum jsonpath_step_kind {
     STEP_FIELD,    /* .name, ['name'] */
     STEP_ELEMENTS, /* [2], [-1], [1:3], [::2] */
     STEP_ALL,      /* .*, [*] */
-    STEP_ANYWHERE, /* ..: the value and all that is in it */
+    STEP_ANYWHERE, /* ".." selects the value and all its descendants. */
     STEP_FILTER,   /* [?(@.ready==true)] */
 };
 
 struct jsonpath_step {
     enum jsonpath_step_kind kind;
-    bool is_union; /* [0,2]: the next step reads what this one reads, and both results count */
+    /* As in [0,2]: the next step has the same input, and the results are combined. */
+    bool is_union;
     char *name;
-    int64_t from, to, by; /* to: behind the last; INT64_MAX: to the end. by > 0 */
+    int64_t from, to, by; /* `to` is exclusive, or INT64_MAX for an open end. `by` is positive. */
     struct jsonpath_filter *filter;
 };
 
 struct jsonpath_path {
-    bool from_root; /* $: of the document, not of the element that `range` is at */
+    bool from_root; /* "$": starts at the document root instead of the current `range` element. */
     struct jsonpath_step *steps;
     size_t steps_count, steps_capacity;
 };
 
 struct jsonpath_operand {
-    json_t *literal; /* NULL: the path */
+    json_t *literal; /* If NULL, the operand is `path`. */
     struct jsonpath_path path;
 };
 
 struct jsonpath_filter {
     struct jsonpath_operand left, right;
-    char comparison[3]; /* "==", "<"; "": the left one is there */
+    char comparison[3]; /* Such as "==" or "<". Empty tests whether `left` exists. */
 };
 
 enum jsonpath_part_kind { PART_TEXT, PART_PATH, PART_RANGE, PART_END };
@@ -48,7 +49,7 @@ struct jsonpath_part {
     enum jsonpath_part_kind kind;
     struct buf text;
     struct jsonpath_path path;
-    size_t end; /* of PART_RANGE: the index of its PART_END */
+    size_t end; /* For PART_RANGE, the index of the matching PART_END. */
 };
 
 struct jsonpath {

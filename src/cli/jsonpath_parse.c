@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "jsonpath_internal.h"
 
-/* Filters in filters, and ranges in ranges. */
+/* Maximum nesting of filters and of ranges. */
 #define DEPTH_MAX 8
 
 struct parser {
@@ -66,7 +66,7 @@ static bool take(struct parser *parser, const char *token)
     return true;
 }
 
-/* A quoted text; the parser is at its quote. */
+/* Parses a quoted string, starting at its opening quote. */
 static int take_quoted(struct parser *parser, struct buf *out)
 {
     char quote = *parser->at++;
@@ -96,7 +96,7 @@ static struct jsonpath_step *add_step(struct jsonpath_path *path, enum jsonpath_
     return &path->steps[path->steps_count++];
 }
 
-/* `name` of ".name"; a backslash takes the next character as it is (".metadata.labels.a\.b"). */
+/* Parses the name in ".name". A backslash escapes the next character (".metadata.labels.a\.b"). */
 static int take_field(struct parser *parser, struct jsonpath_path *path)
 {
     struct buf name = BUF_INIT;
@@ -111,7 +111,7 @@ static int take_field(struct parser *parser, struct jsonpath_path *path)
         buf_append_byte(&name, (uint8_t)*parser->at++);
     }
     if (name.size_bytes == 0)
-        return expected(parser, "the name of a field");
+        return expected(parser, "a field name");
     add_step(path, STEP_FIELD)->name = (char *)buf_take(&name, NULL);
     return 0;
 }
@@ -128,7 +128,7 @@ static bool take_number(struct parser *parser, int64_t *number)
     return true;
 }
 
-/* "2", "-1", "1:3", ":3", "::2" */
+/* Parses an index or slice: "2", "-1", "1:3", ":3" or "::2". */
 static int take_elements(struct parser *parser, struct jsonpath_path *path)
 {
     struct jsonpath_step *step = add_step(path, STEP_ELEMENTS);
@@ -140,7 +140,7 @@ static int take_elements(struct parser *parser, struct jsonpath_path *path)
     step->to = INT64_MAX;
     (void)take_number(parser, &step->to);
     if (take(parser, ":") && (!take_number(parser, &step->by) || step->by <= 0))
-        return expected(parser, "a step above 0");
+        return expected(parser, "a positive step");
     return 0;
 }
 
@@ -161,7 +161,7 @@ static int take_operand(struct parser *parser, struct jsonpath_operand *operand)
     size_t length = strcspn(parser->at, " )=!<>");
     operand->literal = json_loadb(parser->at, length, JSON_DECODE_ANY, NULL);
     parser->at += operand->literal != NULL ? length : 0;
-    return operand->literal != NULL ? 0 : expected(parser, "@.field, a number or a quoted text");
+    return operand->literal != NULL ? 0 : expected(parser, "@.field, a number or a quoted string");
 }
 
 static int take_filter(struct parser *parser, struct jsonpath_path *path)
@@ -170,7 +170,7 @@ static int take_filter(struct parser *parser, struct jsonpath_path *path)
     struct jsonpath_filter *filter = MEM_NEW(struct jsonpath_filter);
     add_step(path, STEP_FILTER)->filter = filter;
     if (++parser->depth > DEPTH_MAX)
-        return expected(parser, "fewer filters in filters");
+        return expected(parser, "fewer nested filters");
     if (take_operand(parser, &filter->left) < 0)
         return -1;
     for (size_t i = 0; i < sizeof(comparisons) / sizeof(comparisons[0]); i++)
@@ -182,7 +182,7 @@ static int take_filter(struct parser *parser, struct jsonpath_path *path)
     return take(parser, ")") ? 0 : expected(parser, "a comparison or ')'");
 }
 
-/* Behind '['. */
+/* Parses what follows '['. */
 static int take_brackets(struct parser *parser, struct jsonpath_path *path)
 {
     do {
@@ -261,7 +261,7 @@ static int take_end(const struct parser *parser, struct jsonpath *jsonpath, size
     return 0;
 }
 
-/* Behind '{'. `open`: the ranges that have not ended. */
+/* Parses what follows '{'. `open` is the stack of unclosed ranges. */
 static int take_action(struct parser *parser, struct jsonpath *jsonpath, size_t *open,
                        unsigned *depth)
 {
@@ -271,7 +271,7 @@ static int take_action(struct parser *parser, struct jsonpath *jsonpath, size_t 
         result = take_end(parser, jsonpath, open, depth);
     } else if (take_word(parser, "range")) {
         if (*depth == DEPTH_MAX)
-            return expected(parser, "fewer ranges in ranges");
+            return expected(parser, "fewer nested ranges");
         open[(*depth)++] = jsonpath->parts_count;
         result = take_path(parser, &add_part(jsonpath, PART_RANGE)->path);
     } else if (*parser->at == '"' || *parser->at == '\'') {
@@ -279,7 +279,7 @@ static int take_action(struct parser *parser, struct jsonpath *jsonpath, size_t 
     } else if (*parser->at != '\0' && strchr(".[$@", *parser->at) != NULL) {
         result = take_path(parser, &add_part(jsonpath, PART_PATH)->path);
     } else {
-        return expected(parser, "a path such as .metadata.name, range, end or a quoted text");
+        return expected(parser, "a path such as .metadata.name, range, end or a quoted string");
     }
     if (result < 0)
         return -1;

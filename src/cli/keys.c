@@ -1,4 +1,4 @@
-/* shoal key list, rotate, revoke: the cluster's key ring. Keys are never shown. */
+/* shoal key list, rotate and revoke: manage the cluster's key ring. Key material is never shown. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,11 +12,10 @@
 
 #define KEYS_PATH "/shoal/v1/keys"
 #define POLL_MS   200
-/* Longer than a rumour, a look at who missed it, and a member that is just being found dead take.
- */
+/* Long enough for a broadcast, a repair of missed updates, and the detection of a failed node. */
 #define TIMEOUT_TEXT "60s"
 
-/* ---- asking */
+/* ---- requests */
 
 static int step(struct client *client, const char *action, int64_t id, bool force,
                 json_t **ret_ring, struct error *error)
@@ -58,7 +57,7 @@ static bool pause_a_moment(struct rotation *rotation)
     return true;
 }
 
-/* A step for which the members are not ready yet is asked for again; any other answer is final. */
+/* Retries a step while the nodes are not ready for it. Any other response is final. */
 static int insist(struct rotation *rotation, const char *action, int64_t id, bool force)
 {
     for (;;) {
@@ -71,14 +70,14 @@ static int insist(struct rotation *rotation, const char *action, int64_t id, boo
         if (!pause_a_moment(rotation)) {
             output_progress_end(rotation->cli);
             return error_prefix(rotation->error,
-                                "gave up waiting; `shoal key rotate` goes on where this ends");
+                                "timed out; run `shoal key rotate` again to resume");
         }
     }
     output_progress_end(rotation->cli);
     return 0;
 }
 
-/* Until every living member holds exactly what the ring says. */
+/* Waits until every live node holds exactly the keys of the ring. */
 static int wait_settled(struct rotation *rotation)
 {
     for (;;) {
@@ -89,10 +88,10 @@ static int wait_settled(struct rotation *rotation)
         json_decref(ring);
         if (settled)
             return 0;
-        output_progress(rotation->cli, "waiting for all living members to confirm");
+        output_progress(rotation->cli, "waiting for all live nodes to confirm");
         if (!pause_a_moment(rotation))
             return error_set(rotation->error, ERROR_TIMEOUT,
-                             "not all living members have confirmed in time: see `shoal key list`");
+                             "not all live nodes confirmed in time; see `shoal key list`");
     }
 }
 
@@ -110,14 +109,14 @@ static void say(struct cli *cli, const char *before, int64_t id, const char *aft
 
 /* ---- rotate */
 
-/* A key that was brought in by a rotation that did not end is used, else a new one. */
+/* Installs a new key, or reuses the key of an interrupted rotation. */
 static int bring_in(struct rotation *rotation, const json_t *ring, int64_t *ret_id)
 {
     const json_t *pending = find_state(ring, "installed");
     json_t *answer = NULL;
     if (pending != NULL) {
         *ret_id = field_number(pending, "id", 0);
-        say(rotation->cli, "key ", *ret_id, " was brought in before: going on with it");
+        say(rotation->cli, "key ", *ret_id, " is already installed: resuming its rotation");
         return 0;
     }
     if (step(rotation->client, "install", 0, false, &answer, rotation->error) < 0)
@@ -127,7 +126,7 @@ static int bring_in(struct rotation *rotation, const json_t *ring, int64_t *ret_
     return 0;
 }
 
-/* Removes all keys but the one that seals; `forced` is removed whoever it locks out. */
+/* Removes all keys except the sealing key. Key `forced` is removed even if that locks nodes out. */
 static int remove_others(struct rotation *rotation, int64_t forced)
 {
     json_t *ring = NULL;
@@ -145,7 +144,7 @@ static int remove_others(struct rotation *rotation, int64_t forced)
         if (insist(rotation, "remove", id, id == forced) == 0) {
             say(rotation->cli, "key ", id, " is removed");
         } else {
-            result = error_prefix(error, "key %lld still opens", (long long)id);
+            result = error_prefix(error, "key %lld is still accepted", (long long)id);
             break;
         }
     }
@@ -153,20 +152,20 @@ static int remove_others(struct rotation *rotation, int64_t forced)
     return result;
 }
 
-/* The certificate authority changes only if a node that knew it was banned. */
+/* Replaces the certificate authority, but only if a node that had its key was banned. */
 static int renew(struct rotation *rotation)
 {
     json_t *answer = NULL;
     if (step(rotation->client, "renew", 0, false, &answer, rotation->error) < 0)
         return -1;
     if (field_true(answer, "renewed"))
-        cli_print(rotation->cli, "a banned node knew the certificate authority, which is replaced: "
-                                 "write the files for kubectl again (shoal kubeconfig)");
+        cli_print(rotation->cli, "the certificate authority was replaced because a banned node had "
+                                 "its key: regenerate kubeconfig files (shoal kubeconfig)");
     json_decref(answer);
     return 0;
 }
 
-/* The key under which Secrets are stored changes, too. */
+/* Re-encrypts the stored Secrets under a new key. */
 static int reseal(struct rotation *rotation)
 {
     bool again = true;
@@ -178,8 +177,8 @@ static int reseal(struct rotation *rotation)
         json_decref(answer);
         if (again && !pause_a_moment(rotation))
             return error_set(rotation->error, ERROR_TIMEOUT,
-                             "not all Secrets were sealed anew in time; `shoal key rotate` goes on "
-                             "where this ends");
+                             "not all Secrets were re-encrypted in time; run `shoal key rotate` "
+                             "again to resume");
     }
     return 0;
 }
@@ -196,7 +195,7 @@ static int rotate(struct rotation *rotation, int64_t forced)
         result = insist(rotation, "use", id, false);
     if (result < 0)
         return -1;
-    say(rotation->cli, "key ", id, " is on all living members, and seals");
+    say(rotation->cli, "key ", id, " is on all live nodes and is now the sealing key");
     if (renew(rotation) < 0 || reseal(rotation) < 0 || remove_others(rotation, forced) < 0)
         return -1;
     return wait_settled(rotation);
@@ -225,24 +224,28 @@ static int run_rotate(struct cli *cli, const struct cli_arguments *arguments)
         return cli_fail(cli, &error);
     }
     output_progress_end(cli);
-    cli_print(cli, "all living members have confirmed; tokens made before are void");
+    cli_print(cli, "all live nodes have confirmed; earlier tokens are no longer valid");
     return CLI_OK;
 }
 
 static const struct cli_option rotate_options[] = {
-    {.name = "timeout", .value = "DURATION", .help = "of the wait for members [" TIMEOUT_TEXT "]"},
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait for the nodes (default: " TIMEOUT_TEXT ")"},
     {.name = NULL},
 };
 
 const struct cli_command command_key_rotate = {
     .name = "key rotate",
     .synopsis = "",
-    .summary = "change the cluster's key, live",
+    .summary = "Rotate the cluster key without downtime",
     .description =
-        "Brings in a new key, waits until all living members have it on disk, seals with\n"
-        "it, waits until all do, and removes the old one. Nothing is interrupted. A key\n"
-        "that a member which is away still needs is not removed: that member gets the new\n"
-        "one when it comes back. Tokens made before are void.",
+        "Installs a new key, waits until all live nodes have it on disk, switches to it, waits "
+        "until\n"
+        "all nodes have switched, and removes the old key. A key that an offline node still needs "
+        "is\n"
+        "kept, and that node receives the new key when it returns. Tokens created before the\n"
+        "rotation become invalid.",
     .options = rotate_options,
     .operands = CLI_OPERANDS_NONE,
     .remote = true,
@@ -268,7 +271,7 @@ static int revoke_key(struct rotation *rotation, int64_t id)
     json_decref(ring);
     if (!found)
         return error_set(rotation->error, ERROR_NOT_FOUND,
-                         "there is no key %lld: see `shoal key list`", (long long)id);
+                         "key %lld not found; see `shoal key list`", (long long)id);
     if (seals)
         return rotate(rotation, id);
     if (insist(rotation, "remove", id, true) < 0)
@@ -283,28 +286,28 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     struct rotation rotation;
     char *end = NULL;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "name one key by its id: see `shoal key list`");
+        return cli_misused(cli, arguments, "specify one key ID; see `shoal key list`");
     long long id = strtoll(cli_operand(arguments, 0), &end, 10);
     if (*end != '\0' || id < 1 || id > UINT8_MAX)
-        return cli_misused(cli, arguments, "'%s' is not the id of a key (1 to 255)",
+        return cli_misused(cli, arguments, "'%s' is not a key ID (1 to 255)",
                            cli_operand(arguments, 0));
     if (begin(cli, arguments, &rotation, &error) < 0 || revoke_key(&rotation, id) < 0) {
         output_progress_end(cli);
         return cli_fail(cli, &error);
     }
     output_progress_end(cli);
-    cli_print(cli, "all living members have confirmed; who was away and has no other key needs a "
-                   "new token");
+    cli_print(cli,
+              "all live nodes have confirmed; offline nodes with no other key need a new token");
     return CLI_OK;
 }
 
 const struct cli_command command_key_revoke = {
     .name = "key revoke",
     .synopsis = "ID",
-    .summary = "remove a key at once, whoever it locks out",
-    .description =
-        "As rotate, if it is the key that seals; but members that are away and hold no\n"
-        "other key are locked out: they need a new token. For a key that others may have.",
+    .summary = "Remove a compromised key immediately",
+    .description = "If the key is the sealing key, rotates it first. Offline nodes that have no "
+                   "other key are\n"
+                   "locked out and need a new token.",
     .examples = "shoal key revoke 17",
     .options = rotate_options,
     .operands = CLI_OPERANDS_OTHER,
@@ -355,7 +358,7 @@ static void show_list(struct cli *cli, const json_t *ring)
 }
 
 static const struct cli_option list_options[] = {
-    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "as the agent tells it"},
+    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
     {.name = NULL},
 };
 
@@ -380,11 +383,12 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_key_list = {
     .name = "key list",
     .synopsis = "",
-    .summary = "the cluster's keys by id, and who has confirmed them",
-    .description =
-        "A key is installed (brought in, not used yet), sealing (what is sent is sealed\n"
-        "with it) or opening (only what others still seal with it is opened). A member\n"
-        "confirms a key when it has it on disk.",
+    .summary = "List cluster keys and the nodes that have confirmed them",
+    .description = "A key is installed (distributed but not yet used), sealing (encrypts outgoing "
+                   "messages) or\n"
+                   "opening (only decrypts messages from nodes that still use it). A node confirms "
+                   "a key once\n"
+                   "it has the key on disk.",
     .options = list_options,
     .operands = CLI_OPERANDS_NONE,
     .remote = true,

@@ -1,4 +1,4 @@
-/* shoal kubeconfig: the file by which kubectl and Kubernetes' libraries find members. */
+/* shoal kubeconfig: generates a kubeconfig for kubectl and Kubernetes client libraries. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,7 +7,7 @@
 #include "resource.h"
 #include "spec/field.h"
 
-/* Of the access that is used when none is named. */
+/* The credential used when --access is not given. */
 #define ACCESS_DEFAULT "admin"
 #define SHARED_NAME    "shoal"
 #define PORT_DEFAULT   "6443"
@@ -15,15 +15,15 @@
 static const struct cli_option options[] = {
     {.name = "access",
      .value = "NAME",
-     .help = "whose file it is [" ACCESS_DEFAULT ", which is made if there is none]"},
+     .help = "Credential to use (default: " ACCESS_DEFAULT ", created if missing)"},
     {.name = "dns-name",
      .value = "NAME[:PORT]",
-     .help = "that leads to several members, for the context \"" SHARED_NAME
-             "\" [shoal.internal:" PORT_DEFAULT "]"},
+     .help =
+         "DNS name for the context \"" SHARED_NAME "\" (default: shoal.internal:" PORT_DEFAULT ")"},
     {.name = NULL},
 };
 
-/* A new token of the access. */
+/* Gets a new token for the credential, creating the default credential if necessary. */
 static int get_token(struct client *client, const char *name, json_t **ret_access,
                      struct error *error)
 {
@@ -46,7 +46,7 @@ struct file {
     const char *authority, *user, *namespace_name;
 };
 
-/* Takes `server`. */
+/* Takes ownership of `server`. */
 static void add_server(struct file *file, const char *name, json_t *server, const char *tls_name)
 {
     json_t *cluster =
@@ -62,7 +62,8 @@ static void add_server(struct file *file, const char *name, json_t *server, cons
                                 json_pack("{s:s, s:o}", "name", name, "context", context));
 }
 
-/* New reference. `dns_name` NULL: the name that all certificates have. */
+/* Returns a new reference to the kubeconfig. If `dns_name` is NULL, the shared context uses the
+ * name that all certificates contain. */
 static json_t *compose(const json_t *access, const json_t *servers, const char *dns_name)
 {
     const char *common = field_text(servers, "commonName");
@@ -101,9 +102,8 @@ static int run_kubeconfig(struct cli *cli, const struct cli_arguments *arguments
     if (result == 0)
         result = client_get(client, "/shoal/v1/servers", &servers, &error);
     if (result == 0 && json_array_size(field_at(servers, "items")) == 0)
-        result =
-            error_set(&error, ERROR_UNAVAILABLE,
-                      "no member listens for Kubernetes clients: all run with --api-port none");
+        result = error_set(&error, ERROR_UNAVAILABLE,
+                           "no node serves the Kubernetes API: all run with --api-port none");
     if (result == 0)
         result = get_token(client, cli_value(arguments, "access"), &access, &error);
     if (result == 0) {
@@ -111,7 +111,8 @@ static int run_kubeconfig(struct cli *cli, const struct cli_arguments *arguments
         result = output_document(cli, config, true, &error);
     }
     if (result == 0)
-        (void)fprintf(cli->io.err, "Access %s (%s) ends %s: shoal access revoke %s ends it now\n",
+        (void)fprintf(cli->io.err,
+                      "Credential %s (%s) expires %s. To revoke it now: shoal access revoke %s\n",
                       field_text(access, "name"), field_text(access, "role"),
                       field_text(access, "ends"), field_text(access, "name"));
     json_decref(config);
@@ -123,12 +124,12 @@ static int run_kubeconfig(struct cli *cli, const struct cli_arguments *arguments
 const struct cli_command command_kubeconfig = {
     .name = "kubeconfig",
     .synopsis = "",
-    .summary = "write the file that kubectl needs",
+    .summary = "Print a kubeconfig file for kubectl",
     .description =
-        "With a token of its own and a context for each member, named as the member: any of\n"
-        "them answers for the whole cluster. The context \"" SHARED_NAME
-        "\" is for a DNS name with the\n"
-        "addresses of several members, of which clients try one after the other.",
+        "The file has a new token and one context per node, named after the node. Any node serves\n"
+        "the whole cluster. The context \"" SHARED_NAME
+        "\" uses a DNS name with the addresses of several nodes,\n"
+        "which clients try in turn.",
     .examples = "shoal kubeconfig > ~/.kube/config\n"
                 "kubectl get pods; kubectl --context host2 get pods",
     .options = options,

@@ -1,4 +1,4 @@
-/* shoal lease list, shoal lease show, shoal lease reset: strong leases (proto/registers.md 5). */
+/* shoal lease list, show and reset: manage strong leases (proto/registers.md 5). */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -10,32 +10,35 @@
 #define LEASES "/apis/coordination.k8s.io/v1"
 
 static const struct cli_option list_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "look there [default]"},
-    {.name = "all-namespaces", .letter = 'A', .help = "look everywhere"},
-    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "whole objects"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
+    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
     {.name = NULL},
 };
 
 static const struct cli_option show_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the lease [default]"},
-    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "the whole object"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the lease (default: default)"},
+    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
     {.name = NULL},
 };
 
 static const struct cli_option reset_options[] = {
     {.name = "voters-are-lost",
-     .help = "the other voters are dead, not cut off, and do not come back"},
+     .help = "Confirm that the other voters are permanently lost, not partitioned"},
     {.name = NULL},
 };
 
-/* ---- what a lease is now */
+/* ---- lease state */
 
 static bool is_held(const json_t *lease)
 {
     return field_text(lease, "spec.holderIdentity")[0] != '\0';
 }
 
-/* Others may take it from then on; below zero: since then. */
+/* Returns the time until others may acquire the lease; negative once it has expired. */
 static int64_t left_ms(const json_t *lease)
 {
     int64_t duration_ms = field_number(lease, "shoal.durationMs", 0);
@@ -95,7 +98,9 @@ static void show_voters(struct cli *cli, const json_t *roster)
         buf_append_text(&text, i > 0 ? ", " : "");
         output_plain(&text, json_text(json_array_get(voters, i)));
     }
-    (void)fprintf(cli->io.out, "\nVoters: %s (%zu of %zu must answer; epoch %lld%s)\n",
+    (void)fprintf(cli->io.out,
+                  "\n"
+                  "Voters: %s (%zu of %zu must respond; epoch %lld%s)\n",
                   buf_text(&text), count / 2 + 1, count,
                   (long long)field_number(roster, "epoch", 0),
                   json_array_size(field_at(roster, "next")) > 0 ? ", being changed" : "");
@@ -186,7 +191,7 @@ static int run_show(struct cli *cli, const struct cli_arguments *arguments)
     json_t *lease = NULL;
     const char *output = cli_value(arguments, "output");
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "one lease is shown at a time: shoal lease show NAME");
+        return cli_misused(cli, arguments, "specify one lease: shoal lease show NAME");
     buf_append_text(&path, LEASES "/namespaces/");
     resource_escape(&path, resource_namespace(arguments));
     buf_append_text(&path, "/leases/");
@@ -215,11 +220,10 @@ static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
     int result = 0;
     if (!cli_flag(arguments, "voters-are-lost", false)) {
         result = error_set(&error, ERROR_INVALID,
-                           "this makes the agent's node the only voter on leases. What only the "
-                           "other voters knew is lost, and a "
-                           "holder they granted a lease to may still believe in it: be sure that "
-                           "they are dead and stay so, wait "
-                           "for the longest lease, then say --voters-are-lost");
+                           "this makes the agent's node the only voter on leases. State known only "
+                           "to the other voters is lost, and a holder may still rely on a lease "
+                           "they granted. Make sure that they are permanently down, wait for the "
+                           "longest lease to expire, then pass --voters-are-lost");
         return cli_fail(cli, &error);
     }
     result = cli_connect(cli, arguments, &client, &error);
@@ -229,19 +233,20 @@ static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
     }
     if (result < 0)
         return cli_fail(cli, &error);
-    (void)fprintf(cli->io.out,
-                  "This node alone votes on leases now; others get votes as they prove stable.\n");
+    (void)fprintf(cli->io.out, "This node is now the only voter on leases. Other nodes become "
+                               "voters once they are stable.\n");
     return CLI_OK;
 }
 
 const struct cli_command command_lease_list = {
     .name = "lease list",
     .synopsis = "",
-    .summary = "list leases: who holds what, for how long, and who votes on them",
+    .summary = "List leases, their holders and the voters",
     .description =
-        "A lease has at most one holder at a time, in partitions too, because a majority of a few\n"
-        "voters decides on it. Asking needs that majority as well. LEFT is the time until others\n"
-        "may take it; the token rises with every grant.",
+        "A lease has at most one holder, even during a partition, because a majority of the "
+        "voters\n"
+        "must grant it. Listing also requires that majority. LEFT is the time until others may\n"
+        "acquire the lease. The fencing token increases with every grant.",
     .examples = "shoal lease list\n"
                 "shoal lease list -A -o json",
     .options = list_options,
@@ -253,9 +258,9 @@ const struct cli_command command_lease_list = {
 const struct cli_command command_lease_show = {
     .name = "lease show",
     .synopsis = "NAME",
-    .summary = "show one lease",
+    .summary = "Show details of a lease",
     .description =
-        "Holder, token and times of one lease, as a majority of the voters has them now.",
+        "Shows the holder, fencing token and times, as read from a majority of the voters.",
     .examples = "shoal lease show controller -n kube-system",
     .options = show_options,
     .operands = CLI_OPERANDS_OTHER,
@@ -266,13 +271,12 @@ const struct cli_command command_lease_show = {
 const struct cli_command command_lease_reset = {
     .name = "lease reset",
     .synopsis = "",
-    .summary = "give lost voters up and let this agent's node decide on leases",
+    .summary = "Recover from the permanent loss of lease voters",
     .description =
-        "Only when a majority of the voters is lost for good: nothing else can go on then. What "
-        "only\n"
-        "the lost ones knew is gone, and who got a lease from them may still believe in it, so "
-        "wait\n"
-        "for the longest lease first. Voters that are only cut off must not be given up.",
+        "Makes this agent's node the only voter. Use it only when a majority of the voters is\n"
+        "permanently lost, never during a partition. State known only to the lost voters is gone, "
+        "and\n"
+        "a holder may still rely on a lease they granted, so first wait for the longest lease.",
     .examples = "shoal lease reset --voters-are-lost",
     .options = reset_options,
     .operands = CLI_OPERANDS_NONE,

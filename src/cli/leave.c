@@ -1,4 +1,4 @@
-/* shoal leave */
+/* shoal leave: removes a node from the cluster gracefully. */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -8,8 +8,8 @@
 #include "spec/when.h"
 #include "volume_move.h"
 
-/* Besides the time to move: 30 s for the last requests of the Ingress, 75 s to hand over the vote,
- * 40 s for pods to stop. */
+/* Added to the time for moving pods: 30 s for in-flight Ingress requests, 75 s to hand over the
+ * vote, and 40 s for pods to stop. */
 #define STOP_MS     165000
 #define MOVE_MS     120000
 #define MOVE_MS_MAX 3600000
@@ -17,17 +17,17 @@
 static const struct cli_option options[] = {
     {.name = "timeout",
      .value = "DURATION",
-     .help = "for its pods to start elsewhere; then those that are left stop [2m]"},
-    {.name = "move-volumes", .help = "first move the node's volumes to other nodes"},
-    {.name = "keep-volumes", .help = "leave even though volumes stay on the node's disk"},
+     .help = "Time for pods to start elsewhere before they are stopped (default: 2m)"},
+    {.name = "move-volumes", .help = "Move the node's volumes to other nodes first"},
+    {.name = "keep-volumes", .help = "Leave even if volumes remain on the node's disk"},
     {.name = "force",
-     .help = "ignore PodDisruptionBudgets, and leave even if no node can take over the vote"},
+     .help = "Ignore PodDisruptionBudgets, and leave even if no node can take over the vote"},
     {.name = NULL},
 };
 
 /* ---- volumes */
 
-/* Fails before any pod is evicted if the agent would refuse to strand volumes. */
+/* Fails before any pod is evicted if leaving would strand volumes on the node. */
 static int check_volumes(const struct volume_mover *mover, bool moves, bool keeps,
                          struct error *error)
 {
@@ -59,9 +59,9 @@ static int check_volumes(const struct volume_mover *mover, bool moves, bool keep
     return -1;
 }
 
-/* ---- pods with a budget go first, as it allows */
+/* ---- evicting pods that have a PodDisruptionBudget */
 
-/* The node that answers; NULL: no other lives, to which its pods could go. */
+/* Returns the agent's own node, or NULL if no other node is ready to take its pods. */
 static const json_t *find_self(const json_t *nodes)
 {
     const json_t *self = NULL;
@@ -96,8 +96,8 @@ static int set_cordon(struct client *client, const char *name, bool cordon, stru
     return result;
 }
 
-/* Its replacements must not start here again meanwhile. The mark would outlast the leaving: it is
- * taken back. */
+/* Cordons the node while evicting, so that replacements start elsewhere. The cordon is removed
+ * afterward because it would persist if the node rejoined. */
 static int drain_budgets(struct cli *cli, struct client *client, uint64_t move_ms,
                          struct error *error)
 {
@@ -135,7 +135,7 @@ static int run_leave(struct cli *cli, const struct cli_arguments *arguments)
     if (timeout != NULL && when_parse_duration(timeout, &move_ms, &error) < 0)
         return cli_misused(cli, arguments, "--timeout: %s", error.message);
     if (move_ms > MOVE_MS_MAX)
-        return cli_misused(cli, arguments, "--timeout is at most 1h");
+        return cli_misused(cli, arguments, "--timeout must be at most 1h");
     struct buf path = BUF_INIT;
     bool force = cli_flag(arguments, "force", false);
     bool keeps = cli_flag(arguments, "keep-volumes", false);
@@ -160,24 +160,24 @@ static int run_leave(struct cli *cli, const struct cli_arguments *arguments)
     buf_fini(&path);
     if (result < 0)
         return cli_fail(cli, &error);
-    cli_print(cli, "the node has left the cluster, and its agent has ended");
+    cli_print(cli, "the node has left the cluster, and its agent has exited");
     return CLI_OK;
 }
 
 const struct cli_command command_leave = {
     .name = "leave",
     .synopsis = "",
-    .summary = "take this node out of the cluster without a gap",
+    .summary = "Remove this node from the cluster without downtime",
     .description =
-        "The node stays if it has the only copy of a volume: see --move-volumes and\n"
-        "--keep-volumes. If it votes on leases, it hands its vote to another node first.\n"
-        "Its Ingress closes its ports and finishes the requests under way, for 30 s at most.\n"
-        "Its pods start on other nodes, as in a rolling update; only then they stop here,\n"
-        "the other members are told, and the agent ends and takes its interfaces, routes\n"
-        "and rules with it. A node that is started again joins again. With --server: the\n"
-        "node of that agent.\n"
-        "Pods with a PodDisruptionBudget go before, as it allows. If some may not go in time,\n"
-        "the node stays; --force does not ask.",
+        "The node does not leave if it has the only copy of a volume; see --move-volumes and\n"
+        "--keep-volumes. If it votes on leases, it first hands its vote to another node.\n"
+        "Its ingress proxy stops listening and has up to 30 s to finish in-flight requests.\n"
+        "Its pods stop only after their replacements have started, as in a rolling update.\n"
+        "The agent then notifies the other nodes, removes its interfaces, routes and rules, and\n"
+        "exits. Restarting the agent rejoins the cluster. With --server, that agent's node "
+        "leaves.\n"
+        "Pods with a PodDisruptionBudget are evicted first. If the budget blocks an eviction\n"
+        "until the timeout, the node stays; --force ignores budgets.",
     .examples = "shoal leave --move-volumes\n"
                 "shoal leave --timeout 10m",
     .options = options,

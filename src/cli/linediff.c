@@ -5,7 +5,7 @@
 #include "base/memory.h"
 
 #define CONTEXT_LINES 3
-#define CELLS_MAX     ((size_t)4 << 20) /* of the table: 16 MiB */
+#define CELLS_MAX     ((size_t)4 << 20) /* Limits the LCS table to 16 MiB. */
 
 struct line {
     const char *text;
@@ -17,7 +17,7 @@ struct lines {
     size_t count, capacity;
 };
 
-/* What becomes of the lines, in order: ' ' stays, '-' goes, '+' comes. */
+/* One line of the diff: ' ' for unchanged, '-' for removed, '+' for added. */
 struct edit {
     char what;
     const struct line *line;
@@ -50,7 +50,7 @@ static void push(struct edits *edits, char what, const struct line *line)
     edits->items[edits->count++] = (struct edit){what, line};
 }
 
-/* The longest common subsequence of a and b decides which lines stay. */
+/* Computes the edits from the longest common subsequence of `a` and `b`. */
 static void compare(const struct line *a, size_t a_count, const struct line *b, size_t b_count,
                     struct edits *edits)
 {
@@ -115,8 +115,8 @@ static void print_line(const struct cli *cli, const struct edit *edit)
     mem_free(text);
 }
 
-/* The index behind the hunk that has the change at `at`: it ends where more than twice the context
- * stays as it is. */
+/* Returns the index just past the hunk that contains the change at `at`. A hunk ends where more
+ * than twice the context is unchanged. */
 static size_t hunk_end(const struct edits *edits, size_t at)
 {
     size_t end = at;

@@ -1,4 +1,4 @@
-/* Differences of two texts by lines, as `diff -u` shows them. */
+/* Line-based diff in unified format, like `diff -u`. */
 #ifndef SHOAL_CLI_LINEDIFF_H
 #define SHOAL_CLI_LINEDIFF_H
 
@@ -6,9 +6,9 @@
 
 #include "output.h"
 
-/* Writes the hunks, with three lines around each, under the headings `--- BEFORE` and `+++ AFTER`.
- * False: the texts are equal, and nothing is written. O(lines of what differs, squared), up to a
- * limit from which on it counts as replaced as a whole. */
+/* Prints the hunks with three lines of context under `--- BEFORE` and `+++ AFTER` headings. Returns
+ * false and prints nothing if the inputs are equal. The cost is quadratic in the size of the
+ * changed region; above a limit, the whole region is shown as replaced. */
 bool linediff_print(const struct cli *cli, const char *before_title, const char *before,
                     const char *after_title, const char *after);
 

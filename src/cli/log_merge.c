@@ -11,10 +11,11 @@
 #include "resource.h"
 #include "spec/field.h"
 
-#define STAMP_CHARS 30 /* "2026-07-25T10:11:12.123456789Z", as of runtime/policy/log_lines.h */
-/* With --follow a line waits so long for older ones from other machines. */
+/* Length of "2026-07-25T10:11:12.123456789Z" (runtime/policy/log_lines.h). */
+#define STAMP_CHARS 30
+/* With --follow, a line waits this long for older lines from other nodes. */
 #define PATIENCE_MS 100
-/* A log that is ahead of the others by so much is not read until they have caught up. */
+/* A stream with this much buffered is paused until the others catch up. */
 #define AHEAD_BYTES_MAX ((size_t)1 << 20)
 #define COLOURS_COUNT   6
 
@@ -23,13 +24,14 @@ struct source {
     struct log_merge *merge;
     char *pod, *container;
     unsigned number;
-    void *stream; /* NULL: it has ended */
+    void *stream; /* NULL once closed. */
     struct http_response http;
-    struct buf text;            /* what is to be written, from `at` on */
-    size_t at;                  /* the beginning of a line */
-    size_t patient_at;          /* lines before it have waited long enough */
-    char last[STAMP_CHARS + 1]; /* of the last line that came; "": none yet */
-    char skip[STAMP_CHARS + 1]; /* up to there everything has been written, before it broke off */
+    struct buf text;            /* Unprinted output starts at `at`. */
+    size_t at;                  /* Always the start of a line. */
+    size_t patient_at;          /* Lines before this offset have waited long enough. */
+    char last[STAMP_CHARS + 1]; /* Timestamp of the last line, or "". */
+    /* After a reconnect, lines up to this timestamp were already printed. */
+    char skip[STAMP_CHARS + 1];
     bool is_paused, is_broken, has_answered;
 };
 
@@ -52,7 +54,8 @@ static bool has_stamp(const char *line, size_t size_bytes)
            line[STAMP_CHARS - 1] == 'Z' && line[STAMP_CHARS] == ' ';
 }
 
-/* The next whole line, or the rest of a log that has ended. False: there is none. */
+/* Gets the next complete line, or the remainder of a closed stream. Returns false if there is
+ * none. */
 static bool next_line(const struct source *source, struct bytes *ret_line)
 {
     const char *text = buf_text(&source->text) + source->at;
@@ -106,7 +109,8 @@ static void write_line(struct source *source, struct bytes line)
         (void)fputc('\n', io->out);
 }
 
-/* The source with the oldest line. `waits`: some that may still write have none. */
+/* Returns the source with the oldest line. `*ret_waits` is set if an open stream has no line
+ * yet. */
 static struct source *find_oldest(struct log_merge *merge, struct bytes *ret_line, bool *ret_waits)
 {
     struct source *source = NULL, *oldest = NULL;
@@ -117,7 +121,7 @@ static struct source *find_oldest(struct log_merge *merge, struct bytes *ret_lin
             *ret_waits = *ret_waits || source->stream != NULL;
             continue;
         }
-        /* A line without a time of its own belongs to the one before, and goes at once. */
+        /* A line without a timestamp continues the previous line and is printed immediately. */
         bool is_stamped = has_stamp((const char *)line.data, line.size_bytes);
         if (!is_stamped || oldest == NULL || memcmp(line.data, ret_line->data, STAMP_CHARS) < 0) {
             oldest = source;
@@ -171,12 +175,12 @@ static void on_text(void *context, struct bytes data)
         hold(source, true);
 }
 
-/* A Status says why there is none. */
+/* Reports an error response, whose body is a Status. */
 static void refuse(struct source *source)
 {
     json_t *status = json_loadb(buf_text(&source->text), source->text.size_bytes, 0, NULL);
     const char *message = field_text(status, "message");
-    complain(source, message[0] != '\0' ? message : "the agent has no log of it");
+    complain(source, message[0] != '\0' ? message : "the agent has no log for it");
     json_decref(status);
     buf_clear(&source->text);
 }
@@ -204,13 +208,13 @@ static void on_closed(void *context, const struct error *error)
 {
     struct source *source = context;
     source->stream = NULL;
-    complain(source, error != NULL ? error->message : "the agent hung up");
+    complain(source, error != NULL ? error->message : "the agent closed the connection");
     end_source(source);
 }
 
 static void on_writable(void *context)
 {
-    (void)context; /* the request is short */
+    (void)context; /* The request is too short to block. */
 }
 
 static void open_source(struct source *source)
@@ -233,7 +237,8 @@ static void open_source(struct source *source)
     buf_printf(&head, "/log?%stimestamps=true&follow=%s&container=", merge->options.query,
                merge->options.follow ? "true" : "false");
     resource_escape(&head, source->container);
-    if (source->skip[0] != '\0') /* in whole seconds; what was written before is passed over */
+    /* `sinceTime` has whole seconds; write_line() skips the duplicates. */
+    if (source->skip[0] != '\0')
         buf_printf(&head, "&sinceTime=%.19sZ", source->skip);
     buf_append_text(&head, " HTTP/1.1\r\nHost: shoal\r\nConnection: close\r\n\r\n");
     transport->write(source->stream, (struct bytes){head.data, head.size_bytes});
@@ -263,9 +268,9 @@ void log_merge_add(struct log_merge *merge, const char *pod, const char *contain
     open_source(source);
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
-/* What has come by now has waited long enough next time. */
+/* Marks the lines received so far as ready to print at the next tick. */
 static void on_tick(uv_timer_t *timer)
 {
     struct log_merge *merge = timer->data;

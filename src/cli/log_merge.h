@@ -1,5 +1,5 @@
-/* The logs of many containers as one, in the order of their lines' times. Each has a stream of its
- * own from its node, by way of the agent that is asked. */
+/* Merges the logs of many containers in timestamp order. Each log is a separate stream that the
+ * agent relays from the container's node. */
 #ifndef SHOAL_CLI_LOG_MERGE_H
 #define SHOAL_CLI_LOG_MERGE_H
 
@@ -8,26 +8,27 @@
 
 struct log_merge_options {
     const char *namespace_name;
-    const char *query; /* "tailLines=5&": what is asked of each */
+    const char *query; /* Sent with each request, such as "tailLines=5&". */
     bool follow, timestamps;
-    bool prefix; /* "[pod/web-0/main] " before each line */
+    bool prefix; /* Start each line with "[pod/web-0/main] ". */
 };
 
 struct log_merge;
 
-/* The options' texts must outlive it. */
+/* The strings in `options` must outlive the merge. */
 struct log_merge *log_merge_new(struct cli *cli, struct client *client,
                                 const struct log_merge_options *options);
-/* Before client_free(). */
+/* Must be called before client_free(). */
 void log_merge_free(struct log_merge *merge);
 
-/* Begins a container's log. One that is known goes on where it broke off, if it did. */
+/* Starts streaming a container's log. If the container was already added, resumes its stream if
+ * that broke. */
 void log_merge_add(struct log_merge *merge, const char *pod, const char *container);
-/* Writes what comes, for so long, or until nothing more can come. */
+/* Prints incoming lines for `duration_ms`, or until all streams have closed. */
 void log_merge_run(struct log_merge *merge, uint32_t duration_ms);
-/* Some may still write. */
+/* Returns true if any stream is still open. */
 bool log_merge_is_live(const struct log_merge *merge);
-/* None could be read. */
+/* Returns true if no log could be read. */
 bool log_merge_has_failed(const struct log_merge *merge);
 
 #endif

@@ -1,4 +1,4 @@
-/* shoal logs */
+/* shoal logs: prints and follows container logs. */
 #include <string.h>
 
 #include "client.h"
@@ -9,19 +9,22 @@
 #include "spec/when.h"
 
 #define LINES_MAX    1000000000L
-#define TAIL_OF_MANY 10 /* as kubectl with a selector */
+#define TAIL_OF_MANY 10 /* kubectl's default with a selector. */
 #define REQUESTS_MAX 50
-#define LOOK_MS      1000 /* for new pods */
+#define LOOK_MS      1000 /* Interval for discovering new pods. */
 
 static const struct cli_option options[] = {
-    {.name = "selector", .letter = 'l', .value = "LABELS", .help = "of all pods with these labels"},
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Print logs of all pods that match this label selector"},
     LOGS_OPTIONS,
     {.name = NULL},
 };
 
 /* ---- the request */
 
-/* What is asked of every container: "tailLines=5&previous=true&". */
+/* Builds the query sent for every container, such as "tailLines=5&previous=true&". */
 static int make_query(const struct cli_arguments *arguments, long tail, struct buf *query,
                       struct error *error)
 {
@@ -34,14 +37,15 @@ static int make_query(const struct cli_arguments *arguments, long tail, struct b
     if (since != NULL && when_parse_duration(since, &since_ms, error) < 0)
         return error_prefix(error, "--since");
     if (since_time != NULL && !when_parse(since_time, &ignored))
-        return error_set(error, ERROR_INVALID,
-                         "--since-time is a time in UTC such as 2026-01-31T12:00:00Z, not '%.60s'",
-                         since_time);
+        return error_set(
+            error, ERROR_INVALID,
+            "--since-time must be a UTC time such as 2026-01-31T12:00:00Z, not '%.60s'",
+            since_time);
     if (since != NULL && since_time != NULL)
-        return error_set(error, ERROR_INVALID, "--since and --since-time say the same");
+        return error_set(error, ERROR_INVALID, "--since and --since-time cannot be used together");
     if (tail >= 0)
         buf_printf(query, "tailLines=%ld&", tail);
-    if (since_ms > 0) /* in whole seconds, none of it left out */
+    if (since_ms > 0) /* Round up to whole seconds. */
         buf_printf(query, "sinceSeconds=%llu&", (unsigned long long)((since_ms + 999) / 1000));
     if (since_time != NULL)
         buf_printf(query, "sinceTime=%s&", since_time);
@@ -65,7 +69,7 @@ static void make_path(const struct cli_arguments *arguments, const char *pod, co
                cli_flag(arguments, "timestamps", false) ? "true" : "false");
 }
 
-/* As it was written, byte by byte. */
+/* Prints log data unmodified. */
 static bool on_text(void *context, struct bytes data)
 {
     struct cli *cli = context;
@@ -91,7 +95,7 @@ static int stream(struct cli *cli, struct client *client, const struct cli_argum
     return result;
 }
 
-/* A bare name is a pod's; people mean their deployment by it. */
+/* A bare name refers to a pod. If a deployment has that name instead, suggests it. */
 static void explain_missing(struct client *client, const struct cli_arguments *arguments,
                             struct error *error)
 {
@@ -101,10 +105,9 @@ static void explain_missing(struct client *client, const struct cli_arguments *a
     if (error->code == ERROR_NOT_FOUND && strchr(name, '/') == NULL &&
         resource_get(client, spec_kind_info(SPEC_KIND_DEPLOYMENT), resource_namespace(arguments),
                      name, &deployment, &ignored) == 0)
-        (void)error_set(
-            error, ERROR_NOT_FOUND,
-            "no pod is called %.200s, but a deployment is: shoal logs deployment/%.200s", name,
-            name);
+        (void)error_set(error, ERROR_NOT_FOUND,
+                        "pod %.200s not found; did you mean: shoal logs deployment/%.200s", name,
+                        name);
     json_decref(deployment);
 }
 
@@ -118,9 +121,9 @@ static int show_one(struct cli *cli, struct client *client, const struct cli_arg
     return result;
 }
 
-/* ---- several */
+/* ---- multiple containers */
 
-/* With --follow, pods that are new join. Ends when no pod will write any more. */
+/* Follows the logs, adding new pods as they appear, until no pod can write any more. */
 static int follow(struct log_merge *merge, struct client *client, struct logs_choice *choice,
                   struct error *error)
 {
@@ -129,7 +132,7 @@ static int follow(struct log_merge *merge, struct client *client, struct logs_ch
             log_merge_run(merge, LOOK_MS);
         else
             client_sleep(client, LOOK_MS);
-        /* It may have no pods at present, or be gone with all of them. */
+        /* The workload may have no pods right now, or may have been deleted. */
         if (logs_choose(client, choice, error) < 0 && error->code != ERROR_NOT_FOUND)
             return -1;
         for (size_t i = 0; i < choice->count; i++)
@@ -189,7 +192,7 @@ int logs_run(struct cli *cli, const struct cli_arguments *arguments, struct logs
     choice->count_max = REQUESTS_MAX;
     if (make_query(arguments, choice->tail, &query, &error) < 0 ||
         arguments_number(arguments, "max-log-requests", 1, REQUESTS_MAX * 20, &choice->count_max,
-                         &error) < 0) /* before anything is asked */
+                         &error) < 0) /* Validate before sending any request. */
         code = cli_misused(cli, arguments, "%s", error.message);
     else if (cli_connect(cli, arguments, &client, &error) < 0 ||
              show(cli, client, arguments, choice, buf_text(&query), &error) < 0) {
@@ -210,7 +213,7 @@ static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
     size_t wanted = choice.selector != NULL ? 0 : 1;
     if (cli_operands_count(arguments) != wanted ||
         (wanted == 1 && cli_operand(arguments, 0)[0] == '\0'))
-        return cli_misused(cli, arguments, "name one pod, KIND/NAME, or labels with -l");
+        return cli_misused(cli, arguments, "specify one pod, KIND/NAME, or -l LABELS");
     if (wanted == 1 && logs_choice_parse(&choice, cli_operand(arguments, 0), &error) < 0)
         return cli_fail(cli, &error);
     return logs_run(cli, arguments, &choice);
@@ -219,16 +222,14 @@ static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_logs = {
     .name = "logs",
     .synopsis = "POD | KIND/NAME | -l LABELS",
-    .summary = "print what a container writes to stdout and stderr",
-    .description = "Any agent has the logs of every pod: it fetches them from the pod's node. "
-                   "Those of several\n"
-                   "pods come as one, in the order of their times. A node keeps the last logs of "
-                   "pods that are\n"
-                   "gone.",
+    .summary = "Print the logs of a container",
+    .description =
+        "Any agent can fetch the logs of any pod from the pod's node. Logs of several pods are\n"
+        "merged in timestamp order. Nodes keep the most recent logs of deleted pods.",
     .examples = "shoal logs web-0\n"
-                "shoal logs -f deployment/web              # of all its pods, also new ones\n"
+                "shoal logs -f deployment/web            # all its pods, including new ones\n"
                 "shoal logs -l app=shop --since 5m\n"
-                "shoal logs web-0 --previous --tail 20     # how it ended before its restart",
+                "shoal logs web-0 --previous --tail 20   # output before the last restart",
     .options = options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,

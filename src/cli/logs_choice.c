@@ -22,7 +22,7 @@ int logs_choice_parse(struct logs_choice *choice, const char *typed, struct erro
     choice->name = slash + 1;
     if (choice->pod == NULL && !pod_choice_is_for(choice->kind))
         return error_set(error, ERROR_INVALID,
-                         "name a pod, workload or service: %s have no containers",
+                         "specify a pod, workload or service: %s have no containers",
                          choice->kind->plural);
     return 0;
 }
@@ -68,8 +68,8 @@ static void take_pod(struct logs_choice *choice, const json_t *pod)
         choice->is_over = false;
 }
 
-/* All pods of the namespace that the selector lets through; of a workload or Service also itself.
- */
+/* Lists the namespace's pods that match the selector, and fetches the workload or Service if one is
+ * named. */
 static int list_pods(struct client *client, const struct logs_choice *choice, json_t **ret_pods,
                      json_t **ret_object, struct error *error)
 {
@@ -94,12 +94,13 @@ static int check(const struct logs_choice *choice, size_t pods_count, const json
     if (pods_count == 0 && object != NULL)
         return pod_choice_explain(choice->kind, object, choice->name, error);
     if (pods_count == 0)
-        return error_set(error, ERROR_NOT_FOUND, "no pod has the labels %s", choice->selector);
+        return error_set(error, ERROR_NOT_FOUND, "no pod matches the selector %s",
+                         choice->selector);
     if (choice->count == 0)
-        return error_set(error, ERROR_NOT_FOUND, "no container is called %s", choice->container);
+        return error_set(error, ERROR_NOT_FOUND, "container %s not found", choice->container);
     if (choice->count > (size_t)choice->count_max)
         return error_set(error, ERROR_LIMIT,
-                         "these are %zu containers: choose some, or say --max-log-requests %zu",
+                         "%zu containers match: select fewer, or pass --max-log-requests %zu",
                          choice->count, choice->count);
     return 0;
 }
@@ -113,7 +114,7 @@ int logs_choose(struct client *client, struct logs_choice *choice, struct error 
                                     choice->pod, &pod, error)
                      : list_pods(client, choice, &pods, &object, error);
     clear(choice);
-    /* What a Job or a pod was made for ends; others get new pods. */
+    /* A Job or a single pod finishes, whereas other workloads keep creating pods. */
     choice->is_over = result < 0 || choice->pod != NULL ||
                       (choice->kind != NULL && choice->kind->kind == SPEC_KIND_JOB);
     if (pod != NULL)

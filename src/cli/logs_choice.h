@@ -1,4 +1,4 @@
-/* Whose logs a command line means: a pod, or all pods of a workload or with some labels. */
+/* Resolves a pod, workload or label selector to the containers whose logs are printed. */
 #ifndef SHOAL_CLI_LOGS_CHOICE_H
 #define SHOAL_CLI_LOGS_CHOICE_H
 
@@ -8,50 +8,56 @@
 
 struct logs_choice {
     const char *namespace_name;
-    const char *container; /* NULL: all main ones */
-    bool all_containers;   /* also init and ephemeral ones */
-    /* One of them: */
+    const char *container; /* NULL selects all regular containers. */
+    bool all_containers;   /* Include init and ephemeral containers. */
+    /* Set exactly one of `pod`, `kind` with `name`, or `selector`. */
     const char *pod;
-    const struct spec_kind_info *kind; /* of a workload, and its name */
+    const struct spec_kind_info *kind; /* A workload or Service. */
     const char *name;
-    const char *selector; /* labels */
-    long tail; /* so many last lines of each, unless the options say otherwise; -1: all */
+    const char *selector; /* A label selector. */
+    long tail;            /* Default for --tail; -1 for all lines. */
     long count_max;
-    /* What logs_choose() found. */
+    /* Filled in by logs_select(). */
     struct logs_item {
         char *pod, *container;
     } * items;
     size_t count, capacity;
-    bool is_over; /* no pod will write any more, and none will come */
+    bool is_over; /* All pods have finished and no new ones will appear. */
 };
 
-/* "web-0", "pod/web-0", "deployment/web". */
+/* Parses "web-0", "pod/web-0" or "deployment/web". */
 int logs_choice_parse(struct logs_choice *choice, const char *typed, struct error *error);
-/* Fills `items` anew. ERROR_NOT_FOUND: no such object, or it has no pods; ERROR_LIMIT: too many. */
+/* Refreshes `items`. Fails with ERROR_NOT_FOUND if the object is missing or has no pods, and with
+ * ERROR_LIMIT if there are too many containers. */
 int logs_choose(struct client *client, struct logs_choice *choice, struct error *error);
 void logs_choice_fini(struct logs_choice *choice);
 
 /* ---- logs.c */
-/* What both `shoal logs` and `shoal pipeline logs` understand. */
+/* Options shared by `shoal logs` and `shoal pipeline logs`. */
 /* clang-format off */
 #define LOGS_OPTIONS                                                                               \
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "look there [default]"},         \
-    {.name = "container", .letter = 'c', .value = "NAME", .help = "which one, if it has several"}, \
-    {.name = "all-containers", .help = "of every one, also those that ran before the others"},     \
-    {.name = "follow", .letter = 'f', .help = "go on as more is written, also by new pods"},       \
-    {.name = "previous", .letter = 'p', .help = "of the container before its last restart"},       \
-    {.name = "tail", .value = "LINES", .help = "only the last lines of each [all; with -l 10]"},   \
-    {.name = "since", .value = "DURATION", .help = "only what is younger, such as 30s, 5m, 2h"},   \
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"}, \
+    {.name = "container", .letter = 'c', .value = "NAME",                                          \
+     .help = "Container name, if the pod has several"},                                            \
+    {.name = "all-containers", .help = "Include init and ephemeral containers"},                   \
+    {.name = "follow", .letter = 'f', .help = "Stream new output, including that of new pods"},    \
+    {.name = "previous", .letter = 'p',                                                            \
+     .help = "Print the logs of the container's previous instance"},                               \
+    {.name = "tail", .value = "LINES",                                                             \
+     .help = "Number of recent lines per container (default: all, or 10 with -l)"},                \
+    {.name = "since", .value = "DURATION",                                                         \
+     .help = "Only lines newer than this duration, such as 30s, 5m or 2h"},                        \
     {.name = "since-time", .value = "TIME",                                                        \
-     .help = "only what came after that, such as 2026-01-31T12:00:00Z"},                           \
-    {.name = "timestamps", .help = "begin each line with its time"},                               \
+     .help = "Only lines after this time, such as 2026-01-31T12:00:00Z"},                          \
+    {.name = "timestamps", .help = "Prefix each line with its timestamp"},                         \
     {.name = "prefix",                                                                             \
-     .help = "begin each line with its pod and container [if there are several]"},                 \
-    {.name = "max-log-requests", .value = "N", .help = "how many containers at once [50]"}
+     .help = "Prefix each line with its pod and container (default: if there are several)"},       \
+    {.name = "max-log-requests", .value = "N",                                                     \
+     .help = "Maximum number of concurrent log streams (default: 50)"}
 /* clang-format on */
 struct cli;
-/* Prints them as the options say. `choice` says whose they are, and `tail`; the rest of it is
- * filled in, and freed. Returns the exit code. */
+/* Prints the logs and returns the exit code. The caller sets the source and `tail` in `selection`;
+ * this function fills in the rest and frees it. */
 int logs_run(struct cli *cli, const struct cli_arguments *arguments, struct logs_choice *choice);
 
 #endif

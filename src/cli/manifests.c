@@ -15,7 +15,7 @@
 
 #define READ_BYTES 65536
 
-/* ---- which files */
+/* ---- finding files */
 
 static bool is_manifest_name(const char *name)
 {
@@ -50,7 +50,7 @@ static int add_folder(struct manifests *manifests, const char *folder, struct er
     int result = 0;
     if (count == 0)
         result = error_set(error, ERROR_NOT_FOUND,
-                           "%s: there is no *.yaml, *.yml or *.json in this folder", folder);
+                           "%s: the directory has no *.yaml, *.yml or *.json files", folder);
     for (int i = 0; i < count; i++) {
         struct buf path = BUF_INIT;
         buf_printf(&path, "%s%s%s", folder, folder[strlen(folder) - 1] == '/' ? "" : "/",
@@ -87,12 +87,13 @@ static int refuse_size(const char *name, uint64_t size_bytes, struct error *erro
     char limit[SPEC_AMOUNT_TEXT_BYTES_MAX];
     (void)spec_amount_bytes(SPEC_LIMITS_DEFAULT.size_bytes_max, limit);
     if (size_bytes == 0)
-        return error_set(error, ERROR_LIMIT, "%s: a manifest has at most %s", name, limit);
-    return error_set(error, ERROR_LIMIT, "%s: the file has %s, a manifest at most %s", name,
-                     spec_amount_bytes(size_bytes, size), limit);
+        return error_set(error, ERROR_LIMIT, "%s: the manifest is larger than the limit of %s",
+                         name, limit);
+    return error_set(error, ERROR_LIMIT, "%s: the file is %s, but the limit for a manifest is %s",
+                     name, spec_amount_bytes(size_bytes, size), limit);
 }
 
-/* Without knowing the size beforehand, as of a pipe. */
+/* Reads a stream of unknown size, such as a pipe. */
 static int read_stream(FILE *stream, const char *name, struct buf *text, struct error *error)
 {
     char piece[READ_BYTES];
@@ -115,7 +116,7 @@ static int read_file(const char *path, struct buf *text, struct error *error)
     if (fstat(fileno(file), &about) < 0)
         result = error_set_errno(error, errno, "cannot read %s", path);
     else if (S_ISDIR(about.st_mode))
-        result = error_set(error, ERROR_INVALID, "%s is a folder", path);
+        result = error_set(error, ERROR_INVALID, "%s is a directory", path);
     else if (about.st_size > 0 && (uint64_t)about.st_size > SPEC_LIMITS_DEFAULT.size_bytes_max)
         result = refuse_size(path, (uint64_t)about.st_size, error);
     else
@@ -124,7 +125,7 @@ static int read_file(const char *path, struct buf *text, struct error *error)
     return result;
 }
 
-/* ---- checking */
+/* ---- validation */
 
 static void note_warning(struct manifests *manifests, const struct spec_issue *issue)
 {
@@ -184,10 +185,10 @@ static int check_object(const struct manifests *manifests, const struct spec_obj
         result = error_set(error, ERROR_EXISTS, "%s is also in %s", buf_text(&title), other->file);
     else if (namespace_wanted != NULL && object->key.namespace_name[0] != '\0' &&
              strcmp(namespace_wanted, object->key.namespace_name) != 0)
-        result = error_set(error, ERROR_INVALID,
-                           "metadata.namespace: %s is for the namespace %s, and the command says "
-                           "--namespace %s",
-                           buf_text(&title), object->key.namespace_name, namespace_wanted);
+        result = error_set(
+            error, ERROR_INVALID,
+            "metadata.namespace: %s is in namespace %s, which does not match --namespace %s",
+            buf_text(&title), object->key.namespace_name, namespace_wanted);
     else if (manifests->count >= MANIFEST_OBJECTS_MAX)
         result =
             error_set(error, ERROR_LIMIT, "more than %d objects at once", MANIFEST_OBJECTS_MAX);
@@ -195,7 +196,7 @@ static int check_object(const struct manifests *manifests, const struct spec_obj
     return result;
 }
 
-/* Moves the objects of one file in. */
+/* Moves one file's objects into `manifests`. */
 static bool take_objects(struct cli *cli, struct manifests *manifests, struct spec_objects *objects,
                          const char *file, const char *namespace_wanted)
 {
@@ -215,7 +216,7 @@ static bool take_objects(struct cli *cli, struct manifests *manifests, struct sp
         manifests->items[manifests->count++] =
             (struct manifest_object){.object = *object, .file = name};
     }
-    objects->count = 0; /* moved */
+    objects->count = 0; /* Ownership has moved. */
     return good;
 }
 
@@ -244,7 +245,7 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
     return good;
 }
 
-/* What is in a namespace needs it to be there, and a Secret with a token the account. */
+/* Namespaces must exist before their contents, and a ServiceAccount before its token Secret. */
 static int rank_of(const struct manifest_object *item)
 {
     return item->object.key.kind == SPEC_KIND_NAMESPACE        ? 0
@@ -252,7 +253,7 @@ static int rank_of(const struct manifest_object *item)
                                                                : 2;
 }
 
-/* Stable: the others stay in the order of the files. */
+/* Sorts by rank, otherwise keeping the file order. */
 static void put_in_order(struct manifests *manifests)
 {
     struct manifest_object *order = MEM_NEW_ARRAY(struct manifest_object, manifests->count + 1);
@@ -279,7 +280,7 @@ int manifests_load(struct cli *cli, const struct cli_arguments *arguments,
                          cli_value(arguments, "namespace")) &&
                good;
     if (good && ret_manifests->count == 0) {
-        (void)error_set(&error, ERROR_INVALID, "there is no object in what -f names");
+        (void)error_set(&error, ERROR_INVALID, "no objects found in the files passed to -f");
         return cli_fail(cli, &error);
     }
     put_in_order(ret_manifests);

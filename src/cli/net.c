@@ -1,4 +1,4 @@
-/* shoal net check */
+/* shoal net check: tests connectivity between nodes, pods and services. */
 #include <string.h>
 
 #include "client.h"
@@ -7,9 +7,9 @@
 #include "table.h"
 
 struct summary {
-    struct table table; /* of what failed */
+    struct table table; /* One row per failure. */
     size_t nodes_count, probes_count, failed_count, plain_count;
-    bool pods_refused; /* the name server of another node refused a connection */
+    bool pods_refused; /* Another node's DNS server refused a connection. */
 };
 
 static void add_failure(struct summary *summary, const char *node, const char *what, const char *to,
@@ -36,7 +36,7 @@ static void add_probes(struct summary *summary, const char *node, const json_t *
     }
 }
 
-/* One node that does not answer is a finding, too. */
+/* Runs one node's probes. An unreachable node counts as a failure. */
 static void check_node(struct client *client, const char *node, struct summary *summary)
 {
     struct error error = ERROR_INIT;
@@ -57,7 +57,7 @@ static void check_node(struct client *client, const char *node, struct summary *
 /* The caller releases the summary's table. */
 static void check_nodes(struct client *client, const json_t *nodes, struct summary *ret_summary)
 {
-    static const char *const headers[] = {"FROM", "WHAT", "TO", "WHY NOT"};
+    static const char *const headers[] = {"FROM", "WHAT", "TO", "ERROR"};
     *ret_summary = (struct summary){.nodes_count = 0};
     table_init(&ret_summary->table);
     for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
@@ -79,7 +79,7 @@ static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
         resource_list(client, spec_kind_info(SPEC_KIND_NODE), NULL, &nodes, &error) < 0)
         return cli_fail(cli, &error);
     check_nodes(client, nodes, &summary);
-    /* A new node starts its name server with its own check: earlier nodes have to try again. */
+    /* A new node starts its DNS server during its own check, so earlier probes must be repeated. */
     if (summary.pods_refused) {
         table_fini(&summary.table);
         check_nodes(client, nodes, &summary);
@@ -91,8 +91,8 @@ static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
                   summary.nodes_count);
     if (summary.plain_count > 0)
         (void)fprintf(cli->io.out,
-                      "%zu ways to pods are plain VXLAN, because a kernel lacks WireGuard: whoever "
-                      "is between the machines can read and forge what they say\n",
+                      "%zu pod network paths use unencrypted VXLAN because a kernel lacks "
+                      "WireGuard: anyone between the nodes can read and forge their traffic\n",
                       summary.plain_count);
     table_fini(&summary.table);
     json_decref(nodes);
@@ -104,11 +104,12 @@ static const struct cli_option options[] = {{.name = NULL}};
 const struct cli_command command_net_check = {
     .name = "net check",
     .synopsis = "",
-    .summary = "try every way between nodes, pods and services; say which do not work, and why",
+    .summary = "Check connectivity between nodes, pods and services",
     .description =
-        "Each living node connects to every other machine and to its pods' network, and to\n"
-        "services by their address and node port; asks its name server for a name, and looks\n"
-        "whether pods get out to the world. Exits with 1 if something does not answer.",
+        "Each live node connects to every other node and its pod network, and to services by "
+        "cluster\n"
+        "IP and node port. It also queries its DNS server and checks outbound access from pods.\n"
+        "Exits with 1 if any check fails.",
     .options = options,
     .operands = CLI_OPERANDS_NONE,
     .remote = true,

@@ -26,7 +26,7 @@ void output_plain(struct buf *buf, const char *text)
             buf_append_byte(buf, ' ');
         else if (*c < 0x20 || *c == 0x7f)
             buf_append_byte(buf, '?');
-        else if (*c == 0xc2 && c[1] >= 0x80 && c[1] < 0xa0) { /* U+0080 to U+009F: controls, too */
+        else if (*c == 0xc2 && c[1] >= 0x80 && c[1] < 0xa0) { /* C1 controls, U+0080 to U+009F. */
             buf_append_byte(buf, '?');
             c++;
         } else
@@ -38,7 +38,7 @@ size_t output_width(const char *text)
 {
     size_t width = 0;
     for (; *text != '\0'; text++)
-        width += ((unsigned char)*text & 0xc0) != 0x80; /* UTF-8 continuation bytes */
+        width += ((unsigned char)*text & 0xc0) != 0x80; /* Skip UTF-8 continuation bytes. */
     return width;
 }
 
@@ -59,7 +59,7 @@ void output_progress_end(struct cli *cli)
     output_progress(cli, "%s", "");
 }
 
-/* `sorted` as YAML: the keys stand in the order in which the JSON has them. */
+/* Prints the JSON string `sorted` as YAML, preserving its key order. */
 static int put_yaml(struct cli *cli, const char *sorted, struct error *error)
 {
     struct buf yaml = BUF_INIT;
@@ -77,7 +77,7 @@ int output_document(struct cli *cli, const json_t *json, bool yaml, struct error
     int result = 0;
     char *text = json_dumps(json, JSON_SORT_KEYS | (yaml ? JSON_COMPACT : JSON_INDENT(2)));
     if (text == NULL)
-        return error_set(error, ERROR_LIMIT, "what the agent says is too deep to be written out");
+        return error_set(error, ERROR_LIMIT, "the agent's response is nested too deeply to print");
     if (yaml)
         result = put_yaml(cli, text, error);
     else
@@ -94,7 +94,7 @@ void output_warning(struct cli *cli, const char *text)
     buf_fini(&plain);
 }
 
-/* Whoever read it has had enough: no failure to speak of. */
+/* Returns true if the reader has closed the pipe, which is not worth reporting. */
 static bool is_closed_pipe(FILE *file)
 {
     struct pollfd poll_fd = {.fd = fileno(file), .events = POLLOUT};
@@ -107,6 +107,6 @@ int output_finish(struct cli *cli, int code)
         return code;
     if (!is_closed_pipe(cli->io.out))
         (void)fprintf(cli->io.err, "shoal: cannot write the output: %s\n",
-                      errno != 0 ? strerror(errno) : "it failed");
+                      errno != 0 ? strerror(errno) : "unknown error");
     return CLI_FAILURE;
 }

@@ -1,4 +1,4 @@
-/* Changing objects that are there: what scale, label, annotate, set image and rollout share. */
+/* Helpers for patching objects, shared by scale, label, annotate, set image and rollout. */
 #ifndef SHOAL_CLI_PATCH_H
 #define SHOAL_CLI_PATCH_H
 
@@ -15,13 +15,13 @@ struct patch_changes {
     size_t count;
 };
 
-/* Splits the operands: the objects to `ret_resources` (to be freed either way), and the changes.
- * ERROR_INVALID: a part is missing. */
+/* Splits the operands into resources and changes. Always free `ret_resources`. Fails with
+ * ERROR_INVALID if no object is named. */
 int patch_parse(const struct cli_arguments *arguments, struct resources *ret_resources,
                 struct patch_changes *ret_changes, struct error *error);
 
-/* One patch for every resource; says "deployment.apps/web DONE", or "(unchanged)" where nothing
- * changed. Takes `patch`. Returns an exit code. `subresource` NULL: the object itself. */
+/* Applies the patch to each resource and prints "deployment.apps/web DONE", adding "(unchanged)" if
+ * nothing changed. Takes ownership of `patch`. `subresource` may be NULL. Returns an exit code. */
 int patch_all(struct cli *cli, const struct cli_arguments *arguments,
               const struct resources *resources, const char *subresource, const char *content_type,
               json_t *patch, const char *done);

@@ -1,4 +1,4 @@
-/* shoal pipeline run, list, logs */
+/* shoal pipeline run, list and logs. */
 #include "pipeline.h"
 
 #include <string.h>
@@ -18,20 +18,23 @@
 /* ---- run */
 
 static const struct cli_option run_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
     {.name = "set",
      .value = "PARAMETER=VALUE",
-     .help = "a parameter, instead of its default",
+     .help = "Override a parameter's default",
      .many = true},
     {.name = "name",
      .value = "NAME",
-     .help = "of the run [that of the pipeline, and five letters]"},
-    {.name = "fresh", .help = "run all steps, also those that an earlier run has done"},
-    {.name = "wait", .help = "until it has ended; then show its steps, and fail if it has"},
+     .help = "Name of the run (default: the pipeline's name with a random suffix)"},
+    {.name = "fresh", .help = "Run all steps instead of reusing earlier results"},
+    {.name = "wait", .help = "Wait for the run to finish, print its steps, and fail if it failed"},
     {.name = NULL},
 };
 
-/* NULL: said. */
+/* Builds the PipelineRun, or returns NULL on error. */
 static json_t *run_of(const struct cli_arguments *arguments, struct error *error)
 {
     const char *pipeline = cli_operand(arguments, 0), *name = cli_value(arguments, "name");
@@ -40,7 +43,8 @@ static json_t *run_of(const struct cli_arguments *arguments, struct error *error
         const char *text = cli_value_at(arguments, "set", i);
         const char *equals = strchr(text, '=');
         if (equals == NULL || equals == text) {
-            (void)error_set(error, ERROR_INVALID, "--set is PARAMETER=VALUE, not '%.100s'", text);
+            (void)error_set(error, ERROR_INVALID, "--set must be PARAMETER=VALUE, not '%.100s'",
+                            text);
             json_decref(parameters);
             return NULL;
         }
@@ -68,7 +72,7 @@ static int start(const struct cli_arguments *arguments, struct client *client, j
     return result;
 }
 
-/* Replaces `*run` by the run as it ended. */
+/* Waits for the run to finish and replaces `*run` with its final state. */
 static int await_end(struct cli *cli, const struct cli_arguments *arguments, struct client *client,
                      json_t **run, struct error *error)
 {
@@ -98,7 +102,7 @@ static int run_run(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     json_t *run = NULL;
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "name one pipeline");
+        return cli_misused(cli, arguments, "specify one pipeline");
     json_t *wanted = run_of(arguments, &error);
     if (wanted == NULL)
         return cli_misused(cli, arguments, "%s", error.message);
@@ -121,9 +125,9 @@ static int run_run(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_pipeline_run = {
     .name = "pipeline run",
     .synopsis = "NAME [--set PARAMETER=VALUE]...",
-    .summary = "run the steps of a pipeline",
-    .description = "Makes a PipelineRun, which keeps its steps, parameters and results.\n"
-                   "`shoal describe pipelinerun NAME` shows how it stands.",
+    .summary = "Run a pipeline",
+    .description = "Creates a PipelineRun, which records the steps, parameters and results.\n"
+                   "Use `shoal describe pipelinerun NAME` to see its progress.",
     .examples = "shoal pipeline run churn\n"
                 "shoal pipeline run churn --set epochs=20 --set rate=0.01 --wait",
     .options = run_options,
@@ -135,11 +139,11 @@ const struct cli_command command_pipeline_run = {
 /* ---- list */
 
 static const struct cli_option list_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "look there [default]"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
     {.name = NULL},
 };
 
-/* How many steps of the run an earlier one had done. */
+/* Returns how many steps reused the result of an earlier run. */
 static size_t count_reused(const json_t *run)
 {
     const json_t *steps = field_at(run, "status.steps");
@@ -202,7 +206,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     for (size_t i = 0; i < json_array_size(pipelines); i++)
         add_pipeline(cli, json_array_get(pipelines, i), runs, &table);
     if (table_is_empty(&table))
-        cli_print(cli, "There are no pipelines; docs/pipelines.md says how to write one.");
+        cli_print(cli, "No pipelines found. See `shoal explain pipeline`.");
     else
         table_print(&table, cli, true);
     table_fini(&table);
@@ -214,8 +218,8 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_pipeline_list = {
     .name = "pipeline list",
     .synopsis = "",
-    .summary = "pipelines, and how each one ran last",
-    .description = "REUSED: steps of the last run that an earlier one had done.\n"
+    .summary = "List pipelines and their latest runs",
+    .description = "REUSED is the number of steps in the last run that reused earlier results.\n"
                    "`shoal get pipelineruns` lists all runs.",
     .options = list_options,
     .operands = CLI_OPERANDS_NONE,
@@ -233,9 +237,9 @@ static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
     struct buf text = BUF_INIT;
     struct logs_choice choice = {.tail = -1};
     if (count < 1 || count > 2)
-        return cli_misused(cli, arguments, "name one run, and perhaps a step");
+        return cli_misused(cli, arguments, "specify a run and optionally a step");
     if (count == 1 && cli_flag(arguments, "follow", false))
-        return cli_misused(cli, arguments, "name the step to follow");
+        return cli_misused(cli, arguments, "--follow requires a step");
     const char *run = cli_operand(arguments, 0);
     if (count == 1) {
         buf_printf(&text, SPEC_LABEL_RUN "=%s", run);
@@ -253,8 +257,8 @@ static int run_logs(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_pipeline_logs = {
     .name = "pipeline logs",
     .synopsis = "RUN [STEP]",
-    .summary = "what the steps of a run wrote",
-    .description = "Without STEP, of all steps in the order of their times.",
+    .summary = "Print the logs of a pipeline run",
+    .description = "Without STEP, merges the logs of all steps in timestamp order.",
     .examples = "shoal pipeline logs churn-x8k2p\n"
                 "shoal pipeline logs churn-x8k2p train -f",
     .options = logs_options,

@@ -1,4 +1,4 @@
-/* What `shoal pipeline` and `shoal describe` share. */
+/* The step table shared by `shoal pipeline` and `shoal describe`. */
 #ifndef SHOAL_CLI_PIPELINE_H
 #define SHOAL_CLI_PIPELINE_H
 
@@ -6,8 +6,7 @@
 
 #include "cli_internal.h"
 
-/* A table of the steps of a PipelineRun: how each stands, how long it took, what it wrote. `indent`
- * may be NULL. */
+/* Prints the status, duration and outputs of each step of a PipelineRun. `indent` may be NULL. */
 void pipeline_print_steps(const struct cli *cli, const json_t *run, const char *indent);
 
 #endif

@@ -1,4 +1,4 @@
-/* shoal plan */
+/* shoal plan: previews the effect of `apply` on pods. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,15 +10,18 @@ static const struct cli_option options[] = {
     {.name = "filename",
      .letter = 'f',
      .value = "FILE",
-     .help = "a file, a folder (its *.yaml, *.yml and *.json), or - for stdin",
+     .help = "File, directory (*.yaml, *.yml and *.json), or - for stdin",
      .many = true},
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "for objects that name none"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace for objects that do not specify one"},
     {.name = NULL},
 };
 
 /* ---- pods */
 
-/* "  2 are replaced on m1 m3" */
+/* Prints one line per action, such as "2 pods are replaced on m1 m3". */
 static void show_action(const struct cli *cli, const json_t *pods, const char *action,
                         const char *one, const char *many)
 {
@@ -97,7 +100,7 @@ static int plan_one(const struct cli *cli, struct client *client,
         bool same = live != NULL && json_equal(live, wanted);
         (void)fprintf(cli->io.out, "%s %s\n", buf_text(&title),
                       live == NULL ? "would be created"
-                      : same       ? "would stay as it is"
+                      : same       ? "would be unchanged"
                                    : "would be changed");
         if (spec_kind_is_workload(kind))
             result = plan_pods(cli, client, key, wanted, error);
@@ -114,7 +117,7 @@ static int run_plan(struct cli *cli, const struct cli_arguments *arguments)
     struct manifests manifests;
     struct client *client = NULL;
     if (cli_values_count(arguments, "filename") == 0)
-        return cli_misused(cli, arguments, "say what to plan: -f FILE, a folder, or -");
+        return cli_misused(cli, arguments, "specify what to plan with -f FILE, a directory, or -");
     int code = manifests_load(cli, arguments, &manifests);
     if (code == CLI_OK && cli_connect(cli, arguments, &client, &error) < 0)
         code = cli_fail(cli, &error);
@@ -131,11 +134,11 @@ static int run_plan(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_plan = {
     .name = "plan",
     .synopsis = "-f FILE",
-    .summary = "show which pods `apply` would start, replace and stop, and on which nodes",
-    .description =
-        "Changes nothing. It holds for the cluster as it is now; of nodes that suit a new "
-        "workload\n"
-        "equally well another one may be taken. `shoal diff` shows the objects themselves.",
+    .summary = "Show which pods `apply` would start, replace and stop",
+    .description = "Changes nothing. The plan reflects the cluster's current state, and a new "
+                   "workload may be\n"
+                   "placed on a different but equally suitable node. `shoal diff` shows changes to "
+                   "the objects.",
     .examples = "shoal plan -f web.yaml",
     .options = options,
     .operands = CLI_OPERANDS_NONE,

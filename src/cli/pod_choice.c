@@ -39,7 +39,8 @@ int pod_choice_explain(const struct spec_kind_info *kind, const json_t *workload
                      reason[0] != '\0' ? ": " : "", reason);
 }
 
-/* Of a workload or Service: the first that is ready, else the first. Its name goes into `name`. */
+/* Writes the name of the first ready pod of a workload or Service to `name`, or of its first pod if
+ * none is ready. */
 static int choose_pod(struct cli *cli, struct client *client, const struct spec_kind_info *kind,
                       const char *namespace_name, const char *object_name, struct buf *name,
                       struct error *error)
@@ -68,7 +69,7 @@ static int choose_pod(struct cli *cli, struct client *client, const struct spec_
     json_decref(object);
     json_decref(pods);
     if (result == 0 && count > 1)
-        (void)fprintf(cli->io.err, "shoal: %s has %zu pods; this is %s\n", object_name, count,
+        (void)fprintf(cli->io.err, "shoal: %s has %zu pods; using %s\n", object_name, count,
                       buf_text(name));
     return result;
 }
@@ -93,6 +94,6 @@ int pod_choose(struct cli *cli, struct client *client, const char *namespace_nam
     }
     if (!pod_choice_is_for(kind))
         return error_set(error, ERROR_INVALID,
-                         "name a pod, workload or service: %s have no containers", kind->plural);
+                         "specify a pod, workload or service: %s have no containers", kind->plural);
     return choose_pod(cli, client, kind, namespace_name, slash + 1, name, error);
 }

@@ -1,5 +1,5 @@
-/* shoal port-forward: ports of this machine that lead into a pod. Each connection is a WebSocket of
- * its own (src/api/portforward_ports.c). */
+/* shoal port-forward: forwards local ports to a pod, using one WebSocket per connection
+ * (src/api/portforward_ports.c). */
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -22,12 +22,15 @@
 #define READ_BYTES ((size_t)64 << 10)
 #define BACKLOG    64
 
-/* As in src/api/portforward_ports.c. */
+/* Must match src/api/portforward_ports.c. */
 enum { CHANNEL_DATA, CHANNEL_ERROR, CHANNEL_CLOSE = 255 };
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the pod [default]"},
-    {.name = "address", .value = "IP", .help = "where to listen [127.0.0.1]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the pod (default: default)"},
+    {.name = "address", .value = "IP", .help = "Local address to listen on (default: 127.0.0.1)"},
     {.name = NULL},
 };
 
@@ -51,17 +54,17 @@ struct forward {
     struct relays relays;
 };
 
-/* One connection of somebody here to the pod. */
+/* One forwarded connection. */
 struct relay {
     LIST_ENTRY(relay) link;
     struct port *port;
     uv_tcp_t tcp;
     const struct cli_transport *transport;
-    void *stream; /* to the agent; NULL: gone */
+    void *stream; /* The stream to the agent; NULL once closed. */
     struct http_response http;
     struct websocket_reader reader;
     uint8_t channel;
-    unsigned greetings; /* first messages that are still to come: they repeat the port */
+    unsigned greetings; /* Initial messages still to be skipped; they only repeat the port. */
     char bytes[READ_BYTES];
 };
 
@@ -70,7 +73,7 @@ struct output {
     uint8_t data[];
 };
 
-/* ---- ends */
+/* ---- closing */
 
 static void on_relay_closed(uv_handle_t *handle)
 {
@@ -97,7 +100,7 @@ static void on_shut_down(uv_shutdown_t *shutdown, int status)
     end_relay(relay);
 }
 
-/* What was written is still read here. */
+/* Closes the local connection after flushing queued output. */
 static void finish_relay(struct relay *relay)
 {
     uv_shutdown_t *shutdown = MEM_NEW(uv_shutdown_t);
@@ -116,7 +119,7 @@ static void complain(const struct relay *relay, const char *text)
     (void)fprintf(relay->port->forward->cli->io.err, "shoal: %s\n", text);
 }
 
-/* ---- from here to the pod */
+/* ---- local client to pod */
 
 static void send_channel(struct relay *relay, uint8_t channel, struct bytes data)
 {
@@ -160,7 +163,7 @@ static void on_writable(void *context)
         (void)uv_read_start((uv_stream_t *)&relay->tcp, on_alloc, on_read);
 }
 
-/* ---- from the pod to here */
+/* ---- pod to local client */
 
 static void on_written(uv_write_t *write, int status)
 {
@@ -199,7 +202,7 @@ static void on_frames(void *context, struct bytes data)
     struct relay *relay = context;
     struct websocket_part part;
     int result = 0;
-    if (relay->http.status != 101) /* a Status object: its words are for people */
+    if (relay->http.status != 101) /* The body is an error Status, not WebSocket frames. */
         return;
     while (relay->stream != NULL && (result = websocket_read(&relay->reader, &data, &part)) > 0) {
         if (part.opcode == WEBSOCKET_BINARY)
@@ -217,7 +220,7 @@ static void on_data(void *context, struct bytes data)
     struct error error = ERROR_INIT;
     bool was_upgraded = relay->http.upgraded;
     if (http_response_feed(&relay->http, data, &error) < 0 || relay->http.complete) {
-        complain(relay, relay->http.complete ? "the agent refuses the connection" : error.message);
+        complain(relay, relay->http.complete ? "the agent rejected the connection" : error.message);
         end_relay(relay);
     } else if (relay->http.upgraded && !was_upgraded && relay->stream != NULL) {
         on_writable(relay);
@@ -233,7 +236,7 @@ static void on_stream_closed(void *context, const struct error *error)
     end_relay(relay);
 }
 
-/* ---- somebody connects */
+/* ---- accepting connections */
 
 static void ask(struct relay *relay)
 {
@@ -284,7 +287,7 @@ static void on_connection(uv_stream_t *listener, int status)
 
 /* ---- the command */
 
-/* "80" or "8080:80"; "0:80": any free port here. */
+/* Parses "80" or "8080:80". A local port of 0 selects any free port. */
 static int parse_port(const char *text, struct port *port, struct error *error)
 {
     char *end = NULL;
@@ -292,14 +295,14 @@ static int parse_port(const char *text, struct port *port, struct error *error)
     long remote = *end == ':' ? strtol(end + 1, &end, 10) : local;
     if (end == text || *end != '\0' || local < 0 || local > UINT16_MAX || remote < 1 ||
         remote > UINT16_MAX)
-        return error_set(error, ERROR_INVALID, "a port is REMOTE or LOCAL:REMOTE, not '%.60s'",
+        return error_set(error, ERROR_INVALID, "a port must be REMOTE or LOCAL:REMOTE, not '%.60s'",
                          text);
     port->local = (uint16_t)local;
     port->remote = (uint16_t)remote;
     return 0;
 }
 
-/* Makes ports of a Service those of its pod. */
+/* Translates a Service's ports to the pod's target ports. */
 static int translate_ports(struct forward *forward, const char *typed, struct error *error)
 {
     const struct spec_kind_info *kind = NULL;
@@ -331,14 +334,15 @@ static int listen_on(struct forward *forward, struct port *port, const char *ip,
     port->forward = forward;
     port->listener.data = port;
     if (uv_ip4_addr(ip, port->local, &address) < 0)
-        return error_set(error, ERROR_INVALID, "--address is an IPv4 address, not '%.60s'", ip);
+        return error_set(error, ERROR_INVALID, "--address must be an IPv4 address, not '%.60s'",
+                         ip);
     ASSERT(uv_tcp_init(client_loop(forward->client), &port->listener) == 0);
     forward->listening_count++;
     int status = uv_tcp_bind(&port->listener, (const struct sockaddr *)&address, 0);
     if (status == 0)
         status = uv_listen((uv_stream_t *)&port->listener, BACKLOG, on_connection);
     if (status < 0)
-        return error_set(error, ERROR_UNAVAILABLE, "port %u of this machine: %s", port->local,
+        return error_set(error, ERROR_UNAVAILABLE, "cannot listen on port %u: %s", port->local,
                          uv_strerror(status));
     (void)uv_tcp_getsockname(&port->listener, (struct sockaddr *)&address, &size);
     (void)fprintf(forward->cli->io.out, "Forwarding from %s:%u -> %u\n", ip,
@@ -353,7 +357,7 @@ static void on_signal(uv_signal_t *signal, int number)
     uv_stop(signal->loop);
 }
 
-/* Until somebody has had enough. */
+/* Runs until SIGINT or SIGTERM. */
 static void serve(struct forward *forward)
 {
     uv_loop_t *loop = client_loop(forward->client);
@@ -381,7 +385,8 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     forward->count = cli_operands_count(arguments) > 0 ? cli_operands_count(arguments) - 1 : 0;
     if (forward->count == 0 || forward->count > PORTS_MAX) {
         mem_free(forward);
-        return cli_misused(cli, arguments, "name a pod and its ports: shoal port-forward web-0 80");
+        return cli_misused(cli, arguments,
+                           "specify a pod and its ports: shoal port-forward web-0 80");
     }
     for (size_t i = 0; result == 0 && i < forward->count; i++)
         result = parse_port(cli_operand(arguments, i + 1), &forward->ports[i], &error);
@@ -411,9 +416,10 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_port_forward = {
     .name = "port-forward",
     .synopsis = "POD | KIND/NAME [LOCAL:]REMOTE...",
-    .summary = "lead ports of this machine to those of a pod",
-    .description = "Until Ctrl-C. Also reaches what listens on the pod's loopback alone.\n"
-                   "Of a Service, REMOTE is one of its own ports.",
+    .summary = "Forward local ports to a pod",
+    .description = "Runs until Ctrl-C. Ports that listen only on the pod's loopback address are "
+                   "reachable too.\n"
+                   "For a Service, REMOTE is a port of the Service.",
     .examples = "shoal port-forward web-0 8080:80              # then open http://localhost:8080\n"
                 "shoal port-forward service/web 8080:80\n"
                 "shoal port-forward deployment/db 5432",

@@ -1,4 +1,4 @@
-/* `shoal apply --prune`: deletes what the manifests no longer name. */
+/* `shoal apply --prune`: deletes objects that are no longer in the manifests. */
 #include "prune.h"
 
 #include <string.h>
@@ -45,14 +45,15 @@ static int delete_one(const struct prune *prune, const struct spec_kind_info *ki
     return result;
 }
 
-/* The claims of a StatefulSet have its labels and no owner, but they came from no file. */
+/* Detects generated objects. A StatefulSet's PVCs have its labels and no owner, but did not come
+ * from a file. */
 static bool is_made(const json_t *object)
 {
     uint8_t uid[16];
     return spec_uid_parse(field_text(object, "metadata.uid"), uid) && spec_uid_is_made(uid);
 }
 
-/* What others made for their own use, such as the pods of a Deployment, is theirs. */
+/* Prunes one kind, skipping generated and owned objects such as the pods of a Deployment. */
 static int prune_kind(const struct prune *prune, const struct spec_kind_info *kind,
                       const char *namespace_name, struct error *error)
 {
@@ -74,7 +75,7 @@ static int prune_kind(const struct prune *prune, const struct spec_kind_info *ki
     return result;
 }
 
-/* Whether an earlier manifest has the same namespace. */
+/* Returns true if an earlier manifest has the same namespace. */
 static bool was_pruned(const struct manifests *manifests, size_t index)
 {
     for (size_t i = 0; i < index; i++)

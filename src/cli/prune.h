@@ -8,12 +8,12 @@ struct prune {
     struct cli *cli;
     struct client *client;
     const struct manifests *manifests;
-    const char *selector; /* only what has these labels */
+    const char *selector; /* Only objects that match this label selector are pruned. */
     bool dry_run;
 };
 
-/* Deletes what users made in the namespaces of the manifests, has the labels, and is in none of
- * them. */
+/* Deletes the user-created objects in the manifests' namespaces that match the selector but are not
+ * in the manifests. */
 int prune_run(const struct prune *prune, struct error *error);
 
 #endif

@@ -1,4 +1,4 @@
-/* shoal quarantine list, shoal quarantine release */
+/* shoal quarantine list and release: manage objects that crashed an agent. */
 #include "quarantine.h"
 
 #include <string.h>
@@ -80,7 +80,7 @@ static void show(struct cli *cli, const json_t *items)
         table_cell(&table, TONE_NONE, "%s", field_text(item, "id"));
     }
     if (table_is_empty(&table))
-        cli_print(cli, "No object is quarantined.");
+        cli_print(cli, "No quarantined objects found.");
     else
         table_print(&table, cli, true);
     table_fini(&table);
@@ -120,7 +120,7 @@ static int run_release(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "name an ID from `shoal quarantine list`");
+        return cli_misused(cli, arguments, "specify an ID from `shoal quarantine list`");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++) {
@@ -136,10 +136,10 @@ static const struct cli_option no_options[] = {{.name = NULL}};
 const struct cli_command command_quarantine_list = {
     .name = "quarantine list",
     .synopsis = "",
-    .summary = "list the objects that crashed an agent",
+    .summary = "List the objects that crashed an agent",
     .description =
-        "A version of an object that crashes an agent twice is quarantined: all nodes skip\n"
-        "it. Editing or deleting the object ends that, and its record becomes Superseded.\n"
+        "A version of an object that crashes an agent twice is quarantined: all nodes skip it.\n"
+        "Editing or deleting the object lifts the quarantine, and its record becomes Superseded.\n"
         "A write that crashed the node that received it is listed as Request.\n"
         "A namespace with five records accepts writes from cluster administrators only.",
     .options = no_options,
@@ -151,7 +151,7 @@ const struct cli_command command_quarantine_list = {
 const struct cli_command command_quarantine_release = {
     .name = "quarantine release",
     .synopsis = "ID...",
-    .summary = "remove quarantine records, for example after an upgrade",
+    .summary = "Remove quarantine records, for example after an upgrade",
     .description =
         "If the version is still current, all nodes process it again, and may crash again.\n"
         "Releasing Superseded records unblocks their namespace.",

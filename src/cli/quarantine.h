@@ -5,10 +5,10 @@
 #include "client.h"
 #include "troubles.h"
 
-/* Returns a new reference to the array of quarantine records. It is empty if the agent is too old
- * to have any. ERROR_* as client_get. */
+/* Gets a new reference to the array of quarantine records, which is empty if the agent is too old
+ * to have any. Fails like client_get(). */
 int quarantine_read(struct client *client, json_t **ret_items, struct error *error);
-/* Adds each quarantined object and each blocked namespace. */
+/* Adds a problem for each quarantined object and each blocked namespace. */
 void quarantine_add_problems(const json_t *items, struct troubles *troubles);
 
 #endif

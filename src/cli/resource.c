@@ -8,7 +8,7 @@
 #include "spec/absent.h"
 #include "spec/field.h"
 
-/* ---- what was typed */
+/* ---- parsing operands */
 
 static int add(struct resources *resources, const struct spec_kind_info *kind, const char *name,
                struct error *error)
@@ -29,19 +29,18 @@ int resource_find_kind(const char *typed, const struct spec_kind_info **ret_kind
     if (kind != NULL)
         return 0;
     if (spec_absent_find_typed(typed) != NULL)
-        return error_set(error, ERROR_NOT_FOUND, "Shoal does not offer %s yet",
+        return error_set(error, ERROR_NOT_FOUND, "Shoal does not support %s yet",
                          spec_absent_find_typed(typed)->plural);
     if (habit != NULL)
-        return error_set(error, ERROR_NOT_FOUND, "there is no kind of object called '%.100s': %s",
-                         typed, habit);
+        return error_set(error, ERROR_NOT_FOUND, "unknown resource type '%.100s': %s", typed,
+                         habit);
     if (nearest != NULL)
-        return error_set(error, ERROR_NOT_FOUND,
-                         "there is no kind of object called '%.100s'; did you mean %s?", typed,
-                         nearest);
-    return error_set(error, ERROR_NOT_FOUND,
-                     "there is no kind of object called '%.100s'; say KIND NAME (`shoal "
-                     "api-resources` lists the kinds)",
-                     typed);
+        return error_set(error, ERROR_NOT_FOUND, "unknown resource type '%.100s'; did you mean %s?",
+                         typed, nearest);
+    return error_set(
+        error, ERROR_NOT_FOUND,
+        "unknown resource type '%.100s'; use KIND NAME (`shoal api-resources` lists the kinds)",
+        typed);
 }
 
 static char *copy(struct resources *resources, const char *text)
@@ -49,7 +48,8 @@ static char *copy(struct resources *resources, const char *text)
     return resources->copies[resources->copies_count++] = mem_strdup(text);
 }
 
-/* "pods,deployments": those that `get all` shows. Returns `text`. */
+/* Writes the category's kinds to `text` as a list such as "pods,deployments", and returns
+ * `text`. */
 static const char *kinds_of_category(const char *category, char text[static SPEC_KINDS_COUNT * 32])
 {
     size_t used = 0;
@@ -62,7 +62,7 @@ static const char *kinds_of_category(const char *category, char text[static SPEC
     return text;
 }
 
-/* "pods,deployments" or "all"; with names, only one kind. */
+/* Parses "pods,deployments" or "all". Names are allowed only with a single kind. */
 static int parse_kinds(const struct cli_arguments *arguments, struct resources *resources,
                        struct error *error)
 {
@@ -79,17 +79,18 @@ static int parse_kinds(const struct cli_arguments *arguments, struct resources *
             return -1;
     }
     if (count == 0)
-        return error_set(error, ERROR_INVALID, "'%.100s' names no kind", typed);
+        return error_set(error, ERROR_INVALID, "'%.100s' does not name a kind", typed);
     if (cli_operands_count(arguments) == 1)
         for (size_t i = 0; i < count; i++)
             if (add(resources, kinds[i], NULL, error) < 0)
                 return -1;
     if (cli_operands_count(arguments) > 1 && count > 1)
-        return error_set(error, ERROR_INVALID, "names need one kind, '%.100s' are several", typed);
+        return error_set(error, ERROR_INVALID,
+                         "names require a single kind, but '%.100s' has several", typed);
     for (size_t i = 1; i < cli_operands_count(arguments); i++) {
         if (strchr(cli_operand(arguments, i), '/') != NULL)
             return error_set(error, ERROR_INVALID,
-                             "say either KIND NAME... or KIND/NAME..., not both: '%.100s'",
+                             "use either KIND NAME... or KIND/NAME..., not both: '%.100s'",
                              cli_operand(arguments, i));
         if (add(resources, kinds[0], cli_operand(arguments, i), error) < 0)
             return -1;
@@ -125,10 +126,10 @@ int resources_parse(const struct cli_arguments *arguments, struct resources *ret
     *ret_resources = (struct resources){.count = 0};
     if (cli_operands_count(arguments) == 0)
         return error_set(error, ERROR_INVALID,
-                         "name a kind: pods, deployments, namespaces, nodes or all");
+                         "specify a kind, such as pods, deployments, namespaces, nodes or all");
     for (size_t i = 0; i < cli_operands_count(arguments); i++)
         if (cli_operand(arguments, i)[0] == '\0')
-            return error_set(error, ERROR_INVALID, "a name is empty");
+            return error_set(error, ERROR_INVALID, "a name must not be empty");
     if (strchr(cli_operand(arguments, 0), '/') != NULL)
         return parse_pairs(arguments, ret_resources, error);
     return parse_kinds(arguments, ret_resources, error);
@@ -147,7 +148,7 @@ const char *resource_namespace(const struct cli_arguments *arguments)
     return name != NULL ? name : SPEC_NAMESPACE_DEFAULT;
 }
 
-/* ---- where it is */
+/* ---- API paths */
 
 void resource_escape(struct buf *path, const char *text)
 {
@@ -184,14 +185,14 @@ void resource_title(const struct spec_kind_info *kind, const char *name, struct 
     output_plain(title, name);
 }
 
-/* ---- asking */
+/* ---- fetching */
 
 static int by_name(const void *left, const void *right)
 {
     const json_t *const *a = left;
     const json_t *const *b = right;
     int order = strcmp(field_text(*a, "metadata.namespace"), field_text(*b, "metadata.namespace"));
-    if (order == 0) /* web-2 before web-10 */
+    if (order == 0) /* Natural order puts web-2 before web-10. */
         order = strverscmp(field_text(*a, "metadata.name"), field_text(*b, "metadata.name"));
     if (order == 0)
         order = strcmp(field_text(*a, "metadata.uid"), field_text(*b, "metadata.uid"));
@@ -229,7 +230,7 @@ int resource_select(struct client *client, const struct spec_kind_info *kind,
         buf_printf(&path, "?%.*s", (int)strlen(selectors) - 1, selectors);
     int result = client_get(client, buf_text(&path), &list, error);
     buf_fini(&path);
-    if (result == 0) /* those without names come in the order of time */
+    if (result == 0) /* Unnamed kinds such as events stay in time order. */
         *ret_items =
             kind->unnamed ? json_incref(field_at(list, "items")) : sorted(field_at(list, "items"));
     json_decref(list);

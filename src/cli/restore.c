@@ -1,23 +1,22 @@
-/* shoal restore */
+/* shoal restore: restores selected objects or a whole node from a backup. */
 #include "backup_objects.h"
 
 static const struct cli_option options[] = {
-    {.name = "list", .help = "show the objects in the backup, and change nothing"},
-    {.name = "output",
-     .letter = 'o',
-     .value = "json|yaml",
-     .help = "with --list: print them whole"},
+    {.name = "list", .help = "List the objects in the backup without changing anything"},
+    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format for --list"},
     {.name = "namespace",
      .letter = 'n',
      .value = "NAME",
-     .help = "select objects in this namespace"},
-    {.name = "all-namespaces", .letter = 'A', .help = "select objects in every namespace"},
-    {.name = "overwrite", .help = "also replace selected objects that exist"},
-    {.name = "dry-run", .help = "show what would happen to the selected objects"},
-    {.name = "data-dir", .value = "DIR", .help = "of this node's agent [/var/lib/shoal]"},
+     .help = "Select objects in this namespace"},
+    {.name = "all-namespaces", .letter = 'A', .help = "Select objects in every namespace"},
+    {.name = "overwrite", .help = "Also replace selected objects that already exist"},
+    {.name = "dry-run", .help = "Show what would happen to the selected objects"},
+    {.name = "data-dir",
+     .value = "DIR",
+     .help = "Data directory of this node's agent (default: /var/lib/shoal)"},
     {.name = "new-identity",
-     .help = "as another node: new key, nothing of what the old one ran or promised"},
-    {.name = "force", .help = "replace a state that is there; it is kept beside"},
+     .help = "Restore as a new node, without the old node's key, pods or votes"},
+    {.name = "force", .help = "Replace existing state, keeping a copy of it"},
     {.name = NULL},
 };
 
@@ -36,14 +35,15 @@ static int restore_state(struct cli *cli, const struct cli_arguments *arguments)
         cli_print(cli, "the volumes on this disk belong to another node, so the node key in the "
                        "backup is not used");
     if (unopened.size_bytes > 0) {
-        cli_print(cli, "these Secrets open only in a cluster that still has their key; else write "
-                       "them anew:");
+        cli_print(cli, "only a cluster that still has their key can decrypt these Secrets; "
+                       "otherwise recreate them:");
         cli_print(cli, buf_text(&unopened));
     }
     buf_fini(&unopened);
-    cli_print(cli, new_identity
-                       ? "restored as a new node; start the agent, with --join if others live"
-                       : "restored; start the agent as before");
+    cli_print(
+        cli, new_identity
+                 ? "restored as a new node; start the agent, with --join if other nodes are running"
+                 : "restored; start the agent as before");
     return CLI_OK;
 }
 
@@ -69,9 +69,9 @@ static int run_restore(struct cli *cli, const struct cli_arguments *arguments)
                    cli_value(arguments, "namespace") != NULL ||
                    cli_flag(arguments, "all-namespaces", false);
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "say from which file: shoal restore FILE");
+        return cli_misused(cli, arguments, "specify a backup file: shoal restore FILE");
     if (!lists && cli_value(arguments, "output") != NULL)
-        return cli_misused(cli, arguments, "--output needs --list");
+        return cli_misused(cli, arguments, "--output requires --list");
     if (selects &&
         (cli_flag(arguments, "force", false) || cli_flag(arguments, "new-identity", false)))
         return cli_misused(cli, arguments,
@@ -87,20 +87,16 @@ static int run_restore(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_restore = {
     .name = "restore",
     .synopsis = "FILE [KIND [NAME...] | KIND/NAME...]",
-    .summary = "restore objects, or the state of this node, from a backup",
+    .summary = "Restore objects or this node's state from a backup",
     .description =
-        "With objects, a kind or a namespace, restores those into the running cluster. Objects "
-        "that\n"
-        "exist are kept unless you give --overwrite. Jobs and PVCs are restored only by name, "
+        "Given objects, a kind or a namespace, restores them into the running cluster. Existing\n"
+        "objects are kept unless you pass --overwrite. Jobs and PVCs are restored only by name, "
         "since\n"
-        "a Job would run again and a backup has no volume data.\n"
-        "\n"
-        "With only FILE, replaces the state of this node, whose agent must not run. The backup is\n"
-        "verified first, and takes its place at once or not at all. If other nodes are running, "
-        "use\n"
-        "--new-identity: the node then gets from them what is newer, and what was deleted since "
+        "a Job would run again and a backup has no volume data.\n\n"
+        "Given only FILE, replaces the state of this node, whose agent must be stopped. The backup "
         "is\n"
-        "deleted again.",
+        "verified first and installed atomically. If other nodes are running, use --new-identity:\n"
+        "the node then receives newer changes and deletions from them.",
     .examples = "shoal restore saved --list\n"
                 "shoal restore saved deployment/web secret/web-tls -n shop\n"
                 "shoal restore saved -n shop --dry-run              # a whole namespace\n"

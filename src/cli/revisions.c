@@ -1,4 +1,5 @@
-/* shoal rollout history, undo: the revisions of a workload, which it owns (spec/revision.h). */
+/* shoal rollout history and undo: operate on the revisions that a workload owns
+ * (spec/revision.h). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,13 +14,21 @@
 #include "table.h"
 
 static const struct cli_option history_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
-    {.name = "revision", .value = "NUMBER", .help = "print the pod template of this one"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "revision", .value = "NUMBER", .help = "Print the pod template of this revision"},
     {.name = NULL},
 };
 static const struct cli_option undo_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
-    {.name = "to-revision", .value = "NUMBER", .help = "go back to this one [the one before]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "to-revision",
+     .value = "NUMBER",
+     .help = "Revision to roll back to (default: the previous one)"},
     {.name = NULL},
 };
 
@@ -28,7 +37,7 @@ static bool is_owned(const json_t *revision, const char *uid)
     return field_find(field_at(revision, "metadata.ownerReferences"), "uid", uid) != NULL;
 }
 
-/* Those of the workload, the oldest first. */
+/* Returns a new array of the workload's revisions, oldest first. */
 static json_t *revisions_of(const json_t *all, const json_t *workload)
 {
     json_t *revisions = json_array();
@@ -69,7 +78,7 @@ static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
         kind = subject->resources.items[0].kind;
     if (result == 0 && (subject->resources.count != 1 || subject->resources.items[0].name == NULL ||
                         kind->revisions == NULL))
-        result = error_set(error, ERROR_INVALID, "name one workload: deployment NAME");
+        result = error_set(error, ERROR_INVALID, "specify one workload, such as deployment NAME");
     if (result == 0)
         result = cli_connect(cli, arguments, &subject->client, error);
     if (result == 0)
@@ -85,7 +94,7 @@ static int subject_read(struct cli *cli, const struct cli_arguments *arguments,
     return result;
 }
 
-/* `number` as typed; NULL: the one before the last. NULL, and an error: there is none. */
+/* Finds revision `number`, or the previous revision if `number` is NULL. Returns NULL on error. */
 static const json_t *find(const json_t *revisions, const char *number, struct error *error)
 {
     size_t count = json_array_size(revisions);
@@ -97,7 +106,7 @@ static const json_t *find(const json_t *revisions, const char *number, struct er
         if (spec_revision_of(json_array_get(revisions, i)) == strtol(number, NULL, 10))
             return json_array_get(revisions, i);
     (void)error_set(error, ERROR_NOT_FOUND,
-                    "there is no revision %s; `shoal rollout history` lists those that are kept",
+                    "revision %s not found; `shoal rollout history` lists the available revisions",
                     number);
     return NULL;
 }
@@ -201,9 +210,9 @@ static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_rollout_history = {
     .name = "rollout history",
     .synopsis = "KIND NAME | KIND/NAME",
-    .summary = "list the revisions of a workload's pods, the oldest first",
-    .description =
-        "Every peer knows them. As many are kept as the workload's revisionHistoryLimit says.",
+    .summary = "List the revisions of a workload",
+    .description = "Revisions are listed oldest first. The workload's revisionHistoryLimit sets "
+                   "how many are kept.",
     .examples = "shoal rollout history deployment web\n"
                 "shoal rollout history deploy/web --revision 3",
     .options = history_options,
@@ -214,8 +223,8 @@ const struct cli_command command_rollout_history = {
 const struct cli_command command_rollout_undo = {
     .name = "rollout undo",
     .synopsis = "KIND NAME | KIND/NAME",
-    .summary = "go back to an earlier revision of a workload's pods",
-    .description = "The pods are replaced step by step, as by any other change.",
+    .summary = "Roll back to an earlier revision",
+    .description = "The pods are replaced in a rolling update, as for any other change.",
     .examples = "shoal rollout undo deployment web\n"
                 "shoal rollout undo deploy/web --to-revision 3",
     .options = undo_options,

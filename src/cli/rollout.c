@@ -1,4 +1,4 @@
-/* shoal rollout status, restart, pause, resume */
+/* shoal rollout status, restart, pause and resume. */
 #include <string.h>
 #include <time.h>
 
@@ -11,13 +11,21 @@
 #define POLL_MS 250
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
     {.name = NULL},
 };
 static const struct cli_option status_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
-    {.name = "timeout", .value = "DURATION", .help = "give up after this [10m]"},
-    {.name = "watch", .help = "wait until it is complete [true]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait before giving up (default: 10m)"},
+    {.name = "watch", .help = "Wait until the rollout is complete (default: true)"},
     {.name = NULL},
 };
 
@@ -32,8 +40,8 @@ static int patch_workloads(struct cli *cli, const struct cli_arguments *argument
         code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (!resources.items[0].kind->rolled_out)
-        code =
-            cli_misused(cli, arguments, "%s are not rolled out", resources.items[0].kind->plural);
+        code = cli_misused(cli, arguments, "%s do not support rollouts",
+                           resources.items[0].kind->plural);
     else
         code = patch_all(cli, arguments, &resources, NULL, type, json_incref(patch), done);
     json_decref(patch);
@@ -41,7 +49,7 @@ static int patch_workloads(struct cli *cli, const struct cli_arguments *argument
     return code;
 }
 
-/* As kubectl does it: a new annotation of the template makes new pods. */
+/* Like kubectl, changes an annotation of the template to trigger new pods. */
 static int run_restart(struct cli *cli, const struct cli_arguments *arguments)
 {
     char now[40];
@@ -68,32 +76,32 @@ static int run_resume(struct cli *cli, const struct cli_arguments *arguments)
 
 /* ---- status */
 
-/* A DaemonSet counts its pods by other names than a Deployment. */
+/* Reads a pod count. DaemonSets use different field names than other workloads. */
 static long long count(const json_t *workload, const char *of_pods, const char *of_nodes)
 {
     bool everywhere = field_at(workload, "status.desiredNumberScheduled") != NULL;
     return (long long)field_number(workload, everywhere ? of_nodes : of_pods, 0);
 }
 
-/* What is still to happen, in kubectl's words; false: nothing. */
+/* Describes the remaining work in kubectl's wording. Returns false if the rollout is complete. */
 static bool waits_for(const json_t *workload, const char *title, struct buf *text)
 {
     long long wanted = count(workload, "spec.replicas", "status.desiredNumberScheduled");
     long long all = count(workload, "status.replicas", "status.currentNumberScheduled");
     long long updated = count(workload, "status.updatedReplicas", "status.updatedNumberScheduled");
     long long available = count(workload, "status.availableReplicas", "status.numberAvailable");
-    /* The first members of a StatefulSet may keep their template. */
+    /* StatefulSet pods below the partition keep their template. */
     long long kept =
         (long long)field_number(workload, "spec.updateStrategy.rollingUpdate.partition", 0);
     if (kept > wanted)
         kept = wanted;
     if (strcmp(field_text(workload, "spec.updateStrategy.type"), "OnDelete") == 0)
-        return false; /* its users decide when pods are replaced */
+        return false; /* Pods are replaced only when a user deletes them. */
     buf_clear(text);
     buf_printf(text, "Waiting for %s to finish: ", title);
     if (field_number(workload, "status.observedGeneration", 0) <
         field_number(workload, "metadata.generation", 0))
-        buf_append_text(text, "its change is not seen yet");
+        buf_append_text(text, "the spec update has not been observed yet");
     else if (updated < wanted - kept)
         buf_printf(text, "%lld of %lld new replicas have been updated", updated, wanted - kept);
     else if (all > wanted || (all > updated && kept == 0))
@@ -106,7 +114,7 @@ static bool waits_for(const json_t *workload, const char *title, struct buf *tex
     return true;
 }
 
-/* Nothing got on for progressDeadlineSeconds, or it was undone. */
+/* Fails if the rollout made no progress for progressDeadlineSeconds or was rolled back. */
 static int check_progress(const json_t *workload, const char *title, struct error *error)
 {
     const json_t *progressing =
@@ -142,9 +150,10 @@ int rollout_follow(struct cli *cli, struct client *client, const struct resource
         buf_clear(&said);
         buf_append_text(&said, buf_text(&text));
         if (client_now_ms(client) >= until_ms)
-            result = error_set(error, ERROR_TIMEOUT,
-                               "%s is not complete; `shoal describe` says what its pods wait for",
-                               buf_text(&title));
+            result = error_set(
+                error, ERROR_TIMEOUT,
+                "%s is not complete; `shoal describe` shows what its pods are waiting for",
+                buf_text(&title));
         else
             client_sleep(client, POLL_MS);
     }
@@ -168,7 +177,7 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
         code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (resources.items[0].name == NULL || !resources.items[0].kind->rolled_out)
-        code = cli_misused(cli, arguments, "name a workload: deployment NAME");
+        code = cli_misused(cli, arguments, "specify a workload, such as deployment NAME");
     else if (cli_connect(cli, arguments, &client, &error) < 0)
         code = cli_fail(cli, &error);
     for (size_t i = 0; client != NULL && i < resources.count; i++)
@@ -182,9 +191,10 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_rollout_status = {
     .name = "rollout status",
     .synopsis = "KIND NAME | KIND/NAME",
-    .summary = "wait until all pods run the current template",
-    .description = "Exit code 1 when that takes longer than --timeout, or nothing gets on for the\n"
-                   "progressDeadlineSeconds of a Deployment.",
+    .summary = "Show the status of a rollout and wait for it to finish",
+    .description =
+        "Exits with 1 if the rollout exceeds --timeout, or if a Deployment makes no progress for\n"
+        "its progressDeadlineSeconds.",
     .examples = "shoal rollout status deployment web --timeout 2m",
     .options = status_options,
     .operands = CLI_OPERANDS_KINDS,
@@ -194,8 +204,8 @@ const struct cli_command command_rollout_status = {
 const struct cli_command command_rollout_restart = {
     .name = "rollout restart",
     .synopsis = "KIND NAME... | KIND/NAME...",
-    .summary = "replace all pods of a workload, step by step",
-    .description = "As an update to the same template would.",
+    .summary = "Restart the pods of a workload",
+    .description = "The pods are replaced in a rolling update with the same template.",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
@@ -204,8 +214,8 @@ const struct cli_command command_rollout_restart = {
 const struct cli_command command_rollout_pause = {
     .name = "rollout pause",
     .synopsis = "KIND NAME... | KIND/NAME...",
-    .summary = "replace no more pods until it is resumed",
-    .description = "Changes of the template are kept, and rolled out together at `resume`.",
+    .summary = "Pause the rollout of a workload",
+    .description = "Template changes are stored while paused and rolled out together by `resume`.",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,
     .remote = true,
@@ -214,7 +224,7 @@ const struct cli_command command_rollout_pause = {
 const struct cli_command command_rollout_resume = {
     .name = "rollout resume",
     .synopsis = "KIND NAME... | KIND/NAME...",
-    .summary = "go on with a paused rollout",
+    .summary = "Resume a paused rollout",
     .description = "See `shoal rollout pause`.",
     .options = options,
     .operands = CLI_OPERANDS_KINDS,

@@ -1,12 +1,12 @@
-/* Following a rollout, for `rollout status` and `apply --wait`. */
+/* Waits for a rollout, for `rollout status` and `apply --wait`. */
 #ifndef SHOAL_CLI_ROLLOUT_H
 #define SHOAL_CLI_ROLLOUT_H
 
 #include "client.h"
 #include "resource.h"
 
-/* Says how far the workload is, until all its pods run the current template or the time is over
- * (ERROR_TIMEOUT); without `wait` once. */
+/* Prints the workload's progress until all its pods run the current template, or fails with
+ * ERROR_TIMEOUT. Without `wait`, prints the status once. */
 int rollout_follow(struct cli *cli, struct client *client, const struct resource *resource,
                    const char *namespace_name, uint64_t timeout_ms, bool wait, struct error *error);
 

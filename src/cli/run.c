@@ -1,4 +1,4 @@
-/* shoal run: one pod, its output, its exit code. */
+/* shoal run: runs one pod, prints its output and returns its exit code. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,29 +12,34 @@
 #include "spec/pod_state.h"
 
 #define LOOK_MS 100
-/* As docker run: what went wrong is not the container's fault. */
+/* As in `docker run`, this code means that the container could not be run. */
 #define CODE_NOT_RUN     125
 #define CODE_INTERRUPTED 130 /* 128 + SIGINT */
-#define GRACE_S          10  /* from SIGTERM to SIGKILL, as docker stop */
-#define NAME_CHARS_MAX   50  /* of what is made from the image; five letters follow */
+#define GRACE_S          10  /* Time from SIGTERM to SIGKILL, as in `docker stop`. */
+#define NAME_CHARS_MAX                                                                             \
+    50 /* Limit for the name derived from the image, before its random suffix.                     \
+        */
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where to run it [default]"},
-    {.name = "name", .value = "NAME", .help = "of the pod [made from the image's]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace to run the pod in (default: default)"},
+    {.name = "name", .value = "NAME", .help = "Name of the pod (default: derived from the image)"},
     {.name = "env",
      .letter = 'e',
      .value = "NAME=VALUE",
-     .help = "a variable; without a value that of the environment",
+     .help = "Set a variable; without =VALUE, taken from the environment",
      .many = true},
     {.name = "publish",
      .letter = 'p',
      .value = "HOST:PORT",
-     .help = "lead a port of the machine that it runs on to one of its own",
+     .help = "Publish a container port on the node that runs the pod",
      .many = true},
-    {.name = "detach", .letter = 'd', .help = "print its name and leave it running"},
-    {.name = "rm", .help = "remove it when it has ended [true]"},
-    {.name = "interactive", .letter = 'i', .help = "pass on what is typed or piped in"},
-    {.name = "tty", .letter = 't', .help = "give it a terminal"},
+    {.name = "detach", .letter = 'd', .help = "Print the pod's name and leave it running"},
+    {.name = "rm", .help = "Delete the pod after it exits (default: true)"},
+    {.name = "interactive", .letter = 'i', .help = "Pass stdin to the container"},
+    {.name = "tty", .letter = 't', .help = "Allocate a TTY for the debug container"},
     {.name = NULL},
 };
 
@@ -42,23 +47,23 @@ struct running {
     struct cli *cli;
     struct client *client;
     const struct cli_arguments *arguments;
-    bool input, terminal; /* of it, for this one here */
-    struct buf name;      /* of the pod */
+    bool input, terminal; /* Whether to attach stdin and a TTY. */
+    struct buf name;      /* The pod's name. */
 };
 
-/* ---- the pod */
+/* ---- creating the pod */
 
 static int add_env(json_t *env, struct cli *cli, const char *text, struct error *error)
 {
     size_t length = strcspn(text, "=");
     char name[256];
     if (length == 0 || length >= sizeof(name))
-        return error_set(error, ERROR_INVALID, "--env is NAME=VALUE, not '%.100s'", text);
+        return error_set(error, ERROR_INVALID, "--env must be NAME=VALUE, not '%.100s'", text);
     (void)snprintf(name, sizeof(name), "%.*s", (int)length, text);
     const char *value = text[length] == '=' ? text + length + 1 : cli->io.environment(name);
     json_t *item = value != NULL ? json_pack("{s:s, s:s}", "name", name, "value", value) : NULL;
     if (value != NULL && item == NULL)
-        return error_set(error, ERROR_INVALID, "--env %s: it is not UTF-8", name);
+        return error_set(error, ERROR_INVALID, "--env %s: the value is not valid UTF-8", name);
     return item != NULL ? json_array_append_new(env, item) : 0;
 }
 
@@ -71,13 +76,13 @@ static int add_port(json_t *ports, const char *text, struct error *error)
     if (host < 1 || host > 65535 || port < 1 || port > 65535 ||
         (*end != '\0' && strcmp(end, "/tcp") != 0 && strcmp(end, "/udp") != 0))
         return error_set(error, ERROR_INVALID,
-                         "--publish is HOST:PORT, such as 8080:80, not '%.60s'", text);
+                         "--publish must be HOST:PORT, such as 8080:80, not '%.60s'", text);
     return json_array_append_new(ports, json_pack("{s:I, s:I, s:s}", "hostPort", (json_int_t)host,
                                                   "containerPort", (json_int_t)port, "protocol",
                                                   protocol));
 }
 
-/* "shoal.example/Web_1:2" -> "web-1-" */
+/* Uses --name, or derives a generateName from the image: "shoal.example/Web_1:2" gives "web-1-". */
 static json_t *metadata_of(const struct cli_arguments *arguments)
 {
     char prefix[NAME_CHARS_MAX + 2];
@@ -111,7 +116,7 @@ static int make_pod(const struct running *running, json_t **ret_pod, struct erro
         result = add_port(ports, cli_value_at(arguments, "publish", i), error);
     for (size_t i = 1; result == 0 && i < cli_operands_count(arguments); i++)
         if (json_array_append_new(words, json_string(cli_operand(arguments, i))) < 0)
-            result = error_set(error, ERROR_INVALID, "argument %zu is not UTF-8", i);
+            result = error_set(error, ERROR_INVALID, "argument %zu is not valid UTF-8", i);
     json_t *pod = json_pack(
         "{s:s, s:s, s:o, s:{s:s, s:i, s:[{s:s, s:s, s:o, s:o, s:o, s:b, s:b, s:b}]}}", "apiVersion",
         "v1", "kind", "Pod", "metadata", metadata_of(arguments), "spec", "restartPolicy", "Never",
@@ -119,7 +124,7 @@ static int make_pod(const struct running *running, json_t **ret_pod, struct erro
         cli_operand(arguments, 0), "args", words, "env", env, "ports", ports, "stdin",
         running->input, "stdinOnce", running->input, "tty", running->terminal);
     if (result == 0 && pod == NULL)
-        result = error_set(error, ERROR_INVALID, "the command line is not UTF-8");
+        result = error_set(error, ERROR_INVALID, "the command line is not valid UTF-8");
     if (result == 0)
         *ret_pod = pod;
     else
@@ -171,13 +176,13 @@ static void delete_pod(struct running *running)
         client_response_fini(&response);
     }
     if (result < 0 && error.code != ERROR_NOT_FOUND) {
-        (void)error_prefix(&error, "the pod %s stays", buf_text(&running->name));
+        (void)error_prefix(&error, "cannot delete pod %s", buf_text(&running->name));
         (void)cli_fail(running->cli, &error);
     }
     buf_fini(&path);
 }
 
-/* ---- its life */
+/* ---- following the pod */
 
 static int get_pod(const struct running *running, json_t **ret_pod, struct error *error)
 {
@@ -186,7 +191,7 @@ static int get_pod(const struct running *running, json_t **ret_pod, struct error
                         error);
 }
 
-/* What does not get better by itself within the patience of somebody at a terminal. */
+/* Returns true for statuses that are unlikely to resolve while an interactive user waits. */
 static bool is_hopeless(const char *status)
 {
     static const char *const reasons[] = {
@@ -198,7 +203,7 @@ static bool is_hopeless(const char *status)
     return false;
 }
 
-/* Until it runs or has ended. */
+/* Waits until the pod is running or has finished. */
 static int await_start(struct running *running, struct error *error)
 {
     bool started = false;
@@ -259,11 +264,11 @@ static int show_output(struct running *running, struct error *error)
     return result;
 }
 
-/* What has ended before anybody was attached left its log. */
+/* Attaches to the running container. */
 static int talk(struct running *running, struct error *error)
 {
     struct buf path = BUF_INIT;
-    int ignored = 0; /* the pod knows it better */
+    int ignored = 0; /* The exit code is read from the pod's status. */
     session_path(resource_namespace(running->arguments), buf_text(&running->name), "attach",
                  running->input, running->terminal, NULL, &path);
     int result = session_run(running->cli, running->client, buf_text(&path), running->input,
@@ -290,7 +295,7 @@ static int follow(struct running *running, struct error *error)
     return show_output(running, error);
 }
 
-/* The status may come a moment after the last output. */
+/* Waits for the exit code, which may arrive slightly after the last output. */
 static int await_end(struct running *running, int *ret_code, struct error *error)
 {
     for (;;) {
@@ -304,7 +309,7 @@ static int await_end(struct running *running, int *ret_code, struct error *error
         bool failed = strcmp(field_text(pod, "status.phase"), "Failed") == 0;
         if (ended != NULL)
             *ret_code = (int)field_number(ended, "exitCode", CODE_NOT_RUN);
-        else if (failed) /* evicted, or its node has died */
+        else if (failed) /* The pod was evicted, or its node failed. */
             *ret_code = CODE_NOT_RUN;
         if (failed && (ended == NULL || strcmp(reason, "Error") != 0))
             (void)fprintf(running->cli->io.err, "shoal: %s\n",
@@ -354,14 +359,14 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
                               .terminal = cli_flag(arguments, "tty", false),
                               .name = BUF_INIT};
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "name an image");
+        return cli_misused(cli, arguments, "specify an image");
     if (cli_operands_count(arguments) > 1 && strncmp(cli_operand(arguments, 1), "--image", 7) == 0)
         return cli_misused(cli, arguments,
-                           "the image stands alone, before its arguments: shoal run --name %.100s "
-                           "IMAGE [ARGUMENT...]",
+                           "the image is the first argument, not an option: shoal run --name "
+                           "%.100s IMAGE [ARGUMENT...]",
                            cli_operand(arguments, 0));
     if (running.terminal && !cli_flag(arguments, "detach", false) && !isatty(fileno(cli->io.in)))
-        return cli_misused(cli, arguments, "-t needs a terminal here, and this is none: say -i");
+        return cli_misused(cli, arguments, "-t requires stdin to be a terminal; use -i instead");
     if (cli_connect(cli, arguments, &running.client, &error) < 0) {
         (void)cli_fail(cli, &error);
         return CODE_NOT_RUN;
@@ -374,13 +379,13 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_run = {
     .name = "run",
     .synopsis = "IMAGE [ARGUMENT...]",
-    .summary = "run one container and show what it writes",
+    .summary = "Run a container and print its output",
     .description =
-        "Starts a pod somewhere in the cluster, shows its output, ends with its exit code and\n"
-        "removes it. Ctrl-C ends it. Arguments take the place of the image's CMD. 125 is the code\n"
-        "when the container could not run.",
+        "Starts a pod on any node, prints its output, deletes it and exits with its exit code.\n"
+        "Ctrl-C terminates the pod. Arguments replace the image's CMD. The exit code is 125 if\n"
+        "the container could not be run.",
     .examples = "shoal run busybox echo hello\n"
-                "shoal run -it busybox sh                  # a shell somewhere\n"
+                "shoal run -it busybox sh   # an interactive shell\n"
                 "shoal run -e LEVEL=3 shop:1 python3 check.py\n"
                 "shoal run -d --name web -p 8080:80 nginx:1.27",
     .options = options,

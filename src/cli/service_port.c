@@ -6,7 +6,7 @@
 #include "base/jsontext.h"
 #include "spec/field.h"
 
-/* The number of the container port with this name; 0: there is none. */
+/* Returns the number of the named container port, or 0 if there is none. */
 static uint16_t find_named(const json_t *pod, const char *name)
 {
     const json_t *containers = field_at(pod, "spec.containers");
@@ -42,13 +42,13 @@ int service_port_find(const json_t *service, const json_t *pod, uint16_t port, u
         return refuse(service, ports, port, error);
     const json_t *target = json_object_get(found, "targetPort");
     *ret_port = port;
-    /* Clients of a headless Service connect to its pods' addresses, and so to this very port. */
+    /* Clients of a headless Service connect directly to the pods, so the port is not translated. */
     if (target == NULL || strcmp(field_text(service, "spec.clusterIP"), "None") == 0)
         return 0;
     *ret_port = json_is_string(target) ? find_named(pod, json_text(target))
                                        : (uint16_t)json_integer_value(target);
     if (*ret_port == 0)
-        return error_set(error, ERROR_NOT_FOUND, "pod %s has no port called %s",
+        return error_set(error, ERROR_NOT_FOUND, "pod %s has no port named %s",
                          field_text(pod, "metadata.name"), json_text(target));
     return 0;
 }

@@ -1,4 +1,4 @@
-/* Which port of a pod a port of a Service leads to. */
+/* Maps a Service port to a pod's target port. */
 #ifndef SHOAL_CLI_SERVICE_PORT_H
 #define SHOAL_CLI_SERVICE_PORT_H
 
@@ -7,8 +7,8 @@
 
 #include "base/error.h"
 
-/* `service` and `pod` as the API shows them. ERROR_NOT_FOUND: the Service has no such port, or the
- * pod has no container port of the name that targetPort gives. */
+/* `service` and `pod` are API objects. Fails with ERROR_NOT_FOUND if the Service has no such port,
+ * or the pod lacks the port named by targetPort. */
 int service_port_find(const json_t *service, const json_t *pod, uint16_t port, uint16_t *ret_port,
                       struct error *error);
 

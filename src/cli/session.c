@@ -20,7 +20,7 @@
 #define READ_BYTES       ((size_t)16 << 10)
 #define STATUS_BYTES_MAX ((size_t)64 << 10)
 
-/* As in src/api/exec.c. */
+/* Must match src/api/exec.c. */
 enum channel { CHANNEL_INPUT, CHANNEL_OUTPUT, CHANNEL_ERROR, CHANNEL_STATUS, CHANNEL_SIZE };
 #define CHANNEL_CLOSE 255
 
@@ -30,20 +30,20 @@ struct session {
     FILE *in, *out;
     bool input, terminal;
     int input_fd;
-    bool is_file; /* always readable, and epoll refuses it */
+    bool is_file; /* Regular files are always readable, and epoll rejects them. */
     uv_poll_t poll;
     uv_signal_t resized;
-    bool polling, listening; /* handles to close */
+    bool polling, listening; /* Which handles must be closed. */
     bool begun;
     struct termios normal;
     bool is_raw;
     struct websocket_reader reader;
-    uint8_t channel; /* of the message that is coming in */
+    uint8_t channel; /* Channel of the message being received. */
     struct buf status;
     int code;
 };
 
-/* ---- to the program */
+/* ---- sending */
 
 static void send_channel(struct session *session, uint8_t channel, struct bytes data)
 {
@@ -81,7 +81,7 @@ static void end_input(struct session *session)
     send_channel(session, CHANNEL_CLOSE, (struct bytes){&input, 1});
 }
 
-/* False: nothing more, now or for ever. */
+/* Forwards one read. Returns false if no data is available or the input is closed. */
 static bool pass_input(struct session *session)
 {
     uint8_t bytes[READ_BYTES];
@@ -95,7 +95,7 @@ static bool pass_input(struct session *session)
 
 static void on_readable(uv_poll_t *poll, int status, int events);
 
-/* Reads on as long as the way to the program is free. */
+/* Reads input for as long as the connection is writable. */
 static void tend_input(void *context)
 {
     struct session *session = context;
@@ -121,7 +121,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     tend_input(poll->data);
 }
 
-/* ---- from the program */
+/* ---- receiving */
 
 static void take_status(struct session *session)
 {
@@ -155,7 +155,7 @@ static void take_message(struct session *session, const struct websocket_part *p
     (void)fflush(out);
 }
 
-/* False: that was the end. */
+/* Returns false when the session is over. */
 static bool on_data(void *context, struct bytes data)
 {
     struct session *session = context;
@@ -167,17 +167,17 @@ static bool on_data(void *context, struct bytes data)
         if (part.opcode == WEBSOCKET_BINARY || part.opcode == WEBSOCKET_TEXT)
             take_message(session, &part);
     }
-    return result == 0 && !ferror(session->out); /* whoever reads that may have had enough */
+    return result == 0 && !ferror(session->out); /* The reader may have closed the pipe. */
 }
 
-/* ---- this terminal */
+/* ---- the local terminal */
 
 static int take_input(struct session *session, struct error *error)
 {
     session->input_fd = fileno(session->in);
     if (session->terminal && !isatty(session->input_fd))
         return error_set(error, ERROR_INVALID,
-                         "-t needs a terminal here, and this is none: say -i");
+                         "-t requires stdin to be a terminal; use -i instead");
     if (session->terminal) {
         struct termios raw;
         ASSERT(tcgetattr(session->input_fd, &session->normal) == 0);

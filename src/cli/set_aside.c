@@ -1,4 +1,4 @@
-/* shoal set-aside list, restore and discard */
+/* shoal set-aside list, restore and discard: manage objects deleted while a node was offline. */
 #include "cli_internal.h"
 #include "client.h"
 #include "resource.h"
@@ -24,7 +24,7 @@ static void show(struct cli *cli, const json_t *items)
                    when_format_age(field_text(item, "created"), cli->io.now_wall_ms(), age));
     }
     if (table_is_empty(&table))
-        cli_print(cli, "No object is set aside on this node.");
+        cli_print(cli, "No objects are set aside on this node.");
     else
         table_print(&table, cli, true);
     table_fini(&table);
@@ -43,7 +43,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     return CLI_OK;
 }
 
-/* `key` NULL: all objects. */
+/* A NULL `key` selects all objects. */
 static int send_change(struct client *client, const char *method, const char *key,
                        struct error *error)
 {
@@ -70,7 +70,7 @@ static int change_each(struct cli *cli, const struct cli_arguments *arguments, c
     struct error error = ERROR_INIT;
     struct client *client = NULL;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "name a KEY from `shoal set-aside list`");
+        return cli_misused(cli, arguments, "specify a KEY from `shoal set-aside list`");
     if (cli_connect(cli, arguments, &client, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++) {
@@ -93,7 +93,7 @@ static int run_discard(struct cli *cli, const struct cli_arguments *arguments)
     if (!cli_flag(arguments, "all", false))
         return change_each(cli, arguments, "DELETE", "discarded");
     if (cli_operands_count(arguments) > 0)
-        return cli_misused(cli, arguments, "give either keys or --all");
+        return cli_misused(cli, arguments, "specify either keys or --all");
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
         send_change(client, "DELETE", NULL, &error) < 0)
         return cli_fail(cli, &error);
@@ -103,14 +103,14 @@ static int run_discard(struct cli *cli, const struct cli_arguments *arguments)
 
 static const struct cli_option no_options[] = {{.name = NULL}};
 static const struct cli_option discard_options[] = {
-    {.name = "all", .help = "discard all objects that this node set aside"},
+    {.name = "all", .help = "Discard all objects that this node set aside"},
     {.name = NULL},
 };
 
 const struct cli_command command_set_aside_list = {
     .name = "set-aside list",
     .synopsis = "",
-    .summary = "list the objects that were deleted while this node was away",
+    .summary = "List objects that were deleted while this node was offline",
     .description =
         "A node that returns after a long absence may hold objects whose tombstones the\n"
         "cluster has already dropped. It removes them and keeps a copy of each. The copies\n"
@@ -124,7 +124,7 @@ const struct cli_command command_set_aside_list = {
 const struct cli_command command_set_aside_restore = {
     .name = "set-aside restore",
     .synopsis = "KEY...",
-    .summary = "create objects again that this node set aside",
+    .summary = "Recreate objects that this node set aside",
     .description =
         "Each object gets a new UID. A restored PersistentVolumeClaim gets a new volume;\n"
         "`shoal volume list` shows the old one as orphaned.",
@@ -137,7 +137,7 @@ const struct cli_command command_set_aside_restore = {
 const struct cli_command command_set_aside_discard = {
     .name = "set-aside discard",
     .synopsis = "KEY... | --all",
-    .summary = "delete the copies of objects that this node set aside",
+    .summary = "Delete the copies of objects that this node set aside",
     .description = "Volume data is not affected.",
     .options = discard_options,
     .operands = CLI_OPERANDS_OTHER,

@@ -1,4 +1,4 @@
-/* shoal status: one screen of the whole cluster, as one agent sees it. */
+/* shoal status: a one-screen summary of the cluster as one agent sees it. */
 #include "status.h"
 
 #include <stdlib.h>
@@ -14,12 +14,15 @@
 #include "spec/when.h"
 #include "table.h"
 
-/* Of what a node has; from here on it is shown as nearly full. */
+/* Allocation at or above this percentage is highlighted. */
 #define FULL_PERCENT 90
 
 static const struct cli_option options[] = {
-    {.name = "check", .help = "exit with status 1 if there is a problem or a warning"},
-    {.name = "output", .letter = 'o', .value = "json", .help = "everything it is made from"},
+    {.name = "check", .help = "Exit with status 1 if there is a problem or a warning"},
+    {.name = "output",
+     .letter = 'o',
+     .value = "json",
+     .help = "Output format; JSON includes the underlying objects"},
     {.name = NULL},
 };
 
@@ -34,7 +37,7 @@ const struct spec_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
     &spec_kind_ingress,
     &spec_kind_service};
 
-/* ---- members */
+/* ---- nodes */
 
 static enum tone tone_of(const char *state)
 {
@@ -91,14 +94,14 @@ static void show_members(struct status *status)
 
 /* ---- workloads */
 
-/* "m1:2 m2:3"; pods come in the order of names, nodes are few. */
+/* Appends the workload's pod count per node, such as "m1:2 m2:3". */
 static void describe_where(const struct status *status, const char *uid, struct buf *text)
 {
     size_t nodes_count = json_array_size(status->nodes);
     for (size_t i = 0; i < nodes_count; i++) {
         size_t count = 0;
         const char *node = field_text(json_array_get(status->nodes, i), "metadata.name");
-        /* Two members of one name are one place. */
+        /* Count nodes with the same name once. */
         if (i > 0 &&
             strcmp(node, field_text(json_array_get(status->nodes, i - 1), "metadata.name")) == 0)
             continue;
@@ -123,7 +126,8 @@ static void add_workload(struct status *status, const struct spec_kind_info *kin
     resource_title(kind, field_text(workload, "metadata.name"), &title);
     table_cell(table, TONE_NONE, "%s", field_text(workload, "metadata.namespace"));
     table_cell(table, TONE_BOLD, "%s", buf_text(&title));
-    if (field_at(workload, "status") == NULL) /* it is quarantined, or the agent is in safe mode */
+    /* The workload is quarantined, or the agent is in safe mode. */
+    if (field_at(workload, "status") == NULL)
         table_cell(table, TONE_WARN, "?/%lld", desired);
     else
         table_cell(table, ready >= desired ? TONE_GOOD : TONE_WARN, "%lld/%lld", ready, desired);
@@ -182,7 +186,7 @@ static void show_workloads(struct status *status)
     table_fini(&table);
 }
 
-/* ---- the whole */
+/* ---- the report */
 
 static void show_headline(struct status *status)
 {
@@ -194,7 +198,7 @@ static void show_headline(struct status *status)
         alive += strcmp(field_text(json_array_get(status->nodes, i), "status.shoal.state"),
                         "alive") == 0;
     output_plain(&cluster, field_text(status->gossip, "clusterId"));
-    (void)fprintf(out, "%sCluster %.8s%s: %zu member%s, %zu alive, as seen by ",
+    (void)fprintf(out, "%sCluster %.8s%s: %zu node%s, %zu alive, as seen by ",
                   output_tone(status->cli, TONE_BOLD), buf_text(&cluster),
                   output_tone(status->cli, TONE_NONE), count, count == 1 ? "" : "s", alive);
     buf_clear(&cluster);
@@ -222,12 +226,12 @@ static void show(struct status *status)
     show_headline(status);
     show_members(status);
     show_workloads(status);
-    if (objects != NULL) /* an older agent does not report it */
+    if (objects != NULL) /* Older agents do not report this. */
         (void)fprintf(status->cli->io.out, "\nStored objects: %lld of %lld\n",
                       (long long)field_number(objects, "used", 0),
                       (long long)field_number(objects, "max", 0));
     if (status->troubles.count > 0)
-        show_section(status, TONE_BAD, "Not well", &status->troubles);
+        show_section(status, TONE_BAD, "Problems", &status->troubles);
     if (status->warnings.count > 0)
         show_section(status, TONE_WARN, "Warnings", &status->warnings);
     if (is_healthy(status))
@@ -252,7 +256,8 @@ static int show_json(const struct status *status)
     return text != NULL ? CLI_OK : CLI_FAILURE;
 }
 
-/* A node that has no state yet would keep the request waiting. Its problem is the thing to show. */
+/* Lists a kind, unless the node has no state yet. The request would then block, hiding the problem
+ * that should be reported. */
 static int read_objects(struct client *client, const struct status *status,
                         const struct spec_kind_info *kind, json_t **ret_list, struct error *error)
 {
@@ -312,14 +317,15 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_status = {
     .name = "status",
     .synopsis = "",
-    .summary = "show the cluster on one screen: members, capacity, workloads, troubles",
+    .summary = "Show cluster health, capacity and workloads",
     .description =
-        "Of each node: what its pods have taken of what it has. Of each workload: how much of\n"
-        "it is ready, and where. Below: the problems of all nodes and workloads, by cause.\n"
-        "Warnings are problems that break nothing yet, such as a limit that is 80% full.",
+        "Shows each node's allocated and total resources, each workload's ready pods and their "
+        "nodes,\n"
+        "and all problems grouped by cause. Warnings are problems that break nothing yet, such as\n"
+        "a limit that is 80% used.",
     .examples = "shoal status\n"
                 "shoal status --check >report || mail -s shoal ops <report\n"
-                "shoal status --server host2 --token-file token     # as another member sees it",
+                "shoal status --server host2 --token-file token   # as another node sees it",
     .options = options,
     .operands = CLI_OPERANDS_NONE,
     .remote = true,

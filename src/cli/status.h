@@ -1,5 +1,5 @@
-/* What `shoal status` reads from an agent (status.c), and the problems in it (status_diagnose.c).
- */
+/* The data that `shoal status` reads from an agent (status.c) and the problems found in it
+ * (status_diagnose.c). */
 #ifndef SHOAL_CLI_STATUS_H
 #define SHOAL_CLI_STATUS_H
 
@@ -9,7 +9,7 @@
 #include "spec/kind.h"
 #include "troubles.h"
 
-/* The kinds in status.lists. The first ones are the long-running workloads. */
+/* The kinds in `status.lists`. The long-running workloads come first. */
 #define STATUS_WORKLOAD_KINDS_COUNT 5
 #define STATUS_KINDS_COUNT          9
 extern const struct spec_kind_info *const status_kinds[STATUS_KINDS_COUNT];
@@ -18,18 +18,18 @@ struct status {
     struct cli *cli;
     wall_ms_t now_wall_ms;
     json_t *gossip, *nodes, *pods, *quarantines;
-    json_t *lists;            /* by the plurals of status_kinds */
-    struct troubles troubles; /* something does not work */
-    struct troubles warnings; /* something needs attention */
-    struct troubles notes;    /* may be harmless, and cannot always be changed */
+    json_t *lists;            /* Keyed by the plural names of `status_kinds`. */
+    struct troubles troubles; /* Something does not work. */
+    struct troubles warnings; /* Something needs attention. */
+    struct troubles notes;    /* Possibly harmless, and not always fixable. */
 };
 
-/* Fills the three lists of problems. */
+/* Fills in `problems`, `warnings` and `notes`. */
 void status_diagnose(struct status *status);
 
-/* Whether the pod belongs to the workload, and is neither terminating nor failed. */
+/* Returns true if the pod belongs to the workload and is neither terminating nor failed. */
 bool status_pod_serves(const json_t *pod, const char *workload_uid);
-/* Whether it is a ReplicaSet of a Deployment. */
+/* Returns true for a ReplicaSet that belongs to a Deployment. */
 bool status_is_revision(const struct spec_kind_info *kind, const json_t *workload);
 long long status_desired_count(const struct spec_kind_info *kind, const json_t *workload);
 long long status_ready_count(const struct spec_kind_info *kind, const json_t *workload);

@@ -20,7 +20,7 @@ static void add(struct troubles *troubles, const char *subject, const char *summ
 
 /* ---- nodes */
 
-/* Every condition but Ready is a problem while it is true, whether or not this client knows it. */
+/* Any true condition other than Ready is a problem, even if this client does not know its type. */
 static void diagnose_condition(struct status *status, const char *subject, const json_t *condition)
 {
     const char *type = field_text(condition, "type");
@@ -32,17 +32,17 @@ static void diagnose_condition(struct status *status, const char *subject, const
     else if (strcmp(type, "SafeMode") == 0)
         add(&status->troubles, subject, "manages no pods: ", message);
     else if (strcmp(type, "NetworkUnavailable") == 0)
-        add(&status->troubles, subject, "its pods do not reach other machines: ", message);
+        add(&status->troubles, subject, "its pods cannot reach other nodes: ", message);
     else if (strcmp(type, "RouteOverlap") == 0)
-        add(&status->notes, subject, "some addresses may be out of reach: ", message);
+        add(&status->notes, subject, "some addresses may be unreachable: ", message);
     else if (strcmp(field_text(condition, "reason"), "Warning") == 0)
         troubles_add(&status->warnings, subject, message);
     else
         troubles_add(&status->troubles, subject, message);
 }
 
-/* Returns true if a running node has this dead node's name: the same host, reinstalled. What that
- * node lacks, such as a volume, it reports itself. */
+/* Returns true if a live node has this dead node's name, meaning that the host was reinstalled. The
+ * new node reports anything that it lacks, such as a volume. */
 static bool is_replaced(const struct status *status, const json_t *node)
 {
     for (size_t i = 0; i < json_array_size(status->nodes); i++) {
@@ -102,7 +102,7 @@ long long status_ready_count(const struct spec_kind_info *kind, const json_t *wo
     return (long long)field_number(workload, path, 0);
 }
 
-/* Whether a pod holds the slot: then that pod says what is wrong. */
+/* Returns true if a pod holds the slot. That pod then reports the problem itself. */
 static bool has_pod(const struct status *status, const char *uid, long long ordinal)
 {
     for (size_t i = 0; i < json_array_size(status->pods); i++) {
@@ -115,7 +115,7 @@ static bool has_pod(const struct status *status, const char *uid, long long ordi
     return false;
 }
 
-/* Slots that wait for the same reason are told together: "deployment.apps/web slot 1,2". */
+/* Reports pending slots grouped by reason, as in "deployment.apps/web slot 1,2". */
 static void slot_troubles(struct status *status, const json_t *deployment, const char *title)
 {
     const json_t *pending = field_at(deployment, "status.pendingSlots");
@@ -140,7 +140,7 @@ static void slot_troubles(struct status *status, const json_t *deployment, const
     }
 }
 
-/* Nodes that have no pod of a DaemonSet. */
+/* Reports nodes that lack their DaemonSet pod. */
 static void node_troubles(struct status *status, const json_t *daemonset, const char *title)
 {
     const json_t *pending = field_at(daemonset, "status.pendingSlots");
@@ -175,7 +175,7 @@ static void diagnose_workload(struct status *status, const struct spec_kind_info
     buf_fini(&title);
 }
 
-/* The last resort, so that a cause that nobody foresaw is not reported as health. */
+/* A fallback that keeps an unexpected cause from being reported as healthy. */
 static void diagnose_shortage(struct status *status, const struct spec_kind_info *kind,
                               const json_t *workload)
 {
@@ -240,7 +240,8 @@ static void diagnose_pvc(struct status *status, const json_t *pvc)
     buf_fini(&subject);
 }
 
-/* A lack of endpoints may be intended, and is not worth a line if its cause is reported. */
+/* Missing endpoints may be intentional, so they are only a note, and only if no other problem may
+ * explain them. */
 static void diagnose_service(struct status *status, const json_t *service)
 {
     const json_t *conditions = field_at(service, "status.conditions");
@@ -258,12 +259,12 @@ static void diagnose_service(struct status *status, const json_t *service)
     buf_fini(&subject);
 }
 
-/* Adds the problems that `describe` shows, too. */
+/* Adds the problems that `describe` also shows. */
 static void ingress_troubles(struct status *status, const json_t *ingress)
 {
     const json_t *problems = field_at(ingress, "status.shoal.problems");
     struct buf subject = BUF_INIT;
-    /* An Ingress of another controller has no addresses here, and is that controller's concern. */
+    /* An Ingress without addresses belongs to another controller. */
     if (json_array_size(field_at(ingress, "status.loadBalancer.ingress")) == 0)
         return;
     buf_printf(&subject, "ingress/%s", field_text(ingress, "metadata.name"));
@@ -294,8 +295,8 @@ void status_diagnose(struct status *status)
     each(status, status->pods, pod_trouble);
     each(status, json_object_get(status->lists, "ingresses"), ingress_troubles);
     if (field_true(status->gossip, "holding"))
-        troubles_add(&status->troubles, "healing is held",
-                     "many members vanished at once, this may be a cut network");
+        troubles_add(&status->troubles, "failover is paused",
+                     "many nodes disappeared at once, which may be a network partition");
     if (json_is_false(field_at(status->gossip, "synced")))
         troubles_add(&status->warnings, "this node",
                      "it is still catching up with its peers, so this report may be incomplete");

@@ -8,7 +8,7 @@
 #include "base/buf.h"
 #include "base/memory.h"
 
-#define GAP 3 /* between columns, as kubectl has it */
+#define GAP 3 /* Spaces between columns, as in kubectl. */
 
 void table_init(struct table *table)
 {
@@ -59,7 +59,7 @@ bool table_is_empty(const struct table *table)
     return table->count == 0;
 }
 
-/* The last column ends where its text ends. */
+/* Prints a cell. The last column is not padded. */
 static void put(const struct table *table, const struct cli *cli, size_t column, const char *text,
                 enum tone tone)
 {
@@ -73,7 +73,6 @@ static void put(const struct table *table, const struct cli *cli, size_t column,
                   toned ? output_tone(cli, TONE_NONE) : "", (int)fill, "", last ? "\n" : "");
 }
 
-/* "Up-to-date" is "UP-TO-DATE". */
 static void put_header(const struct table *table, const struct cli *cli, size_t column)
 {
     char text[128];

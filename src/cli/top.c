@@ -1,4 +1,4 @@
-/* shoal top */
+/* shoal top: shows the CPU and memory usage of pods and nodes. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,13 +13,20 @@
 #include "top_hour.h"
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "pods of it [default]"},
-    {.name = "all-namespaces", .letter = 'A', .help = "pods of all"},
-    {.name = "selector", .letter = 'l', .value = "LABELS", .help = "only those: app=web"},
-    {.name = "containers", .help = "a row for each container of a pod"},
-    {.name = "sort-by", .value = "cpu|memory", .help = "who uses most first [by name]"},
-    {.name = "since", .value = "DURATION", .help = "of one pod or node: its last 10m, at most 1h"},
-    {.name = "no-headers", .help = "rows alone"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Label selector, such as app=web"},
+    {.name = "containers", .help = "Print one row per container"},
+    {.name = "sort-by",
+     .value = "cpu|memory",
+     .help = "Sort by usage, highest first (default: by name)"},
+    {.name = "since",
+     .value = "DURATION",
+     .help = "Show the history of one pod or node, such as 10m (at most 1h)"},
+    {.name = "no-headers", .help = "Do not print headers"},
     {.name = NULL},
 };
 
@@ -28,27 +35,27 @@ struct amount {
 };
 
 struct row {
-    const char *namespace_name, *name, *container; /* of the answers */
-    struct amount used, peak, wanted;              /* wanted: requested, or a node's capacity */
+    const char *namespace_name, *name, *container; /* These point into the responses. */
+    struct amount used, peak, wanted; /* `wanted` is a pod's request or a node's capacity. */
 };
 
 struct top {
     struct cli *cli;
     struct client *client;
     const struct spec_kind_info *kind;
-    const char *namespace_name; /* NULL: all */
-    const char *name;           /* NULL: all */
+    const char *namespace_name; /* NULL for all namespaces. */
+    const char *name;           /* NULL for all namespaces. */
     const char *selector, *sort_by;
-    uint64_t since_ms; /* 0: now */
+    uint64_t since_ms; /* 0 for current usage. */
     bool containers, headers;
-    json_t *metrics, *objects; /* lists */
+    json_t *metrics, *objects;
     struct row *rows;
     size_t rows_count, rows_capacity;
 };
 
 /* ---- amounts */
 
-/* Billionths of a core are "12345n"; what is less than a thousandth counts as one. */
+/* Parses a CPU quantity into millicores. Nanocores ("12345n") are rounded up. */
 static uint64_t cpu_of(const char *text)
 {
     char *end = NULL;
@@ -270,7 +277,7 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
     struct resources resources;
     int code = CLI_OK;
     if (cli_operands_count(arguments) == 0)
-        return cli_misused(cli, arguments, "say of what: shoal top nodes, shoal top pods");
+        return cli_misused(cli, arguments, "specify a kind: shoal top nodes, or shoal top pods");
     if (resources_parse(arguments, &resources, &error) < 0) {
         resources_fini(&resources);
         return cli_misused(cli, arguments, "%s", error.message);
@@ -290,11 +297,12 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
     if (!is_node && !cli_flag(arguments, "all-namespaces", false))
         top.namespace_name = resource_namespace(arguments);
     if (resources.count != 1 || (!is_node && top.kind != &spec_kind_pod))
-        code = cli_misused(cli, arguments, "it takes 'pods' or 'nodes', and one name at most");
+        code = cli_misused(cli, arguments, "specify 'pods' or 'nodes' and at most one name");
     else if (top.name != NULL && !is_node && top.namespace_name == NULL)
-        code = cli_misused(cli, arguments, "a name and --all-namespaces do not go together");
+        code = cli_misused(cli, arguments, "a name cannot be used with --all-namespaces");
     else if (since != NULL && (top.name == NULL || top.containers))
-        code = cli_misused(cli, arguments, "--since is for one pod or node: shoal top pod NAME");
+        code = cli_misused(cli, arguments,
+                           "--since requires a single pod or node: shoal top pod NAME");
     else if (since != NULL && when_parse_duration(since, &top.since_ms, &error) < 0)
         code = cli_misused(cli, arguments, "--since: %s", error.message);
     else if (cli_connect(cli, arguments, &top.client, &error) < 0)
@@ -311,10 +319,10 @@ static int run_top(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_top = {
     .name = "top",
     .synopsis = "pods|nodes [NAME]",
-    .summary = "show who uses processor and memory",
+    .summary = "Display CPU and memory usage",
     .description =
-        "Beside what is used now (measured over 15 s) stand what the containers request\n"
-        "and the peaks of the last hour.",
+        "Shows current usage (measured over 15 s), the containers' requests, and the peaks of\n"
+        "the last hour.",
     .examples = "shoal top nodes\n"
                 "shoal top pods -A --sort-by memory\n"
                 "shoal top pod web-0 --containers\n"

@@ -8,10 +8,10 @@
 #include "table.h"
 
 #define BARS_MAX 40
-/* Below ten of the greater unit the smaller one says more. */
+/* Values below this are printed in the smaller unit. */
 #define SMALL 10240
 
-/* As an answer has them: the time comes first. */
+/* The order of the values in each sample. */
 enum column { COLUMN_TIME, COLUMN_CPU, COLUMN_MEMORY, COLUMN_RECEIVED, COLUMN_SENT };
 
 struct summary {
@@ -52,7 +52,8 @@ static void put_amount(struct table *table, enum column column, uint64_t value)
         table_cell(table, TONE_NONE, "%" PRIu64 "Ki/s", value >> 10);
 }
 
-/* A bar for each part of the time, as high as its mean beside the most; a gap where nothing ran. */
+/* Adds a sparkline. Each bar is an interval's mean relative to the maximum; intervals without
+ * samples are blank. */
 static void put_bars(struct table *table, const json_t *points, enum column column, uint64_t most)
 {
     static const char *const bars[] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
@@ -65,7 +66,7 @@ static void put_bars(struct table *table, const json_t *points, enum column colu
     for (size_t i = 0; i < count; i++) {
         const json_t *point = json_array_get(points, i);
         uint64_t at = (value_at(point, COLUMN_TIME) - first_s) * parts_count / length_s;
-        if (at < parts_count) /* a clock that was set back */
+        if (at < parts_count) /* The clock may have been set back. */
             add(&parts[at], value_at(point, column));
     }
     for (size_t i = 0; i < parts_count; i++)
@@ -88,13 +89,13 @@ int top_hour_print(struct cli *cli, const json_t *metrics, bool headers)
     char duration[WHEN_TEXT_BYTES_MAX], last[WHEN_TEXT_BYTES_MAX + 8];
     struct table table;
     if (count == 0) {
-        (void)fprintf(cli->io.err, "Nothing was measured yet: it is every 15 seconds.\n");
+        (void)fprintf(cli->io.err, "No metrics yet. They are sampled every 15 seconds.\n");
         return CLI_OK;
     }
     uint64_t length_s = value_at(json_array_get(points, count - 1), COLUMN_TIME) -
                         value_at(json_array_get(points, 0), COLUMN_TIME);
     (void)snprintf(last, sizeof(last), "LAST %s", when_format_duration(length_s * 1000, duration));
-    const char *const titles[] = {"USE", "LEAST", "MEAN", "MOST", last};
+    const char *const titles[] = {"RESOURCE", "MIN", "MEAN", "MAX", last};
     table_init(&table);
     table.headers_plain = true;
     for (size_t i = 0; i < sizeof(titles) / sizeof(titles[0]); i++)

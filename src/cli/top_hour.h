@@ -1,4 +1,4 @@
-/* What one pod or node used over time: `shoal top pod NAME --since 1h`. */
+/* Usage history of one pod or node, for `shoal top pod NAME --since 1h`. */
 #ifndef SHOAL_CLI_TOP_HOUR_H
 #define SHOAL_CLI_TOP_HOUR_H
 
@@ -6,8 +6,8 @@
 
 #include "cli_internal.h"
 
-/* Prints the "hour" of an answer of metrics.k8s.io (api/usage.c): least, mean and most, and a line
- * of bars. Returns the command's code. */
+/* Prints the minimum, mean, maximum and a sparkline for the "hour" field of a metrics.k8s.io
+ * response (api/usage.c). Returns the exit code. */
 int top_hour_print(struct cli *cli, const json_t *metrics, bool headers);
 
 #endif

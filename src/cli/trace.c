@@ -1,4 +1,4 @@
-/* shoal gossip trace: the protocol's events as they happen, from any node through any agent. */
+/* shoal gossip trace: streams the protocol events of any node through any agent. */
 #include <string.h>
 #include <time.h>
 
@@ -11,21 +11,21 @@
 #define LINE_BYTES_MAX ((size_t)1 << 20)
 
 static const struct cli_option options[] = {
-    {.name = "for", .value = "DURATION", .help = "end after this, such as 10s [never]"},
-    {.name = "node",
-     .value = "NAME",
-     .help = "follow this node's protocol [that of the agent asked]"},
+    {.name = "for",
+     .value = "DURATION",
+     .help = "Stop after this duration, such as 10s (default: never)"},
+    {.name = "node", .value = "NAME", .help = "Node to trace (default: the agent's own)"},
     {.name = "output",
      .letter = 'o',
      .value = "json",
-     .help = "an object a line, as the agent tells it"},
+     .help = "Output format; JSON prints one object per line"},
     {.name = NULL},
 };
 
 struct follow {
     struct cli *cli;
     bool raw;
-    struct buf rest; /* of a line that has not ended */
+    struct buf rest; /* The incomplete last line. */
 };
 
 static void put_time(struct buf *text, int64_t wall_ms)
@@ -37,13 +37,13 @@ static void put_time(struct buf *text, int64_t wall_ms)
                (int)(wall_ms % 1000));
 }
 
-/* "12:00:00.123  m2 <- ping  seq=3", with an arrow the way the message goes. */
+/* Prints a line such as "12:00:00.123 m2 <- ping seq=3". The arrow shows the direction. */
 static void show_event(const struct follow *follow, const json_t *event)
 {
     const char *direction = field_text(event, "direction");
     struct buf text = BUF_INIT, plain = BUF_INIT;
     if (strcmp(field_text(event, "event"), "lost") == 0) {
-        (void)fprintf(follow->cli->io.out, "(%lld events were too many to be told)\n",
+        (void)fprintf(follow->cli->io.out, "(%lld events were dropped)\n",
                       (long long)field_number(event, "count", 0));
         return;
     }
@@ -136,14 +136,15 @@ static int run_gossip_trace(struct cli *cli, const struct cli_arguments *argumen
 const struct cli_command command_gossip_trace = {
     .name = "gossip trace",
     .synopsis = "",
-    .summary = "follow the protocol of a node, message by message",
+    .summary = "Trace the gossip messages of a node",
     .description =
-        "Every message that the node receives (->) and sends (<-), with its fields, and what\n"
-        "it concludes: suspicions, deaths, refutations. Records that travel along (members,\n"
-        "objects, claims) are counted. Who reads too slowly loses events and is told how many;\n"
-        "the protocol never waits. Ends with --for, or with Ctrl-C.",
+        "Prints each message that the node receives (->) and sends (<-), and the resulting "
+        "suspicions,\n"
+        "failures and refutations. Piggybacked records (nodes, objects, assignments) are counted.\n"
+        "The protocol never waits for the trace: a slow reader loses events and sees how many.\n"
+        "Runs until --for expires or Ctrl-C.",
     .examples = "shoal gossip trace --for 10s\n"
-                "shoal gossip trace --node m3          # asked of any agent\n"
+                "shoal gossip trace --node m3   # through any agent\n"
                 "shoal gossip trace -o json --for 1m > trace.jsonl",
     .options = options,
     .operands = CLI_OPERANDS_NONE,

@@ -6,12 +6,12 @@
 
 #include "output.h"
 
-/* Subjects named in a line; the others are counted. */
+/* Subjects listed per line; the rest are counted. */
 #define SUBJECTS_SHOWN_MAX 3
-/* The runtime begins the reason of a crash loop with it; the pause that follows grows. */
+/* The runtime's prefix for a crash loop reason. The delay that follows keeps growing. */
 #define PAUSE "back-off "
 
-/* Whether the texts differ in nothing but the length of a pause. */
+/* Returns true if the strings differ only in the backoff delay. */
 static bool is_same_cause(const char *a, const char *b)
 {
     while (*a != '\0' && *a == *b) {

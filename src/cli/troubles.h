@@ -1,4 +1,4 @@
-/* What is not well, grouped by cause: ten pods that fail in one way are one line. */
+/* A list of problems grouped by cause, so that ten pods that fail the same way take one line. */
 #ifndef SHOAL_CLI_TROUBLES_H
 #define SHOAL_CLI_TROUBLES_H
 
@@ -8,21 +8,21 @@
 #include "base/buf.h"
 #include "cli_internal.h"
 
-#define TROUBLES_MAX 20 /* lines: more do not help who reads them */
+#define TROUBLES_MAX 20 /* Further problems are only counted. */
 
 struct trouble {
     struct buf cause;
-    struct buf subjects; /* "pod/a on m1, pod/b on m2" */
+    struct buf subjects; /* Such as "pod/a on m1, pod/b on m2". */
     size_t subjects_count;
 };
 
 struct troubles {
     struct trouble items[TROUBLES_MAX];
-    size_t count; /* of items, in the order in which they were added */
+    size_t count; /* Items are in insertion order. */
     size_t more_count;
 };
 
-/* `subject` suffers from `cause`. */
+/* Records that `subject` is affected by `cause`. */
 void troubles_add(struct troubles *troubles, const char *subject, const char *cause);
 void troubles_print(const struct troubles *troubles, const struct cli *cli);
 /* Returns a new array of {"subjects", "count", "cause"}. */

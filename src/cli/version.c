@@ -1,10 +1,10 @@
-/* shoal version */
+/* shoal version: prints the client and agent versions. */
 #include "base/jsontext.h"
 #include "client.h"
 #include "output.h"
 
 static const struct cli_option options[] = {
-    {.name = "client", .help = "only this program's, without asking an agent"},
+    {.name = "client", .help = "Print only the client version, without contacting an agent"},
     {.name = NULL},
 };
 
@@ -32,8 +32,8 @@ static int run_version(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_version = {
     .name = "version",
     .synopsis = "",
-    .summary = "print the versions of this program and of the agent",
-    .description = "That no agent answers is said, but no failure.",
+    .summary = "Print the client and agent versions",
+    .description = "An unreachable agent is reported but is not an error.",
     .options = options,
     .operands = CLI_OPERANDS_NONE,
     .remote = true,

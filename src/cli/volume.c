@@ -1,4 +1,4 @@
-/* shoal volume list */
+/* shoal volume list: shows PVCs, orphaned volumes and deleted data. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -11,7 +11,7 @@
 #include "table.h"
 #include "volume.h"
 
-/* What the command shows, put together from the answers; lists of objects. */
+/* The API responses that the listing is built from. */
 struct volumes {
     json_t *claims, *pods, *machines;
 };
@@ -35,11 +35,11 @@ static int volumes_read(struct client *client, const char *namespace_name,
         return 0;
     if (error->code != ERROR_DENIED)
         return -1;
-    *error = ERROR_INIT; /* a user of one namespace sees no machine's disk */
+    *error = ERROR_INIT; /* A namespaced user may not see the nodes' disks. */
     return 0;
 }
 
-/* ---- putting together */
+/* ---- building the listing */
 
 static bool has_ended(const json_t *pod)
 {
@@ -95,8 +95,8 @@ static json_t *describe_claim(const struct volumes *volumes, const json_t *claim
     return item;
 }
 
-/* Returns a new array of the volumes in the list `field` of all nodes that `filter` accepts.
- * `namespace_name` NULL: of all. */
+/* Returns a new array of the volumes in every node's `field` list that `filter` accepts. A NULL
+ * `namespace_name` selects all namespaces. */
 static json_t *collect(const json_t *machines, const char *field, const char *namespace_name,
                        bool (*filter)(const json_t *volume))
 {
@@ -159,7 +159,7 @@ static void put_text(struct table *table, const json_t *item, const char *field)
     table_cell(table, TONE_NONE, "%s", text[0] != '\0' ? text : "-");
 }
 
-/* ">": it was not measured to its end. */
+/* A ">" prefix means that the measurement is incomplete. */
 static void put_used(struct table *table, const json_t *item)
 {
     char text[SPEC_AMOUNT_TEXT_BYTES_MAX];
@@ -191,8 +191,7 @@ static void begin_table(struct table *table, bool namespaces, const char *const 
 
 static void print_claims(const struct cli *cli, const json_t *claims, bool namespaces, bool headers)
 {
-    static const char *const names[] = {"Claim",   "Machine", "Size", "Used",
-                                        "Used by", "Copy of", NULL};
+    static const char *const names[] = {"PVC", "Node", "Size", "Used", "Used by", "Copy of", NULL};
     struct table table;
     begin_table(&table, namespaces, names);
     for (size_t i = 0; i < json_array_size(claims); i++) {
@@ -213,8 +212,8 @@ static void print_claims(const struct cli *cli, const json_t *claims, bool names
 static void print_orphans(const struct cli *cli, const json_t *orphans, bool namespaces,
                           bool headers)
 {
-    static const char *const names[] = {"Volume",   "Machine", "Used", "State",
-                                        "Last PVC", "Reason",  NULL};
+    static const char *const names[] = {"Volume",   "Node",   "Used", "State",
+                                        "Last PVC", "Reason", NULL};
     struct table table;
     begin_table(&table, namespaces, names);
     for (size_t i = 0; i < json_array_size(orphans); i++) {
@@ -234,8 +233,7 @@ static void print_orphans(const struct cli *cli, const json_t *orphans, bool nam
 
 static void print_trash(const struct cli *cli, const json_t *trash, bool namespaces, bool headers)
 {
-    static const char *const names[] = {"Old data of", "Machine", "Used",
-                                        "Given up",    "Volume",  NULL};
+    static const char *const names[] = {"Old data of", "Node", "Used", "Deleted", "Volume", NULL};
     struct table table;
     begin_table(&table, namespaces, names);
     for (size_t i = 0; i < json_array_size(trash); i++) {
@@ -260,7 +258,7 @@ static void print_all(struct cli *cli, const json_t *json, bool namespaces, bool
     if (json_array_size(claims) > 0)
         print_claims(cli, claims, namespaces, headers);
     else
-        (void)fprintf(cli->io.err, "No claims found.\n");
+        (void)fprintf(cli->io.err, "No PVCs found.\n");
     if (json_array_size(field_at(json, "orphans")) > 0) {
         (void)fprintf(cli->io.out, "\n");
         print_orphans(cli, field_at(json, "orphans"), namespaces, headers);
@@ -274,10 +272,10 @@ static void print_all(struct cli *cli, const json_t *json, bool namespaces, bool
 /* ---- the command */
 
 static const struct cli_option list_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "claims of it [default]"},
-    {.name = "all-namespaces", .letter = 'A', .help = "claims of all"},
-    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "all fields"},
-    {.name = "no-headers", .help = "rows alone"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "all-namespaces", .letter = 'A', .help = "Include all namespaces"},
+    {.name = "output", .letter = 'o', .value = "json|yaml", .help = "Output format"},
+    {.name = "no-headers", .help = "Do not print headers"},
     {.name = NULL},
 };
 
@@ -307,11 +305,11 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_volume_list = {
     .name = "volume list",
     .synopsis = "",
-    .summary = "show claims, where their data is and who uses it",
+    .summary = "List PVCs with their nodes, usage and pods",
     .description =
-        "SIZE is what the claim asks for, USED what its files take of the machine's disk.\n"
-        "Then orphaned and released volumes, which stay until you adopt or delete them, and\n"
-        "the data of claims that were deleted or moved, which nodes keep for a day.",
+        "SIZE is the PVC's request, and USED is the disk space that its files occupy. Also lists\n"
+        "orphaned and released volumes, which remain until you adopt or delete them, and the data\n"
+        "of deleted or moved PVCs, which nodes keep for a day.",
     .examples = "shoal volume list\n"
                 "shoal volume list -A -o json",
     .options = list_options,

@@ -1,14 +1,13 @@
-/* What both commands know of claims and pods. */
+/* Helpers shared by the volume commands. */
 #ifndef SHOAL_CLI_VOLUME_H
 #define SHOAL_CLI_VOLUME_H
 
 #include <jansson.h>
 #include <stdbool.h>
 
-/* The pod has not ended, and mounts the claim. */
+/* Returns true if the pod mounts the PVC and has not finished. */
 bool volume_is_used(const json_t *claim, const json_t *pod);
-/* `machines` is the response to GET /shoal/v1/volumes. Returns NULL if the node has no such volume.
- */
+/* `nodes` is the response to GET /shoal/v1/volumes. Returns NULL if the node has no such volume. */
 const json_t *volume_on_node(const json_t *machines, const char *machine, const char *name);
 /* Returns a new array of the volumes that no PVC is bound to. Those whose last PVC was in another
  * namespace are left out, unless `namespace_name` is NULL. */

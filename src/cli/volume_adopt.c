@@ -1,4 +1,4 @@
-/* shoal volume adopt, shoal volume delete: what an operator does with an orphaned volume. */
+/* shoal volume adopt and delete: manage orphaned volumes. */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,19 +10,19 @@
 #include "volume.h"
 
 #define POLL_MS 250
-/* For the volume's node to see the PersistentVolume of the temporary PVC. */
+/* Time allowed for the volume's node to see the temporary PVC's PersistentVolume. */
 #define POLICY_WAIT_MS 30000
 /* No StorageClass has this name, so the reclaim policy is Delete. */
 #define DISCARD_CLASS "discard.shoal.dev"
-/* Whoever can create pods in the namespace of the temporary PVC can read the volume. */
+/* Anyone who can create pods in the temporary PVC's namespace can read the volume. */
 #define DISCARD_NAMESPACE "kube-system"
 
 struct adoption {
     struct client *client;
     const char *namespace_name, *claim;
     bool replace, discard;
-    json_t *orphan;                     /* an item of volume_orphans; owned */
-    char name[SPEC_NAME_CHARS_MAX + 1]; /* that the volume has got */
+    json_t *orphan;                     /* Owned; an item from volume_orphans(). */
+    char name[SPEC_NAME_CHARS_MAX + 1]; /* The volume's name after adoption. */
 };
 
 static int ask(const struct adoption *adoption, const char *method, const char *claim, json_t *body,
@@ -37,7 +37,7 @@ static int ask(const struct adoption *adoption, const char *method, const char *
     return result;
 }
 
-/* `node` NULL: any. */
+/* A NULL `node` searches all nodes. */
 static int find_orphan(struct adoption *adoption, const char *volume, const char *node,
                        struct error *error)
 {
@@ -134,13 +134,16 @@ static int bind_claim(struct adoption *adoption, struct error *error)
 
 #define NODE_OPTION                                                                                \
     {                                                                                              \
-        .name = "node", .value = "NAME", .help = "the volume's node, if several have that name"    \
+        .name = "node", .value = "NAME", .help = "Node of the volume, if the name is ambiguous"    \
     }
 
 static const struct cli_option adopt_options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the PVC [default]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the PVC (default: default)"},
     NODE_OPTION,
-    {.name = "replace", .help = "keep the PVC's current data as an orphaned volume"},
+    {.name = "replace", .help = "Keep the PVC's current data as an orphaned volume"},
     {.name = NULL},
 };
 
@@ -150,7 +153,7 @@ static int run_adopt(struct cli *cli, const struct cli_arguments *arguments)
     struct adoption adoption = {.namespace_name = resource_namespace(arguments),
                                 .replace = cli_flag(arguments, "replace", false)};
     if (cli_operands_count(arguments) != 2)
-        return cli_misused(cli, arguments, "name a volume and a PVC");
+        return cli_misused(cli, arguments, "specify a volume and a PVC");
     adoption.claim = cli_operand(arguments, 1);
     if (strncmp(adoption.claim, "pvc/", 4) == 0)
         adoption.claim += 4;
@@ -170,7 +173,7 @@ static int run_adopt(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_volume_adopt = {
     .name = "volume adopt",
     .synopsis = "VOLUME PVC",
-    .summary = "bind an orphaned volume to a PVC",
+    .summary = "Bind an orphaned volume to a PVC",
     .description =
         "The PVC is created if it does not exist. If it already has a volume, --replace is\n"
         "required: that volume becomes an orphaned volume, and the pods that use it restart.\n"
@@ -183,7 +186,7 @@ const struct cli_command command_volume_adopt = {
     .run = run_adopt,
 };
 
-/* ---- delete: only the tombstone of a PVC deletes data, so a temporary PVC adopts the volume */
+/* ---- delete (only deleting a PVC deletes data, so a temporary PVC adopts the volume first) */
 
 static int await_policy(const struct adoption *adoption, struct error *error)
 {
@@ -232,7 +235,7 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
     struct adoption adoption = {
         .namespace_name = DISCARD_NAMESPACE, .claim = claim, .discard = true};
     if (cli_operands_count(arguments) != 1)
-        return cli_misused(cli, arguments, "name one volume");
+        return cli_misused(cli, arguments, "specify one volume");
     const char *volume = cli_operand(arguments, 0);
     (void)snprintf(claim, sizeof(claim), "deleted-volume-%llu",
                    (unsigned long long)cli->io.now_wall_ms());
@@ -249,7 +252,7 @@ static int run_delete(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_volume_delete = {
     .name = "volume delete",
     .synopsis = "VOLUME",
-    .summary = "delete an orphaned or released volume",
+    .summary = "Delete an orphaned or released volume",
     .description = "The node keeps the data in its trash for a day. To delete a volume that is\n"
                    "bound, delete its PVC.",
     .examples = "shoal volume delete pvc-0b7e6f0c-5a1d-4c39-9f0e-3f4d2a8b7c61 --node m2",

@@ -1,5 +1,5 @@
-/* shoal volume move: the agents copy the data and bind the claim (src/api/volumes_move.c). This
- * command stops the pods first, and cancels a move that fails. */
+/* shoal volume move. The agents copy the data and rebind the PVC (src/api/volumes_move.c). This
+ * command stops the pods first and cancels a move that fails. */
 #include "volume_move.h"
 
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "5m"
-/* An agent reports its progress twice a second, in one line. */
+/* The agent reports progress as one line, twice a second. */
 #define LINE_BYTES_MAX 4096
 
 static const char *name_at(const struct volume_plan *plan, size_t index)
@@ -22,9 +22,10 @@ static const char *name_at(const struct volume_plan *plan, size_t index)
     return field_text(json_array_get(plan->claims, index), "metadata.name");
 }
 
-/* ---- its pods */
+/* ---- stopping the pods */
 
-/* `ret_refusal`: a budget puts it off, and this says which. A pod that is gone is fine. */
+/* Evicts a pod; one that is already gone counts as success. If a budget blocks the eviction,
+ * returns 0 and sets `ret_rejection`. */
 static int evict(const struct volume_mover *mover, const json_t *pod, struct error *ret_refusal,
                  struct error *error)
 {
@@ -47,7 +48,7 @@ static int evict(const struct volume_mover *mover, const json_t *pod, struct err
     return 0;
 }
 
-/* Evicts the pods that are still there, and counts them. `told` has the UIDs of earlier ones. */
+/* Evicts the remaining pods and returns their number. `reported` holds the UIDs already printed. */
 static int evict_users(const struct volume_mover *mover, const struct volume_plan *plan,
                        json_t *told, struct error *ret_refusal, struct error *error)
 {
@@ -91,7 +92,7 @@ static int stop_users(const struct volume_mover *mover, const struct volume_plan
     return left == 0 ? 0 : -1;
 }
 
-/* ---- its data */
+/* ---- copying the data */
 
 struct copying {
     struct cli *cli;
@@ -159,7 +160,7 @@ static int copy(const struct volume_mover *mover, const char *namespace_name, co
     return result;
 }
 
-/* A node receives one volume at a time. */
+/* Retries the copy while the target is busy, since a node receives one volume at a time. */
 static int copy_in_turn(const struct volume_mover *mover, const struct volume_plan *plan,
                         const char *name, struct error *error)
 {
@@ -182,8 +183,8 @@ static void print_moved(const struct volume_mover *mover, const char *name, cons
     (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s moved to %s\n", name, node);
 }
 
-/* Cancels the moves of the claims from `first` on, and adds to `error` what became of them. Returns
- * 0 if they had all completed, and only the response was lost. */
+/* Cancels the moves of the PVCs from index `first` on, and adds their outcome to `error`. Returns 0
+ * if all had completed and only the response was lost. */
 static int cancel(const struct volume_mover *mover, const struct volume_plan *plan, size_t first,
                   struct error *error)
 {
@@ -215,7 +216,7 @@ static int cancel(const struct volume_mover *mover, const struct volume_plan *pl
     return 0;
 }
 
-/* The claims are marked before their pods stop, so that no pod starts again before the copy. */
+/* Marks the PVCs before stopping their pods, so that no pod restarts before the copy. */
 static int carry_out(const struct volume_mover *mover, const struct volume_plan *plan,
                      struct error *error)
 {
@@ -238,7 +239,7 @@ static int carry_out(const struct volume_mover *mover, const struct volume_plan 
     return 0;
 }
 
-/* `node` NULL: any that will do. */
+/* A NULL `node` selects any suitable node. */
 static int move(const struct volume_mover *mover, json_t *claim, const char *node,
                 struct error *error)
 {
@@ -277,7 +278,7 @@ int volume_claims_on(struct client *client, const char *node, json_t **ret_claim
     return 0;
 }
 
-/* The claim may have moved together with an earlier one. */
+/* Fetches the PVC again first, because it may have moved together with an earlier one. */
 static int move_off(const struct volume_mover *mover, const json_t *listed, const char *node,
                     struct error *error)
 {
@@ -311,7 +312,7 @@ int volume_move_all(const struct volume_mover *mover, const char *node, struct e
 
 /* ---- the command */
 
-/* Moving a claim to the node that has its data cancels a move. */
+/* Moving a PVC to the node that already has its data cancels any move in progress. */
 static int stay(const struct volume_mover *mover, const json_t *claim, const char *node,
                 struct error *error)
 {
@@ -329,11 +330,14 @@ static int stay(const struct volume_mover *mover, const json_t *claim, const cha
 }
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the claim [default]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the PVC (default: default)"},
     {.name = "timeout",
      .value = "DURATION",
-     .help = "how long its pods have to end [" TIMEOUT_TEXT "]"},
-    {.name = "force", .help = "move it even if its pods cannot run on that node"},
+     .help = "Time to wait for its pods to terminate (default: " TIMEOUT_TEXT ")"},
+    {.name = "force", .help = "Move it even if its pods cannot run on that node"},
     {.name = NULL},
 };
 
@@ -344,7 +348,7 @@ static int run_move(struct cli *cli, const struct cli_arguments *arguments)
     const char *timeout = cli_value(arguments, "timeout");
     json_t *claim = NULL;
     if (cli_operands_count(arguments) != 2)
-        return cli_misused(cli, arguments, "name a claim and a machine");
+        return cli_misused(cli, arguments, "specify a PVC and a node");
     if (when_parse_duration(timeout != NULL ? timeout : TIMEOUT_TEXT, &mover.timeout_ms, &error) <
         0)
         return cli_misused(cli, arguments, "--timeout: %s", error.message);
@@ -365,13 +369,13 @@ static int run_move(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_volume_move = {
     .name = "volume move",
-    .synopsis = "CLAIM MACHINE",
-    .summary = "move the data of a claim to another machine",
+    .synopsis = "PVC NODE",
+    .summary = "Move the data of a PVC to another node",
     .description =
-        "Stops the pods that use the claim, copies and verifies its data, and binds the claim\n"
-        "there; then the pods start on that node. Other claims of these pods move too. A move\n"
-        "that cannot start changes nothing. If one fails or is interrupted, the data stays where\n"
-        "it was, and the pods start there again. The old copy is kept for a day.",
+        "Stops the pods that use the PVC, copies and verifies its data, and binds the PVC to the\n"
+        "target node, where the pods then start. Other PVCs of these pods move too. A move that\n"
+        "cannot start changes nothing. If a move fails or is interrupted, the data stays where it\n"
+        "was and the pods restart there. The old copy is kept for a day.",
     .examples = "shoal volume move data m3\n"
                 "shoal volume move data-db-0 m3 -n shop",
     .options = options,

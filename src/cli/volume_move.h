@@ -8,32 +8,32 @@
 struct volume_mover {
     struct cli *cli;
     struct client *client;
-    uint64_t timeout_ms; /* for the pods of each PVC to stop */
-    bool force;          /* move even if the pods cannot run on the target */
+    uint64_t timeout_ms; /* Time allowed for each PVC's pods to stop. */
+    bool force;          /* Move even if the pods cannot run on the target. */
 };
 
-/* Claims that move together, because pods mount them together. */
+/* PVCs that must move together because the same pods mount them. */
 struct volume_plan {
     const char *namespace_name;
-    const char *node; /* the target */
-    json_t *claims;   /* an array of the PVCs; owned */
+    const char *node; /* The target node. */
+    json_t *claims;   /* Owned array of PVCs. */
 };
 
 /* ---- volume_plan.c */
 
-/* Sends a request about the PVC `name` to /shoal/v1/volumes/`action`. `plan->node` may be NULL, and
- * so may `ret_answer`, which is a new reference. */
+/* Sends a request about the PVC `name` to /shoal/v1/volumes/`action`. `plan->node` may be NULL.
+ * `ret_response`, if not NULL, receives a new reference. */
 int volume_ask(const struct volume_mover *mover, const struct volume_plan *plan, const char *method,
                const char *action, const char *name, json_t **ret_answer, struct error *error);
 /* Lists the pods that mount a PVC of the plan and are on a node. */
 int volume_list_users(const struct volume_mover *mover, const struct volume_plan *plan,
                       json_t **ret_pods, struct error *error);
-/* Fills `plan->claims` for moving `claim` to `plan->node`, or fails with the reason why that move
+/* Fills in `plan->claims` for moving `claim` to `plan->node`, or fails with the reason the move
  * cannot start. `disks` is the response to GET /shoal/v1/volumes. Changes nothing. */
 int volume_plan(const struct volume_mover *mover, json_t *claim, const json_t *disks,
                 struct volume_plan *plan, struct error *error);
-/* The same, but also chooses `plan->node`: of the nodes that will do, the one with the most free
- * space. It points into `disks`. */
+/* Like volume_plan(), but also sets `plan->node` to the suitable node with the most free space. The
+ * name points into `disks`. */
 int volume_plan_anywhere(const struct volume_mover *mover, json_t *claim, const json_t *disks,
                          struct volume_plan *plan, struct error *error);
 
@@ -42,7 +42,7 @@ int volume_plan_anywhere(const struct volume_mover *mover, json_t *claim, const 
 /* Lists the PVCs of all namespaces whose data is on the node. */
 int volume_claims_on(struct client *client, const char *node, json_t **ret_claims,
                      struct error *error);
-/* Moves all of them to other nodes. Continues after a failure, and then returns the first one. */
+/* Moves all PVCs off the node. Continues after failures and returns the first one. */
 int volume_move_all(const struct volume_mover *mover, const char *node, struct error *error);
 
 #endif

@@ -1,4 +1,4 @@
-/* Finds out whether a volume can move, and where to, before anything is changed. */
+/* Checks whether a volume can move and chooses a target, without changing anything. */
 #include <string.h>
 
 #include "access.h"
@@ -49,7 +49,7 @@ int volume_list_users(const struct volume_mover *mover, const struct volume_plan
     return 0;
 }
 
-/* A bare pod would not be created again. */
+/* Rejects pods without a controller, which would not be recreated. */
 static int check_users(const struct volume_mover *mover, const struct volume_plan *plan,
                        struct error *error)
 {
@@ -58,8 +58,8 @@ static int check_users(const struct volume_mover *mover, const struct volume_pla
     for (size_t i = 0; i < json_array_size(users) && result == 0; i++)
         if (json_array_size(field_at(json_array_get(users, i), "metadata.ownerReferences")) == 0)
             result = error_set(error, ERROR_INVALID,
-                               "pod/%s uses it and was applied by itself: delete it first, and "
-                               "apply it again afterwards",
+                               "pod/%s uses it and has no controller: delete the pod first and "
+                               "apply it again afterward",
                                field_text(json_array_get(users, i), "metadata.name"));
     json_decref(users);
     return result;
@@ -97,7 +97,7 @@ static int check_claim(const struct volume_mover *mover, const json_t *claim,
     return result;
 }
 
-/* A node that has just failed still counts as up, but is missing from this list. */
+/* A node that has just failed still counts as alive, but is missing from `disks`. */
 static const json_t *find_disk(const json_t *disks, const char *node, struct error *error)
 {
     const json_t *disk = field_find(field_at(disks, "items"), "node", node);
@@ -147,7 +147,8 @@ int volume_plan(const struct volume_mover *mover, json_t *claim, const json_t *d
     return check_space(disks, plan, error) < 0 ? -1 : check_users(mover, plan, error);
 }
 
-/* Takes the node with the most free space out of `candidates`, and returns its name in `disks`. */
+/* Removes the node with the most free space from `candidates` and returns its name, which points
+ * into `disks`. */
 static const char *take_roomiest(const json_t *disks, json_t *candidates)
 {
     const json_t *items = field_at(disks, "items"), *best = NULL;

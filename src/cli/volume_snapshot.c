@@ -1,4 +1,4 @@
-/* shoal volume snapshot: a claim that copies another one's data (src/loop/volumeclone.c). */
+/* shoal volume snapshot: creates a PVC that is a copy of another (src/loop/volumeclone.c). */
 #include <stdio.h>
 #include <string.h>
 
@@ -21,7 +21,7 @@ struct snapshot {
     uint64_t until_ms;
 };
 
-/* "data-20260131-120000", in UTC. */
+/* Generates a name such as "data-20260131-120000", in UTC. */
 static void make_name(struct snapshot *snapshot)
 {
     const struct when_date now = when_split(snapshot->cli->io.now_wall_ms() / 1000);
@@ -43,7 +43,7 @@ static json_t *describe(const struct snapshot *snapshot, const json_t *claim)
                      "PersistentVolumeClaim", "name", snapshot->claim);
 }
 
-/* What the machine that copies says of a failure; false: nothing. */
+/* Returns true and sets `error` if the copying node has reported a failure. */
 static bool has_failed(const struct snapshot *snapshot, const char *uid, struct error *error)
 {
     struct error ignored = ERROR_INIT;
@@ -85,13 +85,14 @@ static int wait(const struct snapshot *snapshot, struct error *error)
             return error_set(error, ERROR_DENIED, "interrupted");
         if (client_now_ms(snapshot->client) >= snapshot->until_ms)
             return error_set(error, ERROR_TIMEOUT,
-                             "the copy is not complete: is the machine up that has the data?");
+                             "the copy is not complete; check that the node with the data is up");
         client_sleep(snapshot->client, POLL_MS);
     }
     return 0;
 }
 
-/* A copy that is completed later would not be of the time that its name says. */
+/* Deletes an unfinished snapshot. If it completed later, its data would not match the time in its
+ * name. */
 static void take_back(const struct snapshot *snapshot, const char *path)
 {
     struct error ignored = ERROR_INIT;
@@ -115,8 +116,8 @@ static int take(const struct snapshot *snapshot, struct error *error)
     int result = strcmp(field_text(claim, "status.phase"), "Bound") == 0
                      ? 0
                      : error_set(error, ERROR_INVALID,
-                                 "persistentvolumeclaim/%s has no data yet: the first pod that "
-                                 "uses it makes its volume",
+                                 "persistentvolumeclaim/%s has no data yet: its volume is created "
+                                 "when a pod first uses it",
                                  snapshot->claim);
     if (result == 0)
         result = access_ask(snapshot->client, "POST", buf_text(&path), describe(snapshot, claim),
@@ -133,10 +134,13 @@ static int take(const struct snapshot *snapshot, struct error *error)
 }
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "of the claim [default]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the PVC (default: default)"},
     {.name = "timeout",
      .value = "DURATION",
-     .help = "how long the copy may take [" TIMEOUT_TEXT "]"},
+     .help = "Time to wait for the copy (default: " TIMEOUT_TEXT ")"},
     {.name = NULL},
 };
 
@@ -148,7 +152,7 @@ static int run_snapshot(struct cli *cli, const struct cli_arguments *arguments)
     uint64_t timeout_ms = 0;
     size_t count = cli_operands_count(arguments);
     if (count < 1 || count > 2)
-        return cli_misused(cli, arguments, "name a claim, and its copy if you like");
+        return cli_misused(cli, arguments, "specify a PVC and optionally a name for the copy");
     if (when_parse_duration(timeout != NULL ? timeout : TIMEOUT_TEXT, &timeout_ms, &error) < 0)
         return cli_misused(cli, arguments, "--timeout: %s", error.message);
     snapshot.claim = cli_operand(arguments, 0);
@@ -171,12 +175,12 @@ static int run_snapshot(struct cli *cli, const struct cli_arguments *arguments)
 
 const struct cli_command command_volume_snapshot = {
     .name = "volume snapshot",
-    .synopsis = "CLAIM [NAME]",
-    .summary = "copy the data of a claim to a new one, on the same machine",
+    .synopsis = "PVC [NAME]",
+    .summary = "Copy the data of a PVC to a new PVC on the same node",
     .description =
-        "The copy is a claim like any other: pods can mount it, and a claim whose dataSource\n"
-        "names it begins with its data. Without NAME its name has the time, in UTC. Pods go on\n"
-        "meanwhile; files that they write at that time are copied as they are then.",
+        "The copy is an ordinary PVC: pods can mount it, and other PVCs can use it as their\n"
+        "dataSource. The default name contains the current time in UTC. Pods keep running, so\n"
+        "files that are being written are copied in whatever state they are in.",
     .examples = "shoal volume snapshot data\n"
                 "shoal volume snapshot data-db-0 before-upgrade -n shop",
     .options = options,

@@ -1,4 +1,4 @@
-/* shoal wait */
+/* shoal wait: polls objects until a condition is met. */
 #include <string.h>
 
 #include "jsonpath.h"
@@ -14,9 +14,17 @@ static const struct cli_option options[] = {
     {.name = "for",
      .value = "WHAT",
      .help = "condition=NAME[=VALUE], jsonpath=PATH[=VALUE], create or delete"},
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "where it is [default]"},
-    {.name = "selector", .letter = 'l', .value = "LABELS", .help = "all that have these labels"},
-    {.name = "timeout", .value = "DURATION", .help = "give up after this [" TIMEOUT_TEXT "]"},
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Namespace of the resource (default: default)"},
+    {.name = "selector",
+     .letter = 'l',
+     .value = "LABELS",
+     .help = "Delete resources that match this label selector"},
+    {.name = "timeout",
+     .value = "DURATION",
+     .help = "Time to wait before giving up (default: " TIMEOUT_TEXT ")"},
     {.name = NULL},
 };
 
@@ -26,9 +34,9 @@ struct waiting {
     struct cli *cli;
     struct client *client;
     enum wanted wanted;
-    char *name; /* of the condition */
+    char *name; /* The condition type. */
     struct jsonpath *path;
-    const char *value; /* NULL: any, of a path */
+    const char *value; /* For a path, NULL accepts any non-empty value. */
     uint64_t until_ms;
     const char *timeout;
 };
@@ -52,7 +60,7 @@ static int take_wanted(const char *text, struct waiting *waiting, struct error *
     }
     if (strncmp(text, path, strlen(path)) != 0)
         return error_set(error, ERROR_INVALID,
-                         "--for is condition=NAME[=VALUE], jsonpath=PATH[=VALUE], create or "
+                         "--for must be condition=NAME[=VALUE], jsonpath=PATH[=VALUE], create or "
                          "delete, not '%.100s'",
                          text);
     text += strlen(path);
@@ -66,7 +74,7 @@ static int take_wanted(const char *text, struct waiting *waiting, struct error *
     return result;
 }
 
-/* `object` NULL: it is not there. */
+/* `object` is NULL if it does not exist. */
 static bool is_met(const struct waiting *waiting, json_t *object)
 {
     bool met = false;
@@ -108,8 +116,8 @@ static int await(const struct waiting *waiting, const struct spec_kind_info *kin
         if (result < 0 || met)
             break;
         if (client_now_ms(waiting->client) >= waiting->until_ms)
-            result = error_set(error, ERROR_TIMEOUT, "%s: not met after %s", buf_text(&title),
-                               waiting->timeout);
+            result = error_set(error, ERROR_TIMEOUT, "%s: condition not met after %s",
+                               buf_text(&title), waiting->timeout);
         else
             client_sleep(waiting->client, POLL_MS);
     }
@@ -123,7 +131,7 @@ static int await(const struct waiting *waiting, const struct spec_kind_info *kin
     return result;
 }
 
-/* Those that there are when it begins. */
+/* Waits for the objects that match when the command starts. */
 static int await_selected(const struct waiting *waiting, const struct cli_arguments *arguments,
                           const struct resource *resource, struct error *error)
 {
@@ -139,7 +147,7 @@ static int await_selected(const struct waiting *waiting, const struct cli_argume
                                  buf_text(&query), &items, error);
     buf_fini(&query);
     if (result == 0 && json_array_size(items) == 0 && waiting->wanted != WANTED_DELETED)
-        result = error_set(error, ERROR_NOT_FOUND, "there are no such %s", resource->kind->plural);
+        result = error_set(error, ERROR_NOT_FOUND, "no matching %s found", resource->kind->plural);
     for (size_t i = 0; i < json_array_size(items) && result == 0; i++)
         result = await(waiting, resource->kind, resource_namespace(arguments),
                        field_text(json_array_get(items, i), "metadata.name"), error);
@@ -182,7 +190,7 @@ static int run_wait(struct cli *cli, const struct cli_arguments *arguments)
         code = error.code == ERROR_INVALID ? cli_misused(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (wanted == NULL)
-        code = cli_misused(cli, arguments, "say what to wait for: --for condition=Ready");
+        code = cli_misused(cli, arguments, "--for is required, such as --for condition=Ready");
     else if (take_wanted(wanted, &waiting, &error) < 0)
         code = cli_misused(cli, arguments, "%s", error.message);
     else
@@ -196,8 +204,8 @@ static int run_wait(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_wait = {
     .name = "wait",
     .synopsis = "KIND/NAME... --for WHAT | KIND -l LABELS --for WHAT",
-    .summary = "wait until objects are as you want them",
-    .description = "Ends with 1 when they are not within --timeout.",
+    .summary = "Wait for a condition on one or many resources",
+    .description = "Exits with 1 if the condition is not met within --timeout.",
     .examples = "shoal wait pod/db --for condition=Ready\n"
                 "shoal wait pods -l app=web --for delete --timeout 1m\n"
                 "shoal wait pod/db --for jsonpath={.status.phase}=Running",

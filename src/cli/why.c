@@ -1,4 +1,4 @@
-/* shoal why */
+/* shoal why: explains the placement of a workload's pods. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,12 +7,12 @@
 #include "table.h"
 
 static const struct cli_option options[] = {
-    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "look there [default]"},
-    {.name = "output", .letter = 'o', .value = "json", .help = "what it is made from"},
+    {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
+    {.name = "output", .letter = 'o', .value = "json", .help = "Output format"},
     {.name = NULL},
 };
 
-/* ---- what is shown */
+/* ---- printing */
 
 static void show_slots(struct cli *cli, const json_t *slots)
 {
@@ -47,7 +47,9 @@ static void show_nodes(struct cli *cli, const json_t *slot)
         table_cell(&table, field_true(node, "fits") ? TONE_GOOD : TONE_WARN, "%s",
                    field_text(node, "verdict"));
     }
-    (void)fprintf(cli->io.out, "\nSlot %lld, in the order in which nodes are asked:\n",
+    (void)fprintf(cli->io.out,
+                  "\n"
+                  "Slot %lld, nodes in order of preference:\n",
                   (long long)field_number(slot, "slot", 0));
     table_print(&table, cli, true);
     table_fini(&table);
@@ -57,7 +59,7 @@ static void show_nodes(struct cli *cli, const json_t *slot)
 static void show(struct cli *cli, const json_t *slots)
 {
     if (json_array_size(slots) == 0) {
-        (void)fprintf(cli->io.out, "It has no pods, and wants none.\n");
+        (void)fprintf(cli->io.out, "No pods exist, and none are desired.\n");
         return;
     }
     show_slots(cli, slots);
@@ -65,7 +67,7 @@ static void show(struct cli *cli, const json_t *slots)
         show_nodes(cli, json_array_get(slots, 0));
 }
 
-/* ---- what is meant */
+/* ---- querying */
 
 static int ask(struct client *client, const struct cli_arguments *arguments,
                const struct spec_kind_info *kind, const char *name, json_t **ret_answer,
@@ -79,7 +81,7 @@ static int ask(struct client *client, const struct cli_arguments *arguments,
     return result;
 }
 
-/* A name alone: of a pod, or else of whatever has pods. */
+/* Resolves a bare name by trying pods and then each workload kind. */
 static int ask_name(struct client *client, const struct cli_arguments *arguments, const char *name,
                     json_t **ret_answer, struct error *error)
 {
@@ -96,7 +98,7 @@ static int ask_name(struct client *client, const struct cli_arguments *arguments
     if (result == 0)
         return 0;
     *error = (struct error)ERROR_INIT;
-    return error_set(error, ERROR_NOT_FOUND, "no pod and no workload in %s is called %s",
+    return error_set(error, ERROR_NOT_FOUND, "namespace %s has no pod or workload named %s",
                      resource_namespace(arguments), name);
 }
 
@@ -111,7 +113,8 @@ static int run_why(struct cli *cli, const struct cli_arguments *arguments)
     int result = name_alone ? 0 : resources_parse(arguments, &resources, &error);
     if (result == 0 && !name_alone && (resources.count != 1 || resources.items[0].name == NULL)) {
         resources_fini(&resources);
-        return cli_misused(cli, arguments, "say of what: shoal why POD, or shoal why KIND NAME");
+        return cli_misused(cli, arguments,
+                           "specify an object: shoal why POD, or shoal why KIND NAME");
     }
     if (result == 0)
         result = cli_connect(cli, arguments, &client, &error);
@@ -135,11 +138,11 @@ static int run_why(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_why = {
     .name = "why",
     .synopsis = "NAME | KIND NAME | KIND/NAME",
-    .summary =
-        "say why pods are where they are, or why they wait: each node's verdict, what is next",
-    .description = "Of a pod, or of what makes pods. The nodes are shown for the first slot that "
-                   "waits; ask for\n"
-                   "a pod to see its own. Every agent gives the same answer.",
+    .summary = "Explain where pods are placed and why they are pending",
+    .description =
+        "Accepts a pod or a workload. Shows each node's verdict for the first pending slot, and "
+        "what\n"
+        "happens next. Name a pod to see its own slot. Every agent gives the same result.",
     .examples = "shoal why web\n"
                 "shoal why pod web-7d4b9c6f5-x8k2p",
     .options = options,

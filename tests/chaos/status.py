@@ -12,7 +12,7 @@ INTERVAL_S = 2
 
 def problems(output):
     """Returns the part of the output of `shoal status` below its tables."""
-    return '\n'.join(re.findall(r'^(?:Not well|Warnings|Problems|  \S).*', output, re.MULTILINE))
+    return '\n'.join(re.findall(r'^(?:Warnings|Problems|  \S).*', output, re.MULTILINE))
 
 
 def explains(output, data_node):

@@ -108,7 +108,7 @@ START_TEST(test_apply_of_folders)
         {.request = PATCH(PODS "/two"), .status = 201},
     };
     struct fake_run run = FAKE_RUN_ALONE("apply", "-f", fake_folder());
-    EXPECT_HAS(run.err, "no *.yaml, *.yml or *.json in this folder");
+    EXPECT_HAS(run.err, "has no *.yaml, *.yml or *.json files");
     fake_run_fini(&run);
     (void)fake_file("2.yml", POD_YAML("two"));
     (void)fake_file("1.json", "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":"
@@ -135,12 +135,12 @@ START_TEST(test_apply_of_what_is_no_manifest)
                         "- aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\n");
     struct fake_run run = FAKE_RUN_ALONE("apply", "-f", fake_file("large.yaml", buf_text(&large)));
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "large.yaml: the file has 9Mi, a manifest at most 8Mi");
+    EXPECT_HAS(run.err, "large.yaml: the file is 9Mi, but the limit for a manifest is 8Mi");
     fake_run_fini(&run);
     fake_input = buf_text(&large);
     run = FAKE_RUN_ALONE("apply", "-f", "-");
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "stdin: a manifest has at most 8Mi");
+    EXPECT_HAS(run.err, "stdin: the manifest is larger than the limit of 8Mi");
     fake_run_fini(&run);
     fake_input = NULL;
     buf_fini(&large);
@@ -152,7 +152,7 @@ START_TEST(test_apply_of_what_is_no_manifest)
                  "spec: {containers: [{name: a, image: 'x:1'}]}\n";
     run = FAKE_RUN_ALONE("apply", "-f", "-", "-n", "c");
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "stdin:1:1: metadata.namespace: pod/a is for the namespace b");
+    EXPECT_HAS(run.err, "stdin:1:1: metadata.namespace: pod/a is in namespace b");
     fake_run_fini(&run);
 }
 END_TEST
@@ -171,7 +171,7 @@ START_TEST(test_delete_waits_for_the_pods)
     fake_run_fini(&run);
     fake_terminal = true;
     run = FAKE_RUN(script, "delete", "deployment", "web");
-    EXPECT_HAS(run.err, "waiting for 1 pod to end: web-0");
+    EXPECT_HAS(run.err, "waiting for 1 pod to terminate: web-0");
     fake_run_fini(&run);
 }
 END_TEST
@@ -184,7 +184,7 @@ START_TEST(test_delete_does_not_wait_for_ever)
     };
     struct fake_run run = FAKE_RUN(script, "delete", "deploy/web", "--timeout", "0s");
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "shoal: deleted, but after 0s 1 pod is still there: web-0\n");
+    EXPECT_HAS(run.err, "shoal: deleted, but after 0s 1 pod is still terminating: web-0\n");
     fake_run_fini(&run);
     static const struct fake_exchange alone[] = {
         {.request = "DELETE " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT}};
@@ -223,7 +223,7 @@ START_TEST(test_delete_waits_no_longer_than_it_was_told)
     };
     struct fake_run run = FAKE_RUN(script, "delete", "deploy/web", "--timeout", "1s");
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "after 1s 1 pod is still there: web-0");
+    EXPECT_HAS(run.err, "after 1s 1 pod is still terminating: web-0");
     fake_run_fini(&run);
 }
 END_TEST

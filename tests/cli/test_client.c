@@ -72,7 +72,7 @@ START_TEST(test_a_get_is_repeated_once_on_a_stale_connection)
     const struct client_request request = {.method = "DELETE", .path = "/c"};
     ck_assert_int_eq(client_request(client, &request, &response, &error), -1);
     ck_assert_int_eq(error.code, ERROR_UNAVAILABLE);
-    EXPECT_HAS(error.message, "closed the connection without an answer");
+    EXPECT_HAS(error.message, "closed the connection without a response");
     end(client);
 }
 END_TEST
@@ -108,16 +108,16 @@ static const struct {
     {{.status = 500, .body = "<html>"}, ERROR_INTERNAL, "HTTP status 500"},
     {{.status = 418, .body = ""}, ERROR_INTERNAL, "HTTP status 418"},
     {{.status = 302, .body = "[]"}, ERROR_INTERNAL, "HTTP status 302"},
-    {{.status = 200, .body = "not json"}, ERROR_CORRUPT, "makes no sense"},
-    {{.status = 200, .body = "[1]"}, ERROR_CORRUPT, "makes no sense"},
-    {{.status = 200, .body = ""}, ERROR_CORRUPT, "makes no sense"},
-    {{.status = 0, .body = "SSH-2.0-OpenSSH\r\n"}, ERROR_CORRUPT, "makes no sense"},
+    {{.status = 200, .body = "not json"}, ERROR_CORRUPT, "invalid response"},
+    {{.status = 200, .body = "[1]"}, ERROR_CORRUPT, "invalid response"},
+    {{.status = 200, .body = ""}, ERROR_CORRUPT, "invalid response"},
+    {{.status = 0, .body = "SSH-2.0-OpenSSH\r\n"}, ERROR_CORRUPT, "invalid response"},
     {{.status = 0, .body = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}{}"},
      ERROR_CORRUPT,
-     "more than it was asked"},
+     "unexpected data after the response"},
     {{.status = 0, .body = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{}", .hang_up = true},
      ERROR_UNAVAILABLE,
-     "in the middle of its answer"},
+     "in the middle of the response"},
 };
 
 START_TEST(test_a_request_is_repeated_after_retry_after)

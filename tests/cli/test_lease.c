@@ -33,7 +33,7 @@ START_TEST(list)
                               "b      expired    you      -      15s        42\n"
                               "c      released   -        -      15s        42\n"
                               "\n"
-                              "Voters: m1, m2, m3 (2 of 3 must answer; epoch 3)\n");
+                              "Voters: m1, m2, m3 (2 of 3 must respond; epoch 3)\n");
     fake_run_fini(&run);
 }
 END_TEST

@@ -51,7 +51,7 @@ START_TEST(test_describe_daemonset)
     };
     struct fake_run run = FAKE_RUN(script, "describe", "ds", "watch");
     ck_assert_int_eq(run.code, 0);
-    EXPECT_HAS(run.out, "2 should have a pod, 1 up to date, 1 ready, 1 available");
+    EXPECT_HAS(run.out, "2 desired, 1 up to date, 1 ready, 1 available");
     EXPECT_HAS(run.out, "RollingUpdate, at most 1 unavailable");
     EXPECT_HAS(run.out, "m2: not enough memory");
     fake_run_fini(&run);
@@ -70,7 +70,7 @@ START_TEST(test_describe_job)
         {.request = "GET " EVENTS, .status = 200, .body = LIST("")},
     };
     struct fake_run run = FAKE_RUN(script, "describe", "job", "pi");
-    EXPECT_HAS(run.out, "3 wanted, 1 succeeded, 2 running, 0 failed");
+    EXPECT_HAS(run.out, "3 desired, 1 succeeded, 2 running, 0 failed");
     EXPECT_HAS(run.out, "2 pods at once, 6 failures");
     EXPECT_HAS(run.out, "  pi-0   m1     1/1     Running");
     fake_run_fini(&run);
@@ -128,7 +128,7 @@ START_TEST(test_describe_deployment_and_node)
     };
     struct fake_run run = FAKE_RUN(deployment, "describe", "deploy", "web");
     ck_assert_int_eq(run.code, 0);
-    EXPECT_HAS(run.out, "3 wanted, 2 there, 2 up to date, 2 ready, 1 available");
+    EXPECT_HAS(run.out, "3 desired, 2 total, 2 up to date, 2 ready, 1 available");
     EXPECT_HAS(run.out, "2      no node has enough cpu\n");
     EXPECT_HAS(run.out, "  web-0   m1     1/1     Running");
     EXPECT_HAS_NOT(run.out, "  eater"); /* in the table of pods */
@@ -143,7 +143,7 @@ START_TEST(test_describe_deployment_and_node)
     };
     run = FAKE_RUN(node, "describe", "node", "m1");
     ck_assert_int_eq(run.code, 0);
-    EXPECT_HAS(run.out, "  cpu        0.25/2     12%\n");
+    EXPECT_HAS(run.out, "  cpu        0.25/2            12%\n");
     EXPECT_HAS(run.out, "web-0");
     EXPECT_HAS_NOT(run.out, "eater");
     fake_run_fini(&run);
@@ -198,7 +198,7 @@ START_TEST(test_status)
     struct fake_run run = FAKE_RUN(script, "status");
     ck_assert_int_eq(run.code, 0);
     ck_assert_str_eq(
-        run.out, "Cluster 01234567: 2 members, 1 alive, as seen by m1\n"
+        run.out, "Cluster 01234567: 2 nodes, 1 alive, as seen by m1\n"
                  "\n"
                  "NODE   STATE     FOR   ADDRESS         CPU          MEMORY        PODS\n"
                  "m1     alive     61s   10.0.0.1:7600   0.25/2 12%   64Mi/8Gi 0%   3/110\n"
@@ -209,7 +209,7 @@ START_TEST(test_status)
                  "default     daemonset.apps/watch   1/2     \n"
                  "default     pod/eater              0/1     m3\n"
                  "\n"
-                 "Not well\n"
+                 "Problems\n"
                  "  job/bad in lab: quarantined because it crashed an agent; edit or delete it\n"
                  "  node m2: suspect for 61s\n"
                  "  deployment.apps/web slot 2: no node has enough cpu\n"
@@ -268,7 +268,7 @@ START_TEST(test_status_groups_by_cause)
         {.status = 200, .body = LIST("")},
     };
     struct fake_run run = FAKE_RUN(script, "status");
-    EXPECT_HAS(run.out, "Not well\n"
+    EXPECT_HAS(run.out, "Problems\n"
                         "  deployment.apps/web slot 1: no room\n"
                         "  pod/a on m1, pod/b on m2, pod/c on m1 and 1 more: ImagePullBackOff: "
                         "back-off 10 s: no such image\n"
@@ -295,7 +295,7 @@ START_TEST(test_status_of_an_empty_cluster)
         {.status = 404, .body = "{}"}, /* an older agent has no quarantines */
     };
     struct fake_run run = FAKE_RUN(script, "status");
-    EXPECT_HAS(run.out, "1 member, 1 alive");
+    EXPECT_HAS(run.out, "1 node, 1 alive");
     EXPECT_HAS(run.out, "No workloads: shoal apply -f FILE\n\nAll is well.\n");
     fake_run_fini(&run);
 }
@@ -310,7 +310,7 @@ END_TEST
 static const struct {
     const char *nodes, *deployments, *jobs, *pvcs, *expected;
 } checks[] = {
-    {LIST(SICK_NODE("Error")), LIST(""), LIST(""), LIST(""), "Not well\n  node m2: it is odd\n"},
+    {LIST(SICK_NODE("Error")), LIST(""), LIST(""), LIST(""), "Problems\n  node m2: it is odd\n"},
     {LIST(SICK_NODE("Warning")), LIST(""), LIST(""), LIST(""), "Warnings\n  node m2: it is odd\n"},
     {LIST(""), LIST("{\"metadata\":{\"name\":\"db\"},\"status\":{}}"), LIST(""), LIST(""),
      "deployment.apps/db: not all pods are ready"},
@@ -363,12 +363,12 @@ START_TEST(test_gossip_status)
         run.out,
         "Seen by m1 of cluster 0123456789abcdef; state digest d1d2\n"
         "Keys: 1 (seals), 2\n"
-        "Local health: 0 (0 is well)\n"
+        "Local health: 0 (0 is healthy)\n"
         "\n"
         "NAME   ID      ADDRESS         STATE     FOR   INCARNATION   RTT       HEARD   ACCUSERS\n"
         "m1 *   id-m1   10.0.0.1:7600   alive     61s   1             -         -       \n"
         "m2     id-m2   10.0.0.2:7600   suspect   1s    4             1.23 ms   3.2 s   m1\n"
-        "Name of id-m2: another live member has it too\n"
+        "Name conflict: id-m2 has the same name as another live node\n"
         "\n"
         "Protocol\n"
         "  probesSent       12\n"
@@ -377,7 +377,7 @@ START_TEST(test_gossip_status)
         "Network\n"
         "  datagrams_in   5\n"
         "\n"
-        "Refused, by reason\n"
+        "Rejected, by reason\n"
         "  datagrams_replayed   3\n");
     fake_run_fini(&run);
     run = FAKE_RUN(script, "gossip", "status", "-o", "json");
@@ -406,7 +406,7 @@ START_TEST(test_gossip_trace)
                  "\"detail\":\"gone\\u001b[2J\"}\n"}};
     struct fake_run run = FAKE_RUN(script, "gossip", "trace", "--for", "2s", "--node", "m 2");
     ck_assert_str_eq(run.out, "01:02:03.004  m1           -> ping         ping seq=3\n"
-                              "(7 events were too many to be told)\n"
+                              "(7 events were dropped)\n"
                               "01:02:03.005  m3              dead         gone?[2J\n");
     fake_run_fini(&run);
     run = FAKE_RUN(script, "gossip", "trace", "--for", "2s", "--node", "m 2", "-o", "json");
@@ -434,7 +434,7 @@ START_TEST(test_top_of_the_last_hour)
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("top", "pods", "--since", "10m");
     ck_assert_int_eq(run.code, 2);
-    EXPECT_HAS(run.err, "--since is for one pod or node");
+    EXPECT_HAS(run.err, "--since requires a single pod or node");
     fake_run_fini(&run);
 }
 END_TEST
@@ -498,7 +498,7 @@ START_TEST(test_logs)
         {.status = 404, .body = "{}"},
         {.request = "GET " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT}};
     run = FAKE_RUN(a_deployment, "logs", "web");
-    ck_assert_str_eq(run.err, "shoal: no pod is called web, but a deployment is: shoal logs "
+    ck_assert_str_eq(run.err, "shoal: pod web not found; did you mean: shoal logs "
                               "deployment/web\n");
     fake_run_fini(&run);
 }
@@ -531,7 +531,7 @@ START_TEST(test_image_load)
     EXPECT_HAS(run.err, "web.tar: this is no archive\n");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("image", "load", fake_folder());
-    EXPECT_HAS(run.err, "is a folder; send it as an archive: tar -C ");
+    EXPECT_HAS(run.err, "is a directory; send it as an archive: tar -C ");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("image", "load", "/does/not/exist");
     EXPECT_HAS(run.err, "/does/not/exist: No such file");

@@ -70,7 +70,7 @@ START_TEST(test_set_image)
     ck_assert_str_eq(run.out, "deployment.apps/web image updated\n");
     fake_run_fini(&run);
     run = FAKE_RUN(mistyped, "set", "image", "deployment/web", "mainn=y");
-    EXPECT_HAS(run.err, "no container is called 'mainn'; it has main, setup");
+    EXPECT_HAS(run.err, "container 'mainn' not found; the containers are main, setup");
     fake_run_fini(&run);
     run = FAKE_RUN(all, "set", "image", "deployment/web", "*=y");
     ck_assert_str_eq(run.out, "deployment.apps/web image updated\n");

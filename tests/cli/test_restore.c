@@ -55,11 +55,11 @@ static void setup(void)
 START_TEST(a_listing_needs_no_agent)
 {
     struct fake_run run = FAKE_RUN_ALONE("restore", "file", "--list", "secrets,configmaps");
-    ck_assert_str_eq(run.out,
-                     "NAMESPACE   OBJECT               LAST WRITTEN           NOTE\n"
-                     "other       configmap/settings   1970-01-02T00:00:00Z   \n"
-                     "shop        configmap/owned      1970-01-02T00:00:00Z   \n"
-                     "other       secret/lost          1970-01-02T00:00:00Z   no key opens it\n");
+    ck_assert_str_eq(
+        run.out, "NAMESPACE   OBJECT               LAST WRITTEN           NOTE\n"
+                 "other       configmap/settings   1970-01-02T00:00:00Z   \n"
+                 "shop        configmap/owned      1970-01-02T00:00:00Z   \n"
+                 "other       secret/lost          1970-01-02T00:00:00Z   cannot be decrypted\n");
     fake_run_fini(&run);
 }
 END_TEST

@@ -241,7 +241,7 @@ static const struct {
     {443, 8443, NULL},
     {53, 53, NULL},
     {8080, 0, "service web has no port 8080; it has: 80, 443, 53, 9"},
-    {9, 0, "pod web-0 has no port called absent"},
+    {9, 0, "pod web-0 has no port named absent"},
 };
 
 START_TEST(test_ports_of_services)

@@ -36,12 +36,12 @@ START_TEST(claims_are_joined_with_machines_and_pods)
         {.request = "GET /shoal/v1/volumes", .status = 200, .body = MACHINES}};
     struct fake_run run = FAKE_RUN(script, "volume", "list");
     ck_assert_int_eq(run.code, 0);
-    ck_assert_str_eq(run.out, "CLAIM   MACHINE   SIZE   USED   USED BY   COPY OF\n"
-                              "db      m2        10Gi   2Mi    db-0      -\n"
-                              "new     -         1Gi    -      -         db\n"
+    ck_assert_str_eq(run.out, "PVC   NODE   SIZE   USED   USED BY   COPY OF\n"
+                              "db    m2     10Gi   2Mi    db-0      -\n"
+                              "new   -      1Gi    -      -         db\n"
                               "\n"
-                              "OLD DATA OF   MACHINE   USED   GIVEN UP   VOLUME\n"
-                              "old           m1        >1Mi   60m ago    pvc-0\n");
+                              "OLD DATA OF   NODE   USED   DELETED   VOLUME\n"
+                              "old           m1     >1Mi   60m ago   pvc-0\n");
     fake_run_fini(&run);
 }
 END_TEST
@@ -55,7 +55,7 @@ START_TEST(machines_may_be_forbidden)
         {.request = "GET /shoal/v1/volumes", .status = 403, .body = "{\"message\":\"no\"}"}};
     struct fake_run run = FAKE_RUN(script, "volume", "list", "--no-headers");
     ck_assert_int_eq(run.code, 0);
-    ck_assert_str_eq(run.out, "db      m2        10Gi   -      -         -\n");
+    ck_assert_str_eq(run.out, "db    m2     10Gi   -      -         -\n");
     fake_run_fini(&run);
 }
 END_TEST
@@ -214,7 +214,7 @@ START_TEST(move_refuses_to_end_a_pod_for_good)
                       "\"claimName\":\"db\"}}]}}")}};
     struct fake_run run = FAKE_RUN(script, "volume", "move", "db", "m3");
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "pod/db uses it and was applied by itself: delete it first");
+    EXPECT_HAS(run.err, "pod/db uses it and has no controller: delete the pod first");
     fake_run_fini(&run);
 }
 END_TEST

@@ -77,7 +77,7 @@ START_TEST(test_wait)
     static const struct fake_exchange there[] = {{.status = 200, .body = CONFIG("1", "blue")}};
     run = FAKE_RUN(there, "wait", "configmap/c", "--for", "condition=Ready", "--timeout", "0s");
     ck_assert_int_eq(run.code, 1);
-    EXPECT_HAS(run.err, "configmap/c: not met after 0s");
+    EXPECT_HAS(run.err, "configmap/c: condition not met after 0s");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("wait", "configmap/c", "--for", "rain");
     ck_assert_int_eq(run.code, 2);
@@ -111,7 +111,7 @@ START_TEST(test_edit)
     fake_editor = "true";
     run = FAKE_RUN(looked, "edit", "configmap", "c");
     ck_assert_int_eq(run.code, 0);
-    ck_assert_str_eq(run.err, "Nothing was changed.\n");
+    ck_assert_str_eq(run.err, "Edit canceled, no changes made.\n");
     fake_run_fini(&run);
     fake_editor = "false";
     run = FAKE_RUN(looked, "edit", "configmap", "c");
@@ -155,7 +155,7 @@ START_TEST(test_create)
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("create", "deployment", "web");
     ck_assert_int_eq(run.code, 2);
-    EXPECT_HAS(run.err, "say which image");
+    EXPECT_HAS(run.err, "--image IMAGE is required");
     fake_run_fini(&run);
 }
 END_TEST
@@ -210,7 +210,7 @@ START_TEST(test_patch_command)
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("patch", "deploy", "web", "-p", "spec: x");
     ck_assert_int_eq(run.code, 2);
-    EXPECT_HAS(run.err, "--patch is not JSON");
+    EXPECT_HAS(run.err, "--patch is not valid JSON");
     fake_run_fini(&run);
 }
 END_TEST
@@ -232,7 +232,7 @@ START_TEST(test_create_job)
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("create", "job", "now", "--from", "deployment/c");
     ck_assert_int_eq(run.code, 2);
-    EXPECT_HAS(run.err, "--from is cronjob/NAME");
+    EXPECT_HAS(run.err, "--from must be cronjob/NAME");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("create", "cronjob", "c", "--image", "i", "--schedule", "@daily", "-o",
                          "json", "--", "rm", "-r", "x");
@@ -281,7 +281,7 @@ START_TEST(test_delete_by_labels)
     EXPECT_HAS(run.err, "is empty");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("delete", "-f", "x", "-l", "a=b");
-    EXPECT_HAS(run.err, "not both");
+    EXPECT_HAS(run.err, "cannot be used together");
     fake_run_fini(&run);
     run = FAKE_RUN_ALONE("delete", "configmap", "c", "--all");
     ck_assert_int_eq(run.code, 2);

@@ -60,7 +60,7 @@ case_machines_on_two_links() {
     expect_no_match "and only there" "via $(machine_address m4) dev eth0" "$(machine_exec m1 ip route show proto 83)"
     # Where the kernel has no WireGuard, users are told what that means.
     expect_equal "plain VXLAN is named" "$(machine_exec m1 ip link | grep -c ' vxshoal0')" \
-        "$(machine_exec m3 shoal net check | grep -c 'plain VXLAN')"
+        "$(machine_exec m3 shoal net check | grep -c 'unencrypted VXLAN')"
 
     # The router loses what goes between the pods of two machines.
     machine_exec m4 nft -f - <<RULES
@@ -69,7 +69,7 @@ table ip cut {
 }
 RULES
     expect_fail 1 machine_exec m2 shoal net check
-    expect_match "the pair, and why" "m1 +pods +m4 +no answer within 1 s.*UDP port 760[12]" "$output"
+    expect_match "the pair, and why" "m1 +pods +m4 +no response within 1 s.*UDP port 760[12]" "$output"
     expect_no_match "no others" "m[235] +pods +m" "$output"
     machine_signal m6 page TERM
 }

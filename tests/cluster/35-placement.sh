@@ -61,7 +61,7 @@ case_pods_that_must_be_apart_wait_with_the_reason() {
     expect_match "of a pod that runs" 'runs the pod.*Next: it stays; if it lost m[1-5]' \
         "$(machine_exec m1 shoal why pod "$(pods m1 '.items[0].metadata.name')")"
     expect_fail 1 machine_exec m1 shoal why nobody
-    expect_match "what is not there" 'no pod and no workload in default is called nobody' "$output"
+    expect_match "what is not there" 'namespace default has no pod or workload named nobody' "$output"
     machine_exec m1 shoal delete deployment web-1
     then_clean
 }
@@ -113,7 +113,7 @@ case_a_plan_says_what_apply_then_does() {
     expect_fail 1 machine_exec m1 shoal get deployment web-1
     spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m1 shoal apply -f -
     await_ready m1 5
-    expect_match "the same again" 'would stay as it is.*5 pods stay' "$(spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m3 shoal plan -f -)"
+    expect_match "the same again" 'would be unchanged.*5 pods stay' "$(spread_web 1 "s|replicas: 4|replicas: 5|" | machine_exec m3 shoal plan -f -)"
     expect_match "another image, and fewer" 'would be changed.*4 pods are replaced.*1 pod stops' "$(spread_web 1 "s|web:1|web:2|" | machine_exec m3 shoal plan -f -)"
     expect_equal "nothing has happened" 5 "$(pods_count m1)"
     spread_web 2 "$pack" | machine_exec m4 shoal apply -f -

@@ -23,7 +23,7 @@ case_a_budget_keeps_a_machine_and_lets_one_pod_go() {
     budget 'maxUnavailable: 0'
     await_ready m1 5
     expect_fail 1 machine_exec m5 shoal leave --timeout 1s
-    expect_match "why it stays" 'node m5: 1 pod is still there; pod/web-.* waits: The disruption budget web needs 5 healthy' "$output"
+    expect_match "why it stays" 'node m5: 1 pod is still running; pod/web-.* is waiting: The disruption budget web needs 5 healthy' "$output"
     expect_no_match "it takes pods again" SchedulingDisabled "$(machine_exec m1 shoal get node m5)"
     budget 'maxUnavailable: 1'
     for name in m1 m2 m3 m4 m5; do sockets+=("$(agent_socket "$name")"); done
@@ -53,7 +53,7 @@ case_two_drains_at_once_share_a_budget() {
     wait "$second" || fail "the second drain ends with $?: $(<"$seen.second")"
     : >"$seen.stop"
     wait "$recorder"
-    expect_match "one waited, and said why" 'waits: The disruption budget web needs 4 healthy pods and has 4 currently' \
+    expect_match "one waited, and said why" 'is waiting: The disruption budget web needs 4 healthy pods and has 4 currently' \
         "$(cat "$seen.first" "$seen.second")"
     expect_equal "the fewest that were Ready" 4 "$(sort -n "$seen" | head -n 1)"
     machine_exec m5 shoal uncordon m3 m4

@@ -156,14 +156,14 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     apply_namespace m1 doomed --ack all
     machine_exec m1 shoal backup /var/lib/shoal/saved --with-keys
     expect_fail 1 machine_exec m1 shoal backup /var/lib/shoal/saved
-    expect_match "an existing file" 'exists already' "$output"
+    expect_match "an existing file" 'already exists' "$output"
     machine_exec m2 shoal delete namespace doomed --wait=false --ack all
     apply_namespace m2 later --ack all
     expect_fail 1 machine_exec m1 shoal restore /var/lib/shoal/saved --force
     expect_match "while the agent runs" 'in use by process' "$output"
     machine_signal m1 agent KILL
     expect_fail 1 machine_exec m1 shoal restore /var/lib/shoal/saved
-    expect_match "over a state" 'has a state already; --force' "$output"
+    expect_match "over a state" 'already has a state; use --force' "$output"
     machine_exec m1 shoal restore /var/lib/shoal/saved --force
     cluster_agent_start m1
     expect_soon 10 "all agree" digests_agree

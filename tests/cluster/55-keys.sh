@@ -69,8 +69,8 @@ case_a_member_that_missed_a_revocation_is_told_what_to_do() {
     expect_soon 20 "m5 is dead" eval '[[ $(member_state m1 m5) == dead ]]'
     machine_exec m1 shoal key revoke "$(sealing_key m1)"
     machine_agent_start m5 --join "$(machine_address m1)" --token-file /etc/shoal/token
-    expect_soon 15 "m1 says so" grep -q 'needs a new token' "$(machine_log m1)"
-    expect_soon 15 "m5 says so" grep -q 'needs a new token' "$(machine_log m5)"
+    expect_soon 15 "m1 says so" grep -q 'with a new token' "$(machine_log m1)"
+    expect_soon 15 "m5 says so" grep -q 'with a new token' "$(machine_log m5)"
     expect_equal "members" 4 "$(members_alive m1)"
     machine_signal m5 agent KILL
     cluster_share_token m1
@@ -89,11 +89,11 @@ case_an_expired_token_admits_nobody() {
     sleep 2 # its second is over
     expect_fail 1 machine_exec m6 timeout 20 shoal agent --name m6 --data-dir /var/lib/shoal/late \
         --join "$(machine_address m1)" --token-file /etc/shoal/short
-    expect_match "what the joiner says" 'refuses the token .*has expired .*shoal token' "$output"
+    expect_match "what the joiner says" 'rejected the token .*has expired .*shoal token' "$output"
     # So is a command.
     before=$(refusals m1 expired_token)
     expect_fail 1 machine_exec m6 shoal --server "$(machine_address m1)" --token-file /etc/shoal/short status
-    expect_match "what the command says" 'refuses the token' "$output"
+    expect_match "what the command says" 'rejected the token' "$output"
     expect_soon 5 "m1 counts it" eval '(( $(refusals m1 expired_token) > before ))'
     expect_equal "members" 5 "$(members_alive m1)"
     machine_exec m6 rm -rf /var/lib/shoal/late
@@ -117,7 +117,7 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
     cluster_await_members m2 4
     expect_equal "m5 as m2 sees it after its restart" banned "$(member_state m2 m5)"
     before=$(authority m2)
-    expect_match "what the rotation says" 'certificate authority.* is replaced' "$(machine_exec m1 shoal key rotate)"
+    expect_match "what the rotation says" 'certificate authority was replaced' "$(machine_exec m1 shoal key rotate)"
     expect_soon 5 "m2 shows a certificate of the new authority" eval '[[ $(authority m2) != "$before" ]]'
     expect_no_match "a further rotation" 'authority' "$(machine_exec m1 shoal key rotate)"
     machine_exec m3 shoal node unban m5

@@ -93,7 +93,7 @@ YAML
     LC_ALL=C sort -c -k1,1 "$MACHINES_DIR/shared/merged"
     expect_equal "the last of each" "3" "$(machine_exec m4 shoal logs -l app=choir -c main --tail 1 | grep -c 'line 300$')"
     expect_fail 1 machine_exec m4 shoal logs -l app=choir --max-log-requests 5
-    expect_match "too many" "these are 6 containers" "$output"
+    expect_match "too many" "6 containers match" "$output"
     # New pods join a log that somebody follows, and those that are gone leave theirs.
     machine_spawn m5 follow shoal logs -f deployment/choir -c other
     expect_soon 20 "three are followed" eval '[[ $(grep -c "low voice" "$(machine_log m5 follow)") == 3 ]]'

@@ -1,7 +1,5 @@
-/*
- * The command line `shoal`: the client commands, and the frame for those that the program adds
- * (agent, token, sim).
- */
+/* The `shoal` command line: the client commands, and the framework for the commands that the
+ * program adds (agent, token, sim). */
 #ifndef SHOAL_CLI_CLI_H
 #define SHOAL_CLI_CLI_H
 
@@ -15,10 +13,10 @@
 
 #define CLI_SERVER_DEFAULT "unix:/run/shoal/shoal.sock"
 
-/* `shoal image build`: the words of the command, where the local agent has its images, and what it
- * is asked for. */
+/* Inputs of `shoal image build`: its arguments, the local agent's data directory, and callbacks to
+ * the agent. */
 struct cli_build {
-    const char *folder, *file, *name, *target; /* NULL: not given, but for the folder */
+    const char *folder, *file, *name, *target; /* NULL if not given; `directory` is always set. */
     const char *const *arguments;              /* "NAME=VALUE" */
     size_t arguments_count;
     bool without_cache, quiet;
@@ -31,12 +29,12 @@ struct cli_build {
 
 struct cli_program {
     const char *version;
-    const struct cli_command *const *commands; /* in addition to the client's; NULL ends the list */
+    const struct cli_command *const *commands; /* Added to the client commands; NULL-terminated. */
     cli_transport_make transport_make;
-    /* `shoal backup --data-dir`: the state of an agent that does not run, as a new file. */
+    /* Implements `shoal backup --data-dir`: writes the state of a stopped agent to a new file. */
     int (*backup_of_stopped)(const char *data_dir, const char *file, bool with_keys,
                              struct error *error);
-    /* `shoal restore`; see loop/backup.h. */
+    /* Implements `shoal restore`; see loop/backup.h. */
     int (*restore_of_stopped)(const char *data_dir, const char *file, bool force,
                               bool *new_identity, struct buf *ret_unopened, struct error *error);
     int (*backup_each_object)(const char *file, const char *data_dir,
@@ -47,16 +45,17 @@ struct cli_program {
     int (*image_build)(const struct cli_build *build, struct error *error);
 };
 
-/* Where a run reads and writes. */
+/* The streams, environment and clock of one invocation. */
 struct cli_io {
     FILE *in, *out, *err;
     bool out_terminal, err_terminal;
-    bool colour;                                  /* on `out` */
-    const char *(*environment)(const char *name); /* getenv */
+    bool colour;                                  /* Whether to use color on `out`. */
+    const char *(*environment)(const char *name); /* Behaves like getenv(). */
     wall_ms_t (*now_wall_ms)(void);
 };
 
-/* The process's own streams and environment; colour as the terminal and NO_COLOR say. */
+/* Fills in the process's own streams and environment. Color depends on the terminal and
+ * NO_COLOR. */
 void cli_io_standard(struct cli_io *ret_io);
 
 /* Runs one command line (argv[0] is the program) and returns the exit code. */

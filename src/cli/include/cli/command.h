@@ -1,7 +1,5 @@
-/*
- * Commands as tables: their words, options and texts. Parsing, --help, suggestions and shell
- * completion are all made from these.
- */
+/* Declarative command definitions. Parsing, --help, suggestions and shell completion are all
+ * generated from them. */
 #ifndef SHOAL_CLI_COMMAND_H
 #define SHOAL_CLI_COMMAND_H
 
@@ -19,19 +17,19 @@ struct cli;
 struct cli_arguments;
 
 struct cli_option {
-    const char *name; /* "follow", without dashes; NULL ends a list */
-    /* How the help calls its value: in capitals what may be anything, "FILE"; else the choices,
-     * "json|yaml|jsonpath=", which are checked. NULL: a flag, also understood as --name=true|false.
-     */
+    const char *name; /* Without dashes, such as "follow". NULL terminates a list. */
+    /* The value's placeholder in help. Uppercase ("FILE") accepts anything; lowercase lists the
+     * valid choices ("json|yaml|jsonpath="). NULL for a flag, which also accepts
+     * --name=true|false. */
     const char *value;
-    const char *help; /* without full stop; defaults in [] */
-    char letter;      /* 'f'; '\0': none */
-    bool many;        /* may be given more than once */
+    const char *help; /* Capitalized, with no final period. */
+    char letter;      /* Short option, or '\0' for none. */
+    bool many;        /* The option may be repeated. */
 };
 
-/* What a shell may offer for an operand. */
+/* What shell completion offers for an operand. */
 enum cli_operands {
-    CLI_OPERANDS_NONE, /* takes none (checked) */
+    CLI_OPERANDS_NONE, /* Operands are rejected. */
     CLI_OPERANDS_KINDS,
     CLI_OPERANDS_FILES,
     CLI_OPERANDS_COMMANDS,
@@ -40,35 +38,35 @@ enum cli_operands {
 };
 
 struct cli_command {
-    const char *name;        /* "get", "gossip status" */
-    const char *also;        /* another name for it, which help does not list; NULL: none */
-    const char *synopsis;    /* operands: "KIND [NAME...]"; "" for none */
-    const char *summary;     /* one line, no full stop */
-    const char *description; /* paragraphs; ends without newline */
-    const char *examples;    /* lines "COMMAND   # what it does"; NULL: none */
+    const char *name;        /* Such as "get" or "gossip status". */
+    const char *also;        /* An alias that help does not list, or NULL. */
+    const char *synopsis;    /* Operands, such as "KIND [NAME...]"; "" for none. */
+    const char *summary;     /* One line, with no final period. */
+    const char *description; /* Paragraphs, with no final newline. */
+    const char *examples;    /* Lines of "COMMAND # what it does", or NULL. */
     const struct cli_option *options;
     enum cli_operands operands;
-    unsigned own_operands; /* 1 or 2: options behind so many operands are for somebody else */
-    bool remote;           /* talks to an agent: takes --server and --token-file, too */
-    int (*run)(struct cli *cli, const struct cli_arguments *arguments); /* an exit code */
-    /* Instead of `run`: takes its arguments (argv[0] is the command) as they are. */
+    unsigned own_operands; /* If 1 or 2, option parsing stops after this many operands. */
+    bool remote;           /* Connects to an agent, so also accepts --server and --token-file. */
+    int (*run)(struct cli *cli, const struct cli_arguments *arguments); /* Returns an exit code. */
+    /* Alternative to `run` that receives the unparsed arguments (argv[0] is the command). */
     int (*main)(int argc, char **argv);
 };
 
-/* The last value given; NULL: not given. `name` must be an option of the command (asserted). */
+/* Returns the last value given, or NULL. Asserts that `name` is an option of the command. */
 const char *cli_value(const struct cli_arguments *arguments, const char *name);
-/* The values in the order given. */
+/* These access all values of a repeated option, in command-line order. */
 size_t cli_values_count(const struct cli_arguments *arguments, const char *name);
 const char *cli_value_at(const struct cli_arguments *arguments, const char *name, size_t index);
 bool cli_flag(const struct cli_arguments *arguments, const char *name, bool otherwise);
 size_t cli_operands_count(const struct cli_arguments *arguments);
 const char *cli_operand(const struct cli_arguments *arguments, size_t index);
 
-/* A line on stdout. */
+/* Prints a line on stdout. */
 void cli_print(struct cli *cli, const char *line);
-/* One line on stderr, "shoal: ..."; returns CLI_FAILURE. */
+/* Prints "shoal: MESSAGE" on stderr and returns CLI_FAILURE. */
 int cli_fail(struct cli *cli, const struct error *error);
-/* The same and how to get help; returns CLI_USAGE. */
+/* Prints a usage error with a pointer to the help, and returns CLI_USAGE. */
 int cli_misused(struct cli *cli, const struct cli_arguments *arguments, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

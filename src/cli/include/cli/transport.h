@@ -1,8 +1,5 @@
-/*
- * A byte stream to the API of some agent: all that the client needs to know of the network. Whoever
- * wires the program together (cmd) offers one for the local socket and one for sealed tunnels;
- * tests offer one that lives in memory.
- */
+/* The client's network interface: a byte stream to an agent's API. The cmd module implements it for
+ * the local socket and for sealed tunnels; tests implement it in memory. */
 #ifndef SHOAL_CLI_TRANSPORT_H
 #define SHOAL_CLI_TRANSPORT_H
 
@@ -12,43 +9,43 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* Where the agent is, as the user said it. */
+/* The agent's address as the user gave it. */
 struct cli_server {
     const char *address;    /* "unix:PATH" or "HOST[:PORT]" */
-    const char *token_file; /* NULL: none given; needed for HOST */
+    const char *token_file; /* NULL if not given. Required for HOST. */
 };
 
-/* Called from the loop, never from inside a call of struct cli_transport; each may call close(),
- * but for on_closed. */
+/* Called from the event loop, never from inside a `cli_transport` function. Every callback except
+ * `on_closed` may call close(). */
 struct cli_stream_callbacks {
     void *context;
     void (*on_data)(void *context, struct bytes data);
-    /* What was written is out: room for more. */
+    /* The write queue has drained. */
     void (*on_writable)(void *context);
-    /* The last one: the stream is gone, close() must not be called. `error` NULL: it ended in
-     * order. */
+    /* The final callback; do not call close() afterward. `error` is NULL after a clean shutdown. */
     void (*on_closed)(void *context, const struct error *error);
 };
 
 struct cli_transport {
     void *context;
-    /* Failures to connect may be told here or by on_closed; either way the message says what to do
-     * about it. Writing is possible at once. */
+    /* A connection failure is reported either here or through `on_closed`, with a message that
+     * suggests a fix. The stream accepts writes immediately. */
     int (*open)(void *context, const struct cli_stream_callbacks *callbacks, void **ret_stream,
                 struct error *error);
-    /* Copies. Errors are told by on_closed. */
+    /* Copies `data`. Errors are reported through `on_closed`. */
     void (*write)(void *stream, struct bytes data);
-    /* False: wait for on_writable before writing more. */
+    /* If this returns false, wait for `on_writable` before writing more. */
     bool (*is_writable)(void *stream);
-    /* No on_data while paused, but for what has been read already. NULL: it cannot wait. */
+    /* Suspends `on_data`, except for data already read. NULL if the transport cannot pause. */
     void (*pause)(void *stream, bool paused);
-    /* No callback any more. */
+    /* No callbacks follow this call. */
     void (*close)(void *stream);
-    /* Lets go of everything; streams are closed before, the loop runs on until it is empty. */
+    /* Frees the transport. Close all streams first, and run the event loop to completion
+     * afterward. */
     void (*fini)(void *context);
 };
 
-/* Makes the transport for a server; nothing is opened yet. */
+/* Creates the transport for a server without connecting. */
 typedef int (*cli_transport_make)(uv_loop_t *loop, const struct cli_server *server,
                                   struct cli_transport *ret_transport, struct error *error);
 
