@@ -1,4 +1,4 @@
-/* shoal agent */
+/* shoal agent: parses the agent's options and runs it. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,67 +8,72 @@
 #include "loop/agent.h"
 
 const struct cli_option agent_command_options[] = {
-    {.name = "name", .value = "NAME", .help = "of this node [the host name]"},
+    {.name = "name", .value = "NAME", .help = "Name of this node (default: the host name)"},
     {.name = "join",
      .value = "HOST[:PORT],...",
-     .help = "members of the cluster to join; without: a cluster of one",
+     .help = "Nodes of the cluster to join (default: start a new cluster)",
      .many = true},
     {.name = "token-file",
      .value = "FILE",
-     .help = "the cluster's token; needed when a node joins for the first time"},
+     .help = "Cluster token file, required when joining for the first time"},
     {.name = "listen",
      .value = "IP[:PORT]",
-     .help = "where to hear other members, UDP and TCP [every address, port 7600]"},
+     .help = "UDP and TCP address for cluster traffic (default: all addresses, port 7600)"},
     {.name = "advertise",
      .value = "IP[:PORT]",
-     .help = "where others reach this node [found by itself]"},
+     .help = "Address at which other nodes reach this node (default: detected)"},
     {.name = "api-port",
      .value = "PORT|none",
-     .help = "where Kubernetes clients come in, by TLS, at the advertised address [6443]"},
+     .help = "HTTPS port of the Kubernetes API on the advertised address (default: 6443)"},
     {.name = "http-port",
      .value = "PORT|none",
-     .help = "where this machine serves Ingresses, while there are any [80]"},
-    {.name = "https-port", .value = "PORT|none", .help = "the same by TLS [443]"},
+     .help = "HTTP port for Ingresses, opened only if any exist (default: 80)"},
+    {.name = "https-port", .value = "PORT|none", .help = "HTTPS port for Ingresses (default: 443)"},
     {.name = "trusted-proxies",
      .value = "CIDR,...",
-     .help = "proxies in front of the Ingresses whose X-Forwarded-Proto is trusted [none]",
+     .help = "Upstream proxies whose X-Forwarded-Proto is trusted (default: none)",
      .many = true},
     {.name = "data-dir",
      .value = "DIR",
-     .help = "identity, objects, images, pods [" AGENT_DATA_DIR_DEFAULT "]"},
-    {.name = "run-dir", .value = "DIR", .help = "the client socket [" AGENT_RUN_DIR_DEFAULT "]"},
-    {.name = "cgroup-parent", .value = "NAME", .help = "cgroup of all pods [shoal]"},
+     .help =
+         "Directory for the identity, objects, images and pods (default: " AGENT_DATA_DIR_DEFAULT
+         ")"},
+    {.name = "run-dir",
+     .value = "DIR",
+     .help = "Directory for the client socket (default: " AGENT_RUN_DIR_DEFAULT ")"},
+    {.name = "cgroup-parent",
+     .value = "NAME",
+     .help = "Parent cgroup of all pods (default: shoal)"},
     {.name = "pod-cidr",
      .value = "CIDR",
-     .help = "addresses of this node's pods [a /24 of 10.128.0.0/9 by node id]"},
-    {.name = "encrypt-pods",
-     .help = "pods reach those of other machines by WireGuard, or not at all"},
+     .help = "Pod address range (default: a /24 of 10.128.0.0/9, based on the node ID)"},
+    {.name = "encrypt-pods", .help = "Require WireGuard for pod traffic between nodes"},
     {.name = "safe-mode",
-     .help = "run only gossip and the API, to edit or delete an object that crashes agents"},
+     .help = "Run only gossip and the API, to edit or delete an object that crashes agents"},
     {.name = "take-over",
-     .help = "start from a copy of a node's disk that was rejected, once the other machine is off"},
+     .help = "Start from a rejected copy of a node's disk once the original is shut down"},
     {.name = "registries",
      .value = "FILE",
-     .help = "mirrors, passwords and CAs of image registries [" AGENT_REGISTRIES_FILE_DEFAULT "]"},
+     .help = "Registry mirrors, credentials and CAs (default: " AGENT_REGISTRIES_FILE_DEFAULT ")"},
     {.name = "profile",
      .value = "lan|wan|local|fast",
-     .help = "how soon a silent member is taken for dead [lan]"},
-    {.name = "zone", .value = "ZONE", .help = "label topology.kubernetes.io/zone"},
-    {.name = "label", .value = "NAME=VALUE", .help = "a label of this node", .many = true},
+     .help = "Timing profile for failure detection (default: lan)"},
+    {.name = "zone", .value = "ZONE", .help = "Value of the topology.kubernetes.io/zone label"},
+    {.name = "label", .value = "NAME=VALUE", .help = "Label to add to this node", .many = true},
     {.name = "capacity",
      .value = "LIST",
-     .help = "what pods may use: cpu=4,memory=8Gi,pods=110 [what the machine has]"},
+     .help = "Resources for pods, such as cpu=4,memory=8Gi,pods=110 (default: detected)"},
     {.name = "max-objects",
      .value = "COUNT",
-     .help = "objects that this node can hold; the smallest value of all nodes applies [100000]"},
+     .help = "Maximum stored objects; the lowest value of all nodes applies (default: 100000)"},
     {.name = "forbid",
      .value = "LIST",
-     .help = "what no pod gets here: privileged,hostPath,hostNetwork,... or all [nothing]"},
-    {.name = "verbose", .letter = 'v', .help = "tell more on standard error"},
+     .help = "Pod features to deny: privileged,hostPath,hostNetwork,... or all (default: none)"},
+    {.name = "verbose", .letter = 'v', .help = "Log more detail to stderr"},
     {.name = NULL},
 };
 
-/* "a,b" into options->join; the text is cut at its commas and stays. */
+/* Splits the comma-separated `list` in place into `agent->join`. `list` must stay allocated. */
 static int add_join(struct agent_options *agent, char *list, struct error *error)
 {
     char *rest = NULL;
@@ -100,15 +105,15 @@ static int add_label(struct agent_options *agent, char *label, struct error *err
 {
     char *equals = strchr(label, '=');
     if (equals == NULL || equals == label)
-        return error_set(error, ERROR_INVALID, "--label is NAME=VALUE, not '%.200s'", label);
+        return error_set(error, ERROR_INVALID, "--label must be NAME=VALUE, not '%.200s'", label);
     if (agent->labels_count == AGENT_LABELS_MAX)
-        return error_set(error, ERROR_LIMIT, "at most %d labels", AGENT_LABELS_MAX);
+        return error_set(error, ERROR_LIMIT, "at most %d labels are allowed", AGENT_LABELS_MAX);
     *equals = '\0';
     agent->labels[agent->labels_count++] = (struct agent_label){.name = label, .value = equals + 1};
     return 0;
 }
 
-/* Copies of what must be cut into pieces. */
+/* Owned copies of the option values that are split in place. */
 struct pieces {
     char *texts[AGENT_JOIN_MAX + AGENT_LABELS_MAX + AGENT_TRUSTED_PROXIES_MAX];
     size_t count;
@@ -157,8 +162,8 @@ static int parse_port(const struct cli_arguments *arguments, const char *option,
         return 0;
     long port = strcmp(text, "none") == 0 ? 0 : strtol(text, &end, 10);
     if (end != NULL && (end == text || *end != '\0' || port < 1 || port > UINT16_MAX))
-        return error_set(error, ERROR_INVALID, "--%s is 1 to 65535 or none, not '%.40s'", option,
-                         text);
+        return error_set(error, ERROR_INVALID, "--%s must be 1 to 65535 or none, not '%.40s'",
+                         option, text);
     *ret_port = (uint16_t)port;
     return 0;
 }
@@ -174,7 +179,7 @@ static int parse_objects_max(const char *text, size_t *ret_count, struct error *
         return 0;
     long count = strtol(text, &end, 10);
     if (*end != '\0' || count < OBJECTS_MIN || count > OBJECTS_MAX)
-        return error_set(error, ERROR_INVALID, "--max-objects is %d to %d, not '%.40s'",
+        return error_set(error, ERROR_INVALID, "--max-objects must be %d to %d, not '%.40s'",
                          OBJECTS_MIN, OBJECTS_MAX, text);
     *ret_count = (size_t)count;
     return 0;
@@ -216,7 +221,7 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         code = cli_misused(cli, arguments, "%s", error.message);
     if (code == CLI_OK && geteuid() != 0) {
         (void)error_set(&error, ERROR_DENIED,
-                        "the agent makes namespaces, mounts and cgroups: run it as root");
+                        "the agent must run as root to create namespaces, mounts and cgroups");
         code = cli_fail(cli, &error);
     } else if (code == CLI_OK && agent_run(&agent, &error) < 0) {
         code = cli_fail(cli, &error);
@@ -229,15 +234,15 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_agent = {
     .name = "agent",
     .synopsis = "",
-    .summary = "run a node of the cluster",
+    .summary = "Run the node agent",
     .description =
-        "Runs until SIGTERM or SIGINT. Alone it is a working cluster of one and prints how\n"
-        "others join. What it knows is kept in the data directory: a later start needs no\n"
-        "--join. Containers do not belong to the agent: they run on when it ends, and the\n"
-        "next agent takes them over.",
-    .examples = "shoal agent                                     # the first machine\n"
-                "shoal token > token; scp token host2:           # for the others\n"
-                "shoal agent --join host1 --token-file token     # on host2",
+        "Runs until SIGTERM or SIGINT. Without --join, starts a single-node cluster and prints "
+        "how\n"
+        "to add nodes. State is kept in the data directory, so later starts do not need --join.\n"
+        "Containers keep running when the agent exits, and the next agent adopts them.",
+    .examples = "shoal agent                                   # on the first node\n"
+                "shoal token > token; scp token host2:         # for the other nodes\n"
+                "shoal agent --join host1 --token-file token   # on host2",
     .options = agent_command_options,
     .operands = CLI_OPERANDS_NONE,
     .run = run_agent,

@@ -1,4 +1,4 @@
-/* Lends the builder to the command line. */
+/* Connects `shoal image build` to the image builder. */
 #include "build/build.h"
 
 #include "cmd_internal.h"

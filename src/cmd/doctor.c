@@ -1,4 +1,4 @@
-/* shoal doctor: can this machine be a member, and if not, what has to be done? */
+/* shoal doctor: checks whether this host can run an agent and suggests fixes. */
 #include <errno.h>
 #include <limits.h>
 #include <linux/magic.h>
@@ -28,11 +28,11 @@
 
 enum finding {
     FINDING_GOOD,
-    FINDING_ODD,   /* Shoal runs, but something will not work */
-    FINDING_WRONG, /* it does not */
+    FINDING_ODD,   /* Shoal runs, but some feature will not work. */
+    FINDING_WRONG, /* Shoal cannot run. */
 };
 
-/* `text` says how it is, `advice` what to do. */
+/* `text` describes the finding, and `advice` the fix. */
 struct report {
     struct buf text, advice;
 };
@@ -50,12 +50,13 @@ static enum finding check_kernel(struct report *report)
     if (sscanf(name.release, "%d.%d", &major, &minor) == 2 &&
         (major > KERNEL_MAJOR_MIN || (major == KERNEL_MAJOR_MIN && minor >= KERNEL_MINOR_MIN)))
         return FINDING_GOOD;
-    buf_printf(&report->advice, "install a kernel of version %d.%d or later", KERNEL_MAJOR_MIN,
+    buf_printf(&report->advice, "install kernel version %d.%d or later", KERNEL_MAJOR_MIN,
                KERNEL_MINOR_MIN);
     return FINDING_WRONG;
 }
 
-/* Whether the words of the file have this one; of /proc/cgroups, whose last column says so. */
+/* Returns true if the file lists the controller. With `columns`, parses the format of
+ * /proc/cgroups, whose last column is the enabled flag. */
 static bool has_controller(const char *path, const char *name, bool columns)
 {
     char line[512], found[64];
@@ -97,14 +98,14 @@ static enum finding check_cgroups(struct report *report)
     buf_printf(&report->text, "version %d%s%s", v2 ? 2 : 1,
                missing.size_bytes > 0 ? ", without" : "", buf_text(&missing));
     if (missing.size_bytes > 0)
-        buf_append_text(&report->advice, "add cgroup_enable=memory to the kernel's command line "
-                                         "and restart the machine");
+        buf_append_text(&report->advice,
+                        "add cgroup_enable=memory to the kernel command line and reboot");
     bool good = missing.size_bytes == 0;
     buf_fini(&missing);
     return good ? FINDING_GOOD : FINDING_WRONG;
 }
 
-/* An upgrade may have removed the modules of the kernel that still runs. */
+/* An upgrade may have removed the modules of the running kernel. */
 static void advise_modules(struct report *report, const char *names)
 {
     struct utsname name;
@@ -114,16 +115,16 @@ static void advise_modules(struct report *report, const char *names)
     if (access(path, F_OK) == 0)
         buf_printf(&report->advice, "modprobe -a %s", names);
     else
-        buf_printf(&report->advice, "restart the machine: there is no %s, as after an upgrade",
-                   path);
+        buf_printf(&report->advice, "reboot: %s is missing, probably after a kernel upgrade", path);
 }
 
-/* The kernel knows the type, or loads it now, before it refuses to mount it without options. */
+/* Attempts an invalid mount. The kernel loads the overlay module, or fails with ENODEV, before it
+ * rejects the options. */
 static enum finding check_overlay(struct report *report)
 {
     int failure = mount("overlay", "/", "overlay", MS_RDONLY, "lowerdir=/nowhere") < 0 ? errno : 0;
     bool known = failure != ENODEV && failure != EPERM;
-    buf_append_text(&report->text, known ? "the kernel has it" : strerror(failure));
+    buf_append_text(&report->text, known ? "supported" : strerror(failure));
     if (!known)
         advise_modules(report, "overlay");
     return known ? FINDING_GOOD : FINDING_WRONG;
@@ -131,13 +132,13 @@ static enum finding check_overlay(struct report *report)
 
 /* ---- the network */
 
-/* All that an agent sets up, in a network namespace that ends with the process. */
+/* Sets up the pod network as an agent would, in a temporary network namespace. */
 static int try_network(struct error *error)
 {
     struct podnet *podnet = NULL;
     struct podnet_config config = {.name = "shoal-doctor"};
     if (unshare(CLONE_NEWNET) < 0)
-        return error_set_errno(error, errno, "no network namespace can be made");
+        return error_set_errno(error, errno, "cannot create a network namespace");
     if (podnet_parse_cidr("10.255.255.0/24", &config.subnet, &config.prefix_bits, error) < 0 ||
         podnet_open(&config, &podnet, error) < 0)
         return -1;
@@ -149,7 +150,7 @@ static int try_network(struct error *error)
 static enum finding check_network(struct report *report)
 {
     int ends[2];
-    char said[ERROR_MESSAGE_BYTES_MAX] = "it cannot be tried";
+    char said[ERROR_MESSAGE_BYTES_MAX] = "cannot run the check";
     if (pipe(ends) < 0)
         return FINDING_WRONG;
     pid_t child = fork();
@@ -165,7 +166,7 @@ static enum finding check_network(struct report *report)
         status = 1;
     (void)close(ends[0]);
     if (status == 0) {
-        buf_append_text(&report->text, "pods can have one");
+        buf_append_text(&report->text, "pod networking is supported");
         return FINDING_GOOD;
     }
     buf_printf(&report->text, "%s", said);
@@ -191,7 +192,7 @@ static enum finding check_ports(struct report *report)
     static const struct {
         uint16_t port;
         int type;
-        const char *needs; /* the option that chooses another */
+        const char *needs; /* The option that selects another port. */
         bool must;
     } ports[] = {
         {7600, SOCK_STREAM, "--listen", true},     {7600, SOCK_DGRAM, "--listen", true},
@@ -200,13 +201,13 @@ static enum finding check_ports(struct report *report)
     };
     enum finding finding = FINDING_GOOD;
     if (agent_answers()) {
-        buf_append_text(&report->text, "the agent has them; `shoal net check` tries the others");
+        buf_append_text(&report->text, "in use by the agent; `shoal net check` tests connectivity");
         return FINDING_GOOD;
     }
     for (size_t i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
         if (!is_taken(ports[i].type, ports[i].port))
             continue;
-        buf_printf(&report->text, "%s%s %u is taken", report->text.size_bytes > 0 ? ", " : "",
+        buf_printf(&report->text, "%s%s %u is in use", report->text.size_bytes > 0 ? ", " : "",
                    ports[i].type == SOCK_DGRAM ? "UDP" : "TCP", ports[i].port);
         buf_printf(&report->advice, "%sshoal agent %s ...",
                    report->advice.size_bytes > 0 ? ", " : "", ports[i].needs);
@@ -216,7 +217,7 @@ static enum finding check_ports(struct report *report)
     if (finding == FINDING_GOOD)
         buf_append_text(&report->text, "7600, 6443, 80 and 443 are free");
     else
-        buf_append_text(&report->advice, "; or stop what has them: ss -lntup");
+        buf_append_text(&report->advice, "; or stop the process that uses them: ss -lntup");
     return finding;
 }
 
@@ -233,15 +234,16 @@ static enum finding check_disk(struct report *report)
         return FINDING_WRONG;
     }
     uint64_t free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
-    buf_printf(&report->text, "%.1f GiB free below %s", (double)free_bytes / (1 << 30), path);
+    buf_printf(&report->text, "%.1f GiB free in %s", (double)free_bytes / (1 << 30), path);
     if (type.f_type == OVERLAYFS_SUPER_MAGIC || type.f_type == NFS_MAGIC) {
-        buf_append_text(&report->text, ", whose file system cannot carry containers");
+        buf_append_text(&report->text, ", but its file system cannot hold containers");
         buf_append_text(&report->advice, "shoal agent --data-dir DIR, on ext4, xfs or btrfs");
         return FINDING_WRONG;
     }
     if (free_bytes >= FREE_BYTES_MIN)
         return FINDING_GOOD;
-    buf_append_text(&report->advice, "make room, or name another disk: shoal agent --data-dir DIR");
+    buf_append_text(&report->advice,
+                    "free up space, or use another disk: shoal agent --data-dir DIR");
     return FINDING_ODD;
 }
 
@@ -249,11 +251,11 @@ static enum finding check_clock(struct report *report)
 {
     struct timex clock = {.modes = 0};
     bool kept = adjtimex(&clock) != TIME_ERROR && (clock.status & STA_UNSYNC) == 0;
-    buf_append_text(&report->text, kept ? "kept right by the network" : "nothing keeps it right");
+    buf_append_text(&report->text, kept ? "synchronized" : "not synchronized");
     if (kept)
         return FINDING_GOOD;
-    buf_append_text(&report->advice, "timedatectl set-ntp true: members refuse one whose clock is "
-                                     "minutes off");
+    buf_append_text(&report->advice,
+                    "timedatectl set-ntp true: nodes reject a peer whose clock is off by minutes");
     return FINDING_ODD;
 }
 
@@ -270,12 +272,12 @@ static const struct {
 
 static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
 {
-    static const char *const marks[] = {"ok", "odd", "WRONG"};
+    static const char *const marks[] = {"ok", "warn", "FAIL"};
     struct error error = ERROR_INIT;
     enum finding worst = FINDING_GOOD;
     (void)arguments;
     if (geteuid() != 0) {
-        (void)error_set(&error, ERROR_DENIED, "only root can try all of it: sudo shoal doctor");
+        (void)error_set(&error, ERROR_DENIED, "the checks require root: sudo shoal doctor");
         return cli_fail(cli, &error);
     }
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
@@ -291,18 +293,21 @@ static int run_doctor(struct cli *cli, const struct cli_arguments *arguments)
         buf_fini(&report.text);
         buf_fini(&report.advice);
     }
-    cli_print(cli, worst == FINDING_WRONG ? "\nShoal cannot run here before this is mended."
-                   : worst == FINDING_ODD ? "\nShoal runs here, with the limits above."
-                                          : "\nShoal runs here.");
+    cli_print(cli, worst == FINDING_WRONG ? "\n"
+                                            "Shoal cannot run here until these problems are fixed."
+                   : worst == FINDING_ODD ? "\n"
+                                            "Shoal can run here, with the limitations above."
+                                          : "\n"
+                                            "Shoal can run here.");
     return worst == FINDING_WRONG ? CLI_FAILURE : CLI_OK;
 }
 
 const struct cli_command command_doctor = {
     .name = "doctor",
     .synopsis = "",
-    .summary = "say whether this machine can be a member, and what to mend",
+    .summary = "Check whether this host can run an agent",
     .description =
-        "Tries what an agent needs of the kernel, the network and the disk, and changes nothing.",
+        "Checks the kernel, network, disk and clock, and suggests fixes. Changes nothing.",
     .operands = CLI_OPERANDS_NONE,
     .run = run_doctor,
 };

@@ -1,7 +1,5 @@
-/*
- * shoal install: this file becomes a service of systemd, which joins a cluster or begins one. Again
- * with a newer file: an upgrade, under which pods run on.
- */
+/* shoal install: installs this binary as a systemd service that joins or starts a cluster. Running
+ * it again from a newer binary upgrades the agent without stopping pods. */
 #include <errno.h>
 #include <fcntl.h>
 #include <spawn.h>
@@ -27,9 +25,9 @@
 #define COMMAND_BYTES_MAX 128
 #define ANSWER_MS         15000
 #define PAUSE_MS          100
-#define LOOK_MS           1000 /* between looks at whether it runs at all */
+#define LOOK_MS           1000 /* Interval for checking that the service is still active. */
 
-/* ---- files: a new one takes the place of the old one as a whole */
+/* ---- atomic file replacement */
 
 static int finish_file(int fd, const char *temporary, const char *path, struct error *error)
 {
@@ -93,20 +91,20 @@ static int copy_file(const char *from, const char *to, mode_t mode, struct error
     return error_set(error, ERROR_IO, "cannot copy %s to %s", from, to);
 }
 
-/* ---- what the service runs with */
+/* ---- service configuration */
 
-/* As the user gave them, but for the token, which is copied to where it stays. */
+/* Formats the options as given, except that --token-file points to the installed copy. */
 static int format_flags(const struct cli_arguments *arguments, struct buf *text,
                         struct error *error)
 {
-    buf_append_text(text, "# What `shoal agent` is started with; `shoal agent --help` lists all.\n"
+    buf_append_text(text, "# Options for `shoal agent`; see `shoal agent --help`.\n"
                           "SHOAL_AGENT=\"");
     for (const struct cli_option *option = agent_command_options; option->name != NULL; option++)
         for (size_t i = 0; i < cli_values_count(arguments, option->name); i++) {
             const char *value = cli_value_at(arguments, option->name, i);
             if (value != NULL && strpbrk(value, " \t\n\"\\$") != NULL)
                 return error_set(error, ERROR_INVALID,
-                                 "--%s '%.100s': spaces, quotes and $ do not fit into " FLAGS,
+                                 "--%s '%.100s': spaces, quotes and $ are not allowed in " FLAGS,
                                  option->name, value);
             if (strcmp(option->name, "token-file") == 0)
                 value = TOKEN;
@@ -131,11 +129,11 @@ static int write_settings(const struct cli_arguments *arguments, struct error *e
     const char *token = cli_value(arguments, "token-file");
     struct buf flags = BUF_INIT;
     if (mkdir(SETTINGS, 0755) < 0 && errno != EEXIST)
-        return error_set_errno(error, errno, "cannot make " SETTINGS);
+        return error_set_errno(error, errno, "cannot create " SETTINGS);
     if (token != NULL && strcmp(token, TOKEN) != 0 && copy_file(token, TOKEN, 0600, error) < 0)
         return -1;
     int result = format_flags(arguments, &flags, error);
-    /* An upgrade names no flags and keeps those that are there. */
+    /* An upgrade without options keeps the existing ones. */
     if (result == 0 && (has_flags(arguments) || access(FLAGS, F_OK) != 0))
         result = write_file(FLAGS, flags.data, flags.size_bytes, 0644, error);
     buf_fini(&flags);
@@ -144,7 +142,7 @@ static int write_settings(const struct cli_arguments *arguments, struct error *e
 
 /* ---- the service */
 
-/* A program with its arguments, between spaces. Returns its exit status; -1: it cannot be run. */
+/* Runs a space-separated command line. Returns its exit status, or -1 if it cannot be started. */
 static int run(const char *command, struct error *error)
 {
     char text[COMMAND_BYTES_MAX];
@@ -177,7 +175,7 @@ static int await_answer(struct error *error)
     for (int waited_ms = 0; runs && waited_ms < ANSWER_MS; waited_ms += PAUSE_MS) {
         if (agent_answers())
             return 0;
-        /* An agent that ends at once will not answer, however often systemd starts it. */
+        /* Stop waiting if the agent has exited. */
         if (waited_ms % LOOK_MS == LOOK_MS - PAUSE_MS)
             runs = run("systemctl --quiet is-active shoal", &ignored) == 0;
         (void)nanosleep(&pause, NULL);
@@ -185,19 +183,19 @@ static int await_answer(struct error *error)
     (void)run("journalctl --unit=shoal _COMM=shoal --lines=3 --output=cat --no-pager --quiet",
               &ignored);
     return error_set(error, ERROR_UNAVAILABLE,
-                     runs
-                         ? "the service runs, but is not a member yet. Above is what it said last; "
-                           "it goes on trying"
-                         : "the service does not start. Above is what it said last; `shoal "
-                           "doctor` tells what may be missing");
+                     runs ? "the service is running but has not joined yet and keeps retrying; its "
+                            "latest log lines are above"
+                          : "the service failed to start; its latest log lines are above, and "
+                            "`shoal doctor` may show the cause");
 }
 
 static int start_service(struct error *error)
 {
     if (access("/run/systemd/system", F_OK) != 0)
         return error_set(error, ERROR_UNSUPPORTED,
-                         "systemd does not run here. " BINARY " is in place: let your service "
-                         "manager run `shoal agent`, with the flags in " FLAGS);
+                         "systemd is not running. " BINARY
+                         " is installed: configure your service manager to run `shoal agent` with "
+                         "the flags in " FLAGS);
     if (write_file(UNIT, shoal_service, sizeof(shoal_service), 0644, error) < 0 ||
         must_run("systemctl daemon-reload", error) < 0 ||
         must_run("systemctl enable shoal", error) < 0 ||
@@ -211,28 +209,28 @@ static int run_install(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     if (geteuid() != 0) {
         (void)error_set(&error, ERROR_DENIED,
-                        "only root can install a service: sudo ./shoal install");
+                        "installing the service requires root: sudo ./shoal install");
         return cli_fail(cli, &error);
     }
     if (copy_file("/proc/self/exe", BINARY, 0755, &error) < 0 ||
         write_settings(arguments, &error) < 0 || start_service(&error) < 0)
         return cli_fail(cli, &error);
-    cli_print(cli, "This machine is a member, also after a restart. Next:\n"
-                   "  shoal status      who else is, and what runs\n"
-                   "  shoal token       what another machine needs to join this one");
+    cli_print(cli, "This node is in the cluster and will rejoin after a reboot. Next:\n"
+                   "  shoal status   show the nodes and workloads\n"
+                   "  shoal token    print a token for joining another node");
     return CLI_OK;
 }
 
 const struct cli_command command_install = {
     .name = "install",
     .synopsis = "",
-    .summary = "make this machine a member, as a service",
+    .summary = "Install the agent as a systemd service",
     .description =
-        "Copies this file to " BINARY ", and lets systemd run `shoal agent` with the\n"
-        "options given, now and after each start of the machine. Again with a newer file it is\n"
-        "an upgrade: options stay as they are, and pods run on.",
-    .examples = "./shoal install                                     # the first machine\n"
-                "./shoal install --join host1 --token-file token     # each further one",
+        "Copies this binary to " BINARY " and configures systemd to run `shoal agent`\n"
+        "with the given options, now and at every boot. Running it again from a newer binary\n"
+        "upgrades the agent, keeps the existing options and leaves pods running.",
+    .examples = "./shoal install                                   # on the first node\n"
+                "./shoal install --join host1 --token-file token   # on each additional node",
     .options = agent_command_options,
     .operands = CLI_OPERANDS_NONE,
     .run = run_install,

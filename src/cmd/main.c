@@ -1,5 +1,5 @@
-/* shoal: the one file. Agent, client commands, simulator, and the processes that the agent has
- * started: keeper, edge and API proxy. */
+/* The entry point of the `shoal` binary: the agent, the client commands, the simulator, and the
+ * agent's child processes (shim, ingress proxy and API proxy). */
 #include "cmd_internal.h"
 #include "edge/api_proxy.h"
 #include "edge/process.h"
@@ -20,7 +20,7 @@ int main(int argc, char **argv)
         .image_build = image_build,
     };
     struct cli_io io;
-    if (keeper_wanted(argc, argv)) /* before anything else: see runtime/keeper.h */
+    if (keeper_wanted(argc, argv)) /* Must come first; see runtime/keeper.h. */
         return keeper_main(argc, argv);
     if (edge_wanted(argc, argv))
         return edge_main();

@@ -1,34 +1,38 @@
-/* shoal sim */
+/* shoal sim: the help text of the simulator, which parses its own arguments. */
 #include "sim/sim.h"
 
 #include "cmd_internal.h"
 
 static const struct cli_option options[] = {
-    {.name = "nodes", .value = "N", .help = "machines in the cluster [5]"},
-    {.name = "seed", .value = "S", .help = "what decides everything [1]"},
-    {.name = "first-seed", .value = "S", .help = "with --seeds: the first of them"},
-    {.name = "seeds", .value = "COUNT", .help = "so many runs, one seed after the other"},
-    {.name = "duration", .value = "SECONDS", .help = "of writes and faults, virtual [30]"},
-    {.name = "loss", .value = "PERCENT", .help = "datagrams lost, all the time [1]"},
-    {.name = "faults", .value = "WHAT", .help = "swarm, all, none, or kinds with commas [swarm]"},
-    {.name = "no-faults", .help = "the same as --faults none"},
-    {.name = "writes", .value = "COUNT", .help = "at most so many writes of users"},
-    {.name = "scenario", .value = "FILE", .help = "carry out a scenario (docs/simulator.md)"},
-    {.name = "csv", .value = "FILE", .help = "every measurement"},
-    {.name = "svg", .value = "FILE", .help = "members alive over time, and latencies"},
-    {.name = "no-shrink", .help = "do not look for a smaller run that breaks the same"},
-    {.name = "trace", .help = "print what happens"},
-    {.name = "quiet", .help = "no line for each seed that held"},
+    {.name = "nodes", .value = "N", .help = "Number of nodes (default: 5)"},
+    {.name = "seed", .value = "S", .help = "Random seed (default: 1)"},
+    {.name = "first-seed", .value = "S", .help = "First seed to use with --seeds"},
+    {.name = "seeds", .value = "COUNT", .help = "Number of runs, with consecutive seeds"},
+    {.name = "duration",
+     .value = "SECONDS",
+     .help = "Virtual time with writes and faults (default: 30)"},
+    {.name = "loss", .value = "PERCENT", .help = "Constant packet loss (default: 1)"},
+    {.name = "faults",
+     .value = "WHAT",
+     .help = "swarm, all, none, or a comma-separated list of faults (default: swarm)"},
+    {.name = "no-faults", .help = "Same as --faults none"},
+    {.name = "writes", .value = "COUNT", .help = "Maximum number of user writes"},
+    {.name = "scenario", .value = "FILE", .help = "Run a scenario file"},
+    {.name = "csv", .value = "FILE", .help = "Write all measurements as CSV"},
+    {.name = "svg", .value = "FILE", .help = "Plot live nodes and latencies over time"},
+    {.name = "no-shrink", .help = "Do not search for a smaller run with the same failure"},
+    {.name = "trace", .help = "Print every event"},
+    {.name = "quiet", .help = "Do not print passing seeds"},
     {.name = NULL},
 };
 
 const struct cli_command command_sim = {
     .name = "sim",
     .synopsis = "",
-    .summary = "run a cluster in virtual time and check its invariants",
+    .summary = "Simulate a cluster in virtual time and check its invariants",
     .description =
-        "The very brain that the agent runs, with users who write and faults that happen. Ends\n"
-        "with one line a seed; one that broke an invariant prints the command that replays it.",
+        "Runs the agent's real core with simulated writes and faults. Prints one line per seed.\n"
+        "If a seed violates an invariant, prints the command that reproduces it.",
     .examples = "shoal sim --nodes 200 --seed 7\n"
                 "shoal sim --nodes 50 --first-seed 1 --seeds 1000 --quiet",
     .options = options,

@@ -1,4 +1,4 @@
-/* shoal token */
+/* shoal token: prints a join token. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,14 +12,16 @@
 #include "seal/random.h"
 
 #define TTL_DEFAULT_S (24 * 3600)
-/* A token that is good for longer is a key that nobody changes. */
+/* A longer-lived token would in effect be a key that is never rotated. */
 #define TTL_MAX_S (366 * 24 * 3600)
 
 static const struct cli_option options[] = {
     {.name = "data-dir",
      .value = "DIR",
-     .help = "of the agent of this machine [" AGENT_DATA_DIR_DEFAULT "]"},
-    {.name = "ttl", .value = "DURATION", .help = "how long it admits: 90s, 15m, 24h, 7d [24h]"},
+     .help = "Data directory of the local agent (default: " AGENT_DATA_DIR_DEFAULT ")"},
+    {.name = "ttl",
+     .value = "DURATION",
+     .help = "Lifetime of the token, such as 90s, 15m or 7d (default: 24h)"},
     {.name = NULL},
 };
 
@@ -47,11 +49,11 @@ static int read_key(const char *path, const char *data_dir, struct seal_cluster 
     if (access(path, R_OK) == 0)
         return net_key_file_read(path, ret_cluster, error);
     if (access(data_dir, X_OK) != 0 && access(data_dir, F_OK) == 0)
-        return error_set(error, ERROR_DENIED, "only root may read the key in %s: use sudo",
+        return error_set(error, ERROR_DENIED, "reading the key in %s requires root: use sudo",
                          data_dir);
     return error_set(error, ERROR_NOT_FOUND,
-                     "no agent has run here yet (there is no %s): start `shoal agent` first, "
-                     "or name its --data-dir",
+                     "no agent has run here yet (%s does not exist): start `shoal agent` first, or "
+                     "pass its --data-dir",
                      path);
 }
 
@@ -84,14 +86,15 @@ static int run_token(struct cli *cli, const struct cli_arguments *arguments)
 const struct cli_command command_token = {
     .name = "token",
     .synopsis = "",
-    .summary = "print what another machine needs to join",
+    .summary = "Print a token for joining the cluster",
     .description =
-        "A secret that admits a machine, or a command, until it expires; members check\n"
-        "the time by their own clocks. It does not contain the cluster's key. A change of\n"
-        "the key (shoal key rotate) ends it early. Keep it in a file that only root reads.",
+        "The token authenticates a joining node or a remote command until it expires, according "
+        "to\n"
+        "each node's own clock. It does not contain the cluster key, but `shoal key rotate`\n"
+        "invalidates it. Store it in a file that only root can read.",
     .examples =
-        "umask 077; shoal token > token    # then: shoal agent --join ... --token-file token\n"
-        "shoal token --ttl 15m             # for one that joins right now",
+        "umask 077; shoal token > token   # then: shoal agent --join ... --token-file token\n"
+        "shoal token --ttl 15m            # for a node that joins right away",
     .options = options,
     .operands = CLI_OPERANDS_NONE,
     .run = run_token,

@@ -1,4 +1,4 @@
-/* To an agent elsewhere: HTTP inside a sealed stream (docs/adr/0005). */
+/* The transport to a remote agent: HTTP inside a sealed stream (docs/adr/0005). */
 #include "base/assert.h"
 #include "base/memory.h"
 #include "cmd_internal.h"
@@ -9,7 +9,7 @@
 
 struct place {
     uv_loop_t *loop;
-    char *address; /* as the user said it */
+    char *address; /* As the user gave it. */
     struct seal_cluster cluster;
     struct net *net;
 };
@@ -17,13 +17,13 @@ struct place {
 struct stream {
     struct place *place;
     struct cli_stream_callbacks callbacks;
-    struct net_resolve *resolve; /* while the name is looked up */
+    struct net_resolve *resolve; /* Set while the name is being resolved. */
     struct net_tunnel *tunnel;
     struct address addresses[NET_RESOLVE_ADDRESSES_MAX];
     size_t addresses_count;
-    size_t next; /* which of them is tried next */
+    size_t next; /* Index of the next address to try. */
     bool open;
-    struct buf waiting; /* written before it was open */
+    struct buf waiting; /* Data written before the tunnel opened. */
 };
 
 static void stream_free(struct stream *stream)
@@ -42,14 +42,14 @@ static void tunnel_close(void *context)
     stream_free(stream);
 }
 
-/* The last callback. */
+/* Frees the stream and delivers the final callback. */
 static void end(struct stream *stream, const struct error *cause)
 {
     struct cli_stream_callbacks callbacks = stream->callbacks;
     struct error error = ERROR_INIT;
     if (cause != NULL) {
         error = *cause;
-        (void)error_prefix(&error, "no answer from the agent at %s", stream->place->address);
+        (void)error_prefix(&error, "no response from the agent at %s", stream->place->address);
     }
     stream_free(stream);
     callbacks.on_closed(callbacks.context, cause != NULL ? &error : NULL);
@@ -81,8 +81,7 @@ static void on_data(void *context, struct net_tunnel *tunnel, struct bytes data)
 static void on_eof(void *context, struct net_tunnel *tunnel)
 {
     (void)context;
-    net_tunnel_shutdown(
-        tunnel); /* nothing more to say to one who has said all; on_closed follows */
+    net_tunnel_shutdown(tunnel); /* The agent has finished; `on_closed` follows. */
 }
 
 static void on_writable(void *context, struct net_tunnel *tunnel)
@@ -156,7 +155,7 @@ static void tunnel_write(void *context, struct bytes data)
     if (!stream->open)
         buf_append(&stream->waiting, data.data, data.size_bytes);
     else if (net_tunnel_write(stream->tunnel, data, &error) < 0)
-        net_tunnel_shutdown(stream->tunnel); /* on_closed follows */
+        net_tunnel_shutdown(stream->tunnel); /* `on_closed` follows. */
 }
 
 static bool tunnel_is_writable(void *context)
@@ -194,8 +193,8 @@ int transport_tunnel_make(uv_loop_t *loop, const struct cli_server *server,
     int result = 0;
     if (server->token_file == NULL)
         result = error_set(error, ERROR_INVALID,
-                           "--server %.200s needs the cluster's token: put what `shoal token` "
-                           "prints on a member into a file of mode 0600 and add --token-file FILE",
+                           "--server %.200s requires the cluster token: save the output of `shoal "
+                           "token` on a node to a file with mode 0600 and add --token-file FILE",
                            server->address);
     if (result == 0)
         result = seal_init(error);

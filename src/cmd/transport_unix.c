@@ -1,4 +1,4 @@
-/* To the agent of this machine, over its socket. */
+/* The transport to the local agent, over its Unix socket. */
 #include <errno.h>
 #include <string.h>
 #include <sys/un.h>
@@ -20,8 +20,8 @@ struct stream {
     uv_connect_t connect;
     const struct place *place;
     struct cli_stream_callbacks callbacks;
-    struct error error; /* why a write failed; told when there is nothing more to read */
-    bool full;          /* is_writable was false since on_writable */
+    struct error error; /* A write error, reported after all input has been read. */
+    bool full;          /* A writer is waiting for `on_writable`. */
     char buffer[READ_BYTES];
 };
 
@@ -55,11 +55,11 @@ static int explain_connect(const char *path, int status, struct error *error)
 {
     if (status == UV_EACCES || status == UV_EPERM)
         return error_set(error, ERROR_DENIED,
-                         "only root may talk to the agent at unix:%s: use sudo", path);
+                         "connecting to the agent at unix:%s requires root: use sudo", path);
     if (status == UV_ENOENT || status == UV_ECONNREFUSED)
         return error_set(error, ERROR_UNAVAILABLE,
-                         "no agent answers at unix:%s: is `shoal agent` running here? else use "
-                         "--server HOST --token-file FILE",
+                         "no agent is listening at unix:%s: is `shoal agent` running? For a remote "
+                         "agent, use --server HOST --token-file FILE",
                          path);
     return error_set(error, ERROR_UNAVAILABLE, "cannot connect to unix:%s: %s", path,
                      uv_strerror(status));
@@ -83,8 +83,9 @@ static void on_read(uv_stream_t *handle, ssize_t size_bytes, const uv_buf_t *buf
     } else if (size_bytes == UV_EOF) {
         end(stream, stream->error.code != ERROR_NONE ? &stream->error : NULL);
     } else if (size_bytes < 0) {
-        (void)error_set(&error, ERROR_UNAVAILABLE, "the agent at unix:%s is gone: %s",
-                        stream->place->path, uv_strerror((int)size_bytes));
+        (void)error_set(&error, ERROR_UNAVAILABLE,
+                        "lost the connection to the agent at unix:%s: %s", stream->place->path,
+                        uv_strerror((int)size_bytes));
         end(stream, &error);
     }
 }
@@ -127,8 +128,7 @@ static bool unix_is_writable(void *context)
     return writable;
 }
 
-/* The answer may be there although the agent did not take all that was written: it is read first.
- */
+/* Defers write errors, because the agent may have responded without reading the whole request. */
 static void on_written(uv_write_t *write, int status)
 {
     struct stream *stream = write->handle->data;
@@ -136,8 +136,9 @@ static void on_written(uv_write_t *write, int status)
     if (uv_is_closing((uv_handle_t *)&stream->pipe))
         return;
     if (status < 0 && stream->error.code == ERROR_NONE)
-        (void)error_set(&stream->error, ERROR_UNAVAILABLE, "the agent at unix:%s hung up: %s",
-                        stream->place->path, uv_strerror(status));
+        (void)error_set(&stream->error, ERROR_UNAVAILABLE,
+                        "the agent at unix:%s closed the connection: %s", stream->place->path,
+                        uv_strerror(status));
     if (status < 0 || !stream->full || stream->callbacks.on_writable == NULL ||
         uv_stream_get_write_queue_size((uv_stream_t *)&stream->pipe) >= WRITABLE_BYTES)
         return;
@@ -157,11 +158,12 @@ static void unix_write(void *context, struct bytes data)
     if (uv_is_closing((uv_handle_t *)&stream->pipe))
         return;
     if (status < 0 && stream->error.code == ERROR_NONE)
-        (void)error_set(&stream->error, ERROR_UNAVAILABLE, "the agent at unix:%s hung up: %s",
-                        stream->place->path, uv_strerror(status));
+        (void)error_set(&stream->error, ERROR_UNAVAILABLE,
+                        "the agent at unix:%s closed the connection: %s", stream->place->path,
+                        uv_strerror(status));
 }
 
-/* While it connects there is nothing to be held up. */
+/* Has no effect while connecting. */
 static void unix_pause(void *context, bool paused)
 {
     struct stream *stream = context;
@@ -183,7 +185,7 @@ int transport_unix_make(uv_loop_t *loop, const struct cli_server *server,
 {
     const char *path = server->address + strlen("unix:");
     if (path[0] == '\0' || strlen(path) >= sizeof(((struct sockaddr_un *)NULL)->sun_path))
-        return error_set(error, ERROR_INVALID, "'%.200s' is not a path for a socket",
+        return error_set(error, ERROR_INVALID, "'%.200s' is not a valid socket path",
                          server->address);
     struct place *place = MEM_NEW(struct place);
     *place = (struct place){.loop = loop, .path = mem_strdup(path)};

@@ -29,7 +29,7 @@ def main():
     manual = {False: plain(page_user), True: plain(page_agent)}
     overview = run(shoal, "help").stdout
     # A command's name ends where two spaces are.
-    commands = re.findall(r"^  (\S+(?: \S+)*?)  ", overview.partition("\nOptions of")[0], re.M)
+    commands = re.findall(r"^  (\S+(?: \S+)*?)  ", overview.partition("\nConnection options")[0], re.M)
     if len(commands) < 10:
         findings.append(f"help lists only {commands}")
     for command in commands:

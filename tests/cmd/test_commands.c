@@ -107,18 +107,18 @@ static const struct {
     int code;
     const char *says;
 } agents[] = {
-    {{"agent", "x"}, 2, "'x' is too much"},
+    {{"agent", "x"}, 2, "unexpected argument 'x'"},
     {{"agent", "--jion", "x"}, 2, "did you mean --join?"},
-    {{"agent", "--label", "x"}, 2, "--label is NAME=VALUE, not 'x'"},
-    {{"agent", "--label", "=x"}, 2, "--label is NAME=VALUE, not '=x'"},
-    {{"agent", "--profile", "slow"}, 2, "--profile is one of lan|wan|local|fast, not 'slow'"},
+    {{"agent", "--label", "x"}, 2, "--label must be NAME=VALUE, not 'x'"},
+    {{"agent", "--label", "=x"}, 2, "--label must be NAME=VALUE, not '=x'"},
+    {{"agent", "--profile", "slow"}, 2, "--profile must be one of lan|wan|local|fast, not 'slow'"},
     {{"agent", "--name", "a", "--name", "b"}, 2, "--name is given twice"},
     {{"agent", "--join",
       "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33"},
      2,
      "--join takes at most 32"},
-    {{"--server", "x", "agent"}, 2, "it has no option --server"},
-    {{"--server", "x", "sim"}, 2, "it has no option --server"},
+    {{"--server", "x", "agent"}, 2, "unknown option --server"},
+    {{"--server", "x", "sim"}, 2, "unknown option --server"},
 };
 
 START_TEST(test_agent_command_line)
@@ -129,7 +129,7 @@ END_TEST
 
 START_TEST(test_help_of_all)
 {
-    expect(RUN("help"), 0, "agent             run a node of the cluster\n", "");
+    expect(RUN("help"), 0, "agent             Run the node agent\n", "");
     expect(RUN("help", "agent"), 0, "--token-file FILE", "");
     expect(RUN("help", "sim"), 0, "--seeds COUNT", "");
     expect(RUN("tokne"), 2, "", "did you mean 'token'?");

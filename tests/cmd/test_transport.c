@@ -225,8 +225,9 @@ START_TEST(test_unix_nobody_there)
     struct mine mine = {.to_write_bytes = 10};
     talk(&mine, path_of("s", "unix:"), NULL);
     ck_assert_int_eq(mine.error.code, ERROR_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(mine.error.message, "no agent answers at unix:/tmp/shoal-cmd-"));
-    ck_assert_ptr_nonnull(strstr(mine.error.message, "is `shoal agent` running here?"));
+    ck_assert_ptr_nonnull(
+        strstr(mine.error.message, "no agent is listening at unix:/tmp/shoal-cmd-"));
+    ck_assert_ptr_nonnull(strstr(mine.error.message, "is `shoal agent` running?"));
     /* a file that is no socket */
     (void)close(open(path_of("f", ""), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
     struct mine file = {.to_write_bytes = 10};
@@ -240,14 +241,14 @@ static const struct {
     const char *address;
     const char *says;
 } bad_addresses[] = {
-    {"unix:", "is not a path for a socket"},
+    {"unix:", "is not a valid socket path"},
     {"unix:/"
      "a123456789a123456789a123456789a123456789a123456789a123456789a123456789a123456789a123456789a12"
      "3456789a123456789",
-     "is not a path for a socket"},
-    {"/run/shoal/shoal.sock", "--server is unix:PATH or HOST[:PORT]"},
-    {"http://host", "--server is unix:PATH or HOST[:PORT]"},
-    {"host", "needs the cluster's token"},
+     "is not a valid socket path"},
+    {"/run/shoal/shoal.sock", "--server must be unix:PATH or HOST[:PORT]"},
+    {"http://host", "--server must be unix:PATH or HOST[:PORT]"},
+    {"host", "requires the cluster token"},
 };
 
 START_TEST(test_bad_addresses)
@@ -332,7 +333,8 @@ START_TEST(test_tunnel)
     talk(&stranger, address, path_of("token", ""));
     ck_assert_int_ne(stranger.error.code, ERROR_NONE);
     ck_assert_uint_eq(stranger.heard_bytes, 0);
-    ck_assert_ptr_nonnull(strstr(stranger.error.message, "no answer from the agent at 127.0.0.1:"));
+    ck_assert_ptr_nonnull(
+        strstr(stranger.error.message, "no response from the agent at 127.0.0.1:"));
     net_close(net, NULL, NULL);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     /* nobody listens any more */
