@@ -15,7 +15,7 @@ int image_archive_open(struct image_archive *archive, int dir_fd, struct error *
 {
     archive->manifests = json_array();
     archive->fd = openat(dir_fd, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
-    return archive->fd < 0 ? error_set_errno(error, errno, "create a file") : 0;
+    return archive->fd < 0 ? error_set_errno(error, errno, "cannot create a file") : 0;
 }
 
 void image_archive_close(struct image_archive *archive)
@@ -27,7 +27,7 @@ void image_archive_close(struct image_archive *archive)
 
 /* ---- entries */
 
-/* Leaves room for the header; the contents are then written to the descriptor. */
+/* Skips space for the header. The caller then writes the contents to the descriptor. */
 static int begin_entry(struct image_archive *archive, struct error *error)
 {
     archive->begun_bytes = lseek(archive->fd, 0, SEEK_END);
@@ -48,7 +48,7 @@ static int end_entry(struct image_archive *archive, const char *name, struct err
                                  IMAGE_TAR_BLOCK_BYTES);
     if (pwrite(archive->fd, header, sizeof(header), archive->begun_bytes) != sizeof(header) ||
         ftruncate(archive->fd, padded) < 0)
-        return error_set_errno(error, errno, "write the image");
+        return error_set_errno(error, errno, "cannot write the image");
     return 0;
 }
 
@@ -64,11 +64,11 @@ static int add_text(struct image_archive *archive, const char *name, const char 
     if (begin_entry(archive, error) < 0)
         return -1;
     if (write(archive->fd, text, size_bytes) != (ssize_t)size_bytes)
-        return error_set_errno(error, errno, "write the image");
+        return error_set_errno(error, errno, "cannot write the image");
     return end_entry(archive, name, error);
 }
 
-/* Adds a document and says its descriptor. */
+/* Adds a JSON document as a blob and returns its descriptor in `ret_descriptor`. */
 static int add_document(struct image_archive *archive, const json_t *document,
                         const char *media_type, json_t **ret_descriptor, struct error *error)
 {
@@ -85,7 +85,7 @@ static int add_document(struct image_archive *archive, const json_t *document,
     return result;
 }
 
-/* ---- what is in it */
+/* ---- layers and images */
 
 int image_archive_add_layer(struct image_archive *archive, const char *folder,
                             struct image_made_layer *ret_layer, struct error *error)
@@ -143,6 +143,6 @@ int image_archive_finish(struct image_archive *archive, struct error *error)
     if (result == 0 && (lseek(archive->fd, 0, SEEK_END) < 0 ||
                         write(archive->fd, end, sizeof(end)) != sizeof(end) ||
                         lseek(archive->fd, 0, SEEK_SET) < 0))
-        result = error_set_errno(error, errno, "write the image");
+        result = error_set_errno(error, errno, "cannot write the image");
     return result;
 }

@@ -65,7 +65,7 @@ int bundle_normalise(const char *name, char ret_name[static BUNDLE_NAME_BYTES_MA
     while (*name != '\0') {
         size_t part_bytes = strcspn(name, "/");
         if (part_bytes == 2 && memcmp(name, "..", 2) == 0)
-            return error_set(error, ERROR_DENIED, "the name \"%s\" leads out of the archive",
+            return error_set(error, ERROR_DENIED, "the name \"%s\" escapes the archive",
                              text_quote(whole, quoted));
         if (part_bytes > 0 && !(part_bytes == 1 && name[0] == '.')) {
             if (used_bytes + part_bytes + 2 > BUNDLE_NAME_BYTES_MAX)
@@ -90,7 +90,7 @@ const struct bundle_file *bundle_find(const struct bundle *bundle, const char *n
         if (bundle_normalise(name, key_name, &ignored) < 0)
             return NULL;
         struct bundle_file key = {.name = key_name};
-        /* RB_FIND takes a mutable head but changes nothing. */
+        /* RB_FIND requires a mutable head but does not modify it. */
         struct bundle_files files = bundle->files;
         const struct bundle_file *file = RB_FIND(bundle_files, &files, &key);
         if (file == NULL || file->link_target == NULL)
@@ -112,7 +112,7 @@ int bundle_open(const struct bundle *bundle, const struct bundle_file *file, str
     char number[16];
     (void)snprintf(number, sizeof(number), "%u", file->number);
     int fd = files_open_beneath(bundle->dir_fd, number, O_RDONLY, 0);
-    return fd < 0 ? error_set_errno(error, errno, "open temporary file") : fd;
+    return fd < 0 ? error_set_errno(error, errno, "cannot open a temporary file") : fd;
 }
 
 int bundle_read(const struct bundle *bundle, const struct bundle_file *file, struct buf *contents,

@@ -1,8 +1,5 @@
-/*
- * What came in, taken apart: every file of an image archive or layout directory, hashed and copied
- * to a numbered file in a temporary directory, under its name in the archive. Names are only ever
- * compared, never used as paths on disk.
- */
+/* An extracted image archive or layout directory. Each file is hashed and copied to a numbered file
+ * in a temporary directory. Its original name is only a lookup key and is never used as a path. */
 #ifndef SHOAL_IMAGE_BUNDLE_H
 #define SHOAL_IMAGE_BUNDLE_H
 
@@ -16,16 +13,17 @@
 #include "image/store.h"
 
 #define BUNDLE_NAME_BYTES_MAX 1024
-/* Manifests and configurations: registries refuse more (OCI distribution spec 1.1, "Pushing
- * Manifests"). */
+/* The size limit of registries for manifests (OCI distribution spec 1.1, "Pushing Manifests"), also
+ * applied to configurations. */
 #define BUNDLE_JSON_BYTES_MAX ((size_t)4 << 20)
 
-/* Invariant: either link_target is set, or number, size_bytes and digest describe the file that is
- * called "<number>" in the temporary directory. */
+/* Either `link_target` is set, or `size_bytes` and `digest` describe the file named `number` in the
+ * temporary directory. */
 struct bundle_file {
     RB_ENTRY(bundle_file) by_name;
     char *name;
-    char *link_target; /* a name in the bundle (docker save links equal layers); NULL for a file */
+    /* Another name in the bundle (`docker save` links identical layers), or NULL. */
+    char *link_target;
     uint32_t number;
     uint64_t size_bytes;
     char digest[IMAGE_DIGEST_BYTES_MAX];
@@ -34,8 +32,8 @@ struct bundle_file {
 RB_HEAD(bundle_files, bundle_file);
 
 struct bundle {
-    int dir_fd;             /* the temporary directory; not owned */
-    uint32_t numbers_count; /* files made so far, replaced ones too: at most files_max */
+    int dir_fd;             /* The temporary directory; not owned. */
+    uint32_t numbers_count; /* Files created, including replaced ones; at most `files_max`. */
     uint32_t files_max;
     uint64_t bytes, bytes_max;
     struct bundle_files files;
@@ -44,22 +42,24 @@ struct bundle {
 void bundle_init(struct bundle *bundle, int dir_fd, const struct image_limits *limits);
 void bundle_fini(struct bundle *bundle);
 
-/* Reads the whole archive from `fd`. A file `blobs/sha256/<hex>` must have that digest. */
+/* Reads the whole archive from `fd` and verifies each `blobs/sha256/<hex>` file against its
+ * name. */
 int bundle_add_archive(struct bundle *bundle, int fd, const struct image_limits *limits,
                        struct error *error);
-/* Copies a layout directory; symbolic links in it become links of the bundle. */
+/* Copies a layout directory. Its symbolic links become links within the bundle. */
 int bundle_add_directory(struct bundle *bundle, int dir_fd, struct error *error);
 
-/* Follows up to 8 links; NULL if there is no such file. */
+/* Finds a file, following up to 8 links. Returns NULL if there is none. */
 const struct bundle_file *bundle_find(const struct bundle *bundle, const char *name);
-/* "blobs/sha256/<hex>" */
+/* Finds "blobs/sha256/<hex>". */
 const struct bundle_file *bundle_find_blob(const struct bundle *bundle, const char *digest);
 int bundle_open(const struct bundle *bundle, const struct bundle_file *file, struct error *error);
-/* For JSON: ERROR_LIMIT above BUNDLE_JSON_BYTES_MAX. */
+/* Reads a JSON file. Fails with ERROR_LIMIT above BUNDLE_JSON_BYTES_MAX. */
 int bundle_read(const struct bundle *bundle, const struct bundle_file *file, struct buf *contents,
                 struct error *error);
 
-/* "./a//b" -> "a/b"; "" for the top. ERROR_DENIED for "..", ERROR_LIMIT when too long. */
+/* Normalizes "./a//b" to "a/b", and the root to "". Fails with ERROR_DENIED for "..", and
+ * ERROR_LIMIT if the name is too long. */
 int bundle_normalise(const char *name, char ret_name[static BUNDLE_NAME_BYTES_MAX],
                      struct error *error);
 

@@ -1,11 +1,10 @@
-/* Between bundle.c and bundle_reader.c. */
+/* Declarations shared by bundle.c and bundle_reader.c. */
 #ifndef SHOAL_IMAGE_BUNDLE_INTERNAL_H
 #define SHOAL_IMAGE_BUNDLE_INTERNAL_H
 
 #include "bundle.h"
 
-/* Makes the file known under its name, in place of an earlier one (in a tar the last one counts).
- */
+/* Adds the file under its name. As in a tar, it replaces an earlier file of that name. */
 void bundle_put(struct bundle *bundle, struct bundle_file *file);
 
 #endif

@@ -1,4 +1,4 @@
-/* Fills a bundle: from a tar in a stream, or from a directory. */
+/* Fills a bundle from a tar stream or a directory. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,10 +16,11 @@
 #include "text.h"
 
 #define COPY_BYTES ((size_t)128 << 10)
-/* blobs/sha256/<hex>: three levels; one more for docker's old <id>/layer.tar inside a folder. */
+/* Three levels for blobs/sha256/<hex>, plus one for Docker's legacy <id>/layer.tar in a
+ * subdirectory. */
 #define DIRECTORY_DEPTH_MAX 4
 
-/* One file on its way into the temporary directory. */
+/* A file being copied into the temporary directory. */
 struct copy {
     int fd;
     uint32_t number;
@@ -37,7 +38,7 @@ static int copy_begin(struct bundle *bundle, struct copy *copy, struct error *er
     (void)snprintf(number, sizeof(number), "%u", copy->number);
     copy->fd = files_open_beneath(bundle->dir_fd, number, O_WRONLY | O_CREAT | O_EXCL, 0600);
     if (copy->fd < 0)
-        return error_set_errno(error, errno, "create temporary file");
+        return error_set_errno(error, errno, "cannot create a temporary file");
     copy->digest = digest_new();
     return 0;
 }
@@ -47,16 +48,16 @@ static int copy_add(struct bundle *bundle, struct copy *copy, const void *data, 
 {
     bundle->bytes += size_bytes;
     if (bundle->bytes > bundle->bytes_max)
-        return error_set(error, ERROR_LIMIT, "it holds more than %llu bytes",
+        return error_set(error, ERROR_LIMIT, "the contents exceed %llu bytes",
                          (unsigned long long)bundle->bytes_max);
     if (files_write_all(copy->fd, data, size_bytes) < 0)
-        return error_set_errno(error, errno, "write temporary file");
+        return error_set_errno(error, errno, "cannot write a temporary file");
     digest_add(copy->digest, data, size_bytes);
     copy->size_bytes += size_bytes;
     return 0;
 }
 
-/* A file that is named by its digest must have it. */
+/* Verifies a file that is named after its digest. */
 static int check_blob(const char *name, const char *digest, struct error *error)
 {
     static const char prefix[] = "blobs/sha256/";
@@ -66,7 +67,7 @@ static int check_blob(const char *name, const char *digest, struct error *error)
     char named[IMAGE_DIGEST_BYTES_MAX + 1];
     int size = snprintf(named, sizeof(named), "sha256:%s", hex);
     if (size < 0 || (size_t)size >= sizeof(named) || !image_digest_is_valid(named))
-        return 0; /* not a blob: nobody can refer to it */
+        return 0; /* Not a blob name, so nothing can refer to it. */
     if (strcmp(named, digest) != 0)
         return error_set(error, ERROR_CORRUPT, "digest mismatch: blob %s has the contents of %s",
                          named, digest);
@@ -80,7 +81,7 @@ static int copy_end(struct bundle *bundle, struct copy *copy, const char *name, 
     file->number = copy->number;
     file->size_bytes = copy->size_bytes;
     digest_take(copy->digest, file->digest);
-    bundle_put(bundle, file); /* owns it even if it is refused now */
+    bundle_put(bundle, file); /* The bundle owns the file even if the check fails. */
     return check_blob(name, file->digest, error);
 }
 
@@ -90,8 +91,8 @@ static void copy_fini(struct copy *copy)
     digest_free(copy->digest);
 }
 
-/* `target` is relative to the directory of `name`, resolved as text: "a/l" -> "../b/l" is "b/l".
- * A link that leads out or nowhere names nothing, which whoever looks for it will report. */
+/* Resolves a relative `target` lexically against the directory of `name`: "a/l" -> "../b/l" gives
+ * "b/l". A dangling or escaping link is reported only when it is looked up. */
 static int put_link(struct bundle *bundle, const char *name, const char *target, bool is_relative,
                     struct error *error)
 {
@@ -246,12 +247,12 @@ static int add_directory(struct bundle *bundle, int dir_fd, const char *prefix, 
                          struct error *error)
 {
     if (depth > DIRECTORY_DEPTH_MAX)
-        return 0; /* no layout has files there */
+        return 0; /* No layout has files this deep. */
     int copy = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     if (dir == NULL) {
         files_close(copy);
-        return error_set_errno(error, errno, "open directory");
+        return error_set_errno(error, errno, "cannot open a directory");
     }
     int result = 0;
     const struct dirent *entry = NULL;
@@ -265,7 +266,7 @@ static int add_directory(struct bundle *bundle, int dir_fd, const char *prefix, 
             result = add_path(bundle, dir_fd, entry->d_name, name, depth, error);
     }
     if (result == 0 && errno != 0)
-        result = error_set_errno(error, errno, "read directory");
+        result = error_set_errno(error, errno, "cannot read a directory");
     (void)closedir(dir);
     return result;
 }

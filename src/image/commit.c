@@ -1,8 +1,5 @@
-/*
- * From a plan to the store, in an order that a crash may interrupt anywhere: unpack into tmp/, sync
- * all of it, give blobs and layers their names, sync those, and only then replace index.json, which
- * makes the images exist.
- */
+/* Commits a plan to the store in a crash-safe order: unpack into tmp/, sync, rename blobs and
+ * layers into place, sync again, and finally replace index.json, which makes the images visible. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -23,7 +20,7 @@
 /* A distinct layer of the load. */
 struct commit_layer {
     struct layer_info info;
-    bool is_new; /* lies in the temporary directory as "layer-<hex>" */
+    bool is_new; /* Unpacked in the temporary directory as "layer-<hex>". */
 };
 
 struct commit {
@@ -51,7 +48,7 @@ static void layer_tmp_name(const char *diff_id, char name[static 80])
     (void)snprintf(name, 80, "layer-%s", digest_hex(diff_id));
 }
 
-/* The layer as it came: from the archive, or from the store if the archive leaves it out. */
+/* Opens the layer's blob from the archive, or from the store if the archive omits it. */
 static int open_blob(const struct commit *commit, const struct plan_layer *layer,
                      struct error *error)
 {
@@ -63,7 +60,7 @@ static int open_blob(const struct commit *commit, const struct plan_layer *layer
         return fd;
     files_close(fd);
     return error_set(error, ERROR_CORRUPT,
-                     "the archive is truncated or incomplete: it is missing there, and this node "
+                     "the archive is truncated or incomplete: the layer is missing, and this node "
                      "does not have it");
 }
 
@@ -83,13 +80,13 @@ static int unpack_layer(struct commit *commit, const struct plan_layer *layer,
     return result;
 }
 
-/* An image of the store was made of this blob and this layer. */
+/* Returns true if a stored image already pairs this blob with this diff ID. */
 static bool is_known_pair(const struct commit *commit, const struct plan_layer *layer)
 {
     for (size_t i = 0; i < commit->store->index.count; i++) {
         const struct index_image *image = &commit->store->index.items[i];
         if (image->blobs_count != image->layers_count + 2)
-            continue; /* its layer blobs were not kept */
+            continue; /* Its layer blobs were discarded. */
         for (size_t j = 0; j < image->layers_count; j++)
             if (strcmp(image->layers[j].digest, layer->diff_id) == 0 &&
                 strcmp(image->blobs[j + 2].digest, layer->digest) == 0)
@@ -98,8 +95,8 @@ static bool is_known_pair(const struct commit *commit, const struct plan_layer *
     return false;
 }
 
-/* The store has this layer; the blob that came for it must be that layer all the same, since both
- * are about to be linked by a manifest. A plain tar has been hashed already. */
+/* Verifies that the blob matches a layer that the store already has, since a manifest is about to
+ * link them. An uncompressed tar has already been hashed. */
 static int verify_layer(const struct commit *commit, const struct plan_layer *layer,
                         struct error *error)
 {
@@ -154,11 +151,11 @@ static int prepare(struct commit *commit, struct error *error)
             return -1;
     }
     if (syncfs(commit->store->tmp_fd) < 0)
-        return error_set_errno(error, errno, "sync the image store");
+        return error_set_errno(error, errno, "cannot sync the image store");
     return 0;
 }
 
-/* Replaces what is there: this copy has just been verified, the old one may have rotted. */
+/* Replaces any existing blob, since this copy was just verified and the old one may be corrupt. */
 static int publish_blob(struct commit *commit, const char *tmp_name, const char *digest,
                         struct error *error)
 {
@@ -167,11 +164,11 @@ static int publish_blob(struct commit *commit, const char *tmp_name, const char 
     if (renameat(commit->dir_fd, tmp_name, commit->store->blobs_fd, hex) == 0)
         return 0;
     int errnum = errno;
-    /* Another image of this load has the same blob, published a moment ago. */
+    /* Another image in this load has already published the same blob. */
     if (errnum == ENOENT &&
         fstatat(commit->store->blobs_fd, hex, &status, AT_SYMLINK_NOFOLLOW) == 0)
         return 0;
-    return error_set_errno(error, errnum, "store blob %s", digest);
+    return error_set_errno(error, errnum, "cannot store blob %s", digest);
 }
 
 static int publish_file(struct commit *commit, const struct bundle_file *file, struct error *error)
@@ -213,7 +210,7 @@ static int publish(struct commit *commit, struct error *error)
         if (publish_layer(commit, &commit->layers[i], error) < 0)
             return -1;
     if (fsync(commit->store->blobs_fd) < 0 || fsync(commit->store->layers_fd) < 0)
-        return error_set_errno(error, errno, "sync the image store");
+        return error_set_errno(error, errno, "cannot sync the image store");
     return 0;
 }
 
@@ -255,7 +252,7 @@ struct opener {
     const struct plan_image *image;
 };
 
-/* Its blob has just been published, unless blobs are not kept. */
+/* Opens the published blob, or the bundle's copy if blobs are discarded. */
 static int open_layer(void *context, size_t index, const char **ret_digest, struct error *error)
 {
     const struct opener *opener = context;
@@ -266,7 +263,7 @@ static int open_layer(void *context, size_t index, const char **ret_digest, stru
     return fd >= 0 ? fd : open_blob(opener->commit, layer, error);
 }
 
-/* Adds the plan's images to a copy of the index; the caller's to free, also on failure. */
+/* Adds the plan's images to a copy of the index. The caller frees the copy, even on failure. */
 static int extend_index(struct commit *commit, struct index *ret_index, struct error *error)
 {
     int result = 0;
@@ -300,7 +297,7 @@ static int commit_all(struct commit *commit, struct error *error)
             image_index_fini(&index);
     }
     if (result < 0) {
-        /* What was published without an index is only garbage, but it fills the disk. */
+        /* Remove the published files, which no index references. */
         uint64_t freed_bytes = 0;
         struct error ignored = ERROR_INIT;
         (void)store_sweep(commit->store, &freed_bytes, &ignored);

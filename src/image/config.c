@@ -41,7 +41,8 @@ static int copy_text(const json_t *object, const char *key, char **ret_text, str
     return 0;
 }
 
-/* "8080", "8080/tcp"; false for ranges and nonsense, which docker does not write into images. */
+/* Parses "8080" or "8080/tcp". Returns false for anything else, including ranges, which Docker does
+ * not write into images. */
 static bool parse_port(const char *text, struct image_port *ret_port)
 {
     static const char *const protocols[] = {"tcp", "udp", "sctp"};
@@ -83,7 +84,7 @@ static int parse_ports(const json_t *settings, struct image_config *config, stru
     {
         struct image_port port;
         if (!parse_port(key, &port))
-            continue; /* only informative: not worth refusing an image */
+            continue; /* Ports are informational, so do not reject the image. */
         MEM_GROW(config->ports, config->ports_count, capacity);
         config->ports[config->ports_count++] = port;
     }

@@ -1,4 +1,4 @@
-/* The image configuration (OCI image-spec 1.1 config.md; docker's is the same with more fields). */
+/* Parses image configurations (OCI image-spec 1.1 config.md; Docker's format only adds fields). */
 #ifndef SHOAL_IMAGE_CONFIG_H
 #define SHOAL_IMAGE_CONFIG_H
 
@@ -7,8 +7,8 @@
 #include "base/error.h"
 #include "image/image.h"
 
-/* Parses a configuration and the diff ids of its layers, bottom first; the caller frees both
- * (config_fini, image_texts_fini); untouched on failure. */
+/* Parses a configuration and its layers' diff IDs, bottom layer first. Free them with config_fini()
+ * and image_strings_fini(). The outputs are unchanged on failure. */
 int config_parse(const char *text, size_t size_bytes, struct image_config *ret_config,
                  struct image_texts *ret_diff_ids, struct error *error);
 void config_fini(struct image_config *config);

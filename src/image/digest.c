@@ -10,21 +10,19 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* What is smaller is hashed before a thread would have started. */
+/* Smaller inputs are hashed inline, which is faster than starting a thread. */
 #define INLINE_BYTES ((uint64_t)1 << 20)
 #define SLOT_BYTES   ((size_t)256 << 10)
 #define SLOTS_COUNT  4
 
-/*
- * A thread that hashes while its owner decompresses and writes: without SHA instructions the hash
- * is the slowest part of a load. Slots are a ring: [taken, given) are full and belong to the
- * thread, the one at `given` is being filled by the owner. Invariant: given - taken <= SLOTS_COUNT.
- */
+/* A thread that hashes while the caller decompresses and writes. Without SHA instructions, hashing
+ * is the slowest part of a load. The slots form a ring: the thread owns [taken, given), and the
+ * caller fills slot `given`. Invariant: given - taken <= SLOTS_COUNT. */
 struct lane {
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
-    EVP_MD_CTX *context; /* the digest's; the owner's again whenever given == taken */
+    EVP_MD_CTX *context; /* Borrowed from the digest; the caller may use it when given == taken. */
     uint8_t *slots;
     size_t sizes[SLOTS_COUNT];
     unsigned int given, taken;
@@ -34,13 +32,13 @@ struct lane {
 struct digest {
     EVP_MD_CTX *context;
     uint64_t bytes_count;
-    struct lane *lane;   /* NULL: hashed by the caller */
-    size_t filled_bytes; /* of the slot at lane->given */
+    struct lane *lane;   /* NULL while the caller hashes inline. */
+    size_t filled_bytes; /* Bytes in the slot being filled. */
 };
 
 static void digest_start(struct digest *digest)
 {
-    /* Can only fail for want of memory or of a SHA-256 in the library: a machine in ruins. */
+    /* Fails only if memory is exhausted or the library lacks SHA-256. */
     ASSERT(EVP_DigestInit_ex(digest->context, EVP_sha256(), NULL) == 1);
     digest->bytes_count = 0;
 }
@@ -66,7 +64,7 @@ static void *lane_run(void *argument)
     return NULL;
 }
 
-/* NULL if there can be no thread; then the caller hashes. */
+/* Returns NULL if the thread cannot be started, in which case the caller hashes inline. */
 static struct lane *lane_new(EVP_MD_CTX *context)
 {
     struct lane *lane = MEM_NEW(struct lane);
@@ -76,7 +74,7 @@ static struct lane *lane_new(EVP_MD_CTX *context)
     ASSERT(pthread_mutex_init(&lane->mutex, NULL) == 0);
     ASSERT(pthread_cond_init(&lane->changed, NULL) == 0);
     lane->slots = mem_alloc(SLOTS_COUNT, SLOT_BYTES);
-    /* Signals are for the threads that expect them. */
+    /* Block all signals in the new thread. */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     int failed = pthread_create(&lane->thread, NULL, lane_run, lane);
@@ -103,7 +101,7 @@ static void lane_free(struct lane *lane)
     mem_free(lane);
 }
 
-/* Gives the slot that is being filled to the thread and waits until another one is free. */
+/* Submits the current slot to the thread and waits for a free one. */
 static void lane_give(struct digest *digest)
 {
     struct lane *lane = digest->lane;
@@ -123,7 +121,7 @@ static void lane_add(struct digest *digest, const uint8_t *data, size_t size_byt
     while (size_bytes > 0) {
         size_t room_bytes = SLOT_BYTES - digest->filled_bytes;
         size_t part_bytes = size_bytes < room_bytes ? size_bytes : room_bytes;
-        /* Only the owner changes `given`. */
+        /* Only the calling thread changes `given`, so no lock is needed. */
         memcpy(lane->slots + lane->given % SLOTS_COUNT * SLOT_BYTES + digest->filled_bytes, data,
                part_bytes);
         digest->filled_bytes += part_bytes;
@@ -134,7 +132,7 @@ static void lane_add(struct digest *digest, const uint8_t *data, size_t size_byt
     }
 }
 
-/* Waits until everything given is hashed. */
+/* Waits until all submitted data has been hashed. */
 static void lane_drain(struct digest *digest)
 {
     struct lane *lane = digest->lane;

@@ -25,7 +25,7 @@ int files_open_beneath(int dir_fd, const char *path, int flags, mode_t mode)
         .mode = (flags & O_CREAT) != 0 ? mode : 0,
         .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV,
     };
-    /* EAGAIN: a rename somewhere raced with the resolution (openat2(2)); it does not last. */
+    /* EAGAIN means that a concurrent rename raced with path resolution (openat2(2)). */
     long fd = -1;
     for (int attempt = 0; attempt < 64; attempt++) {
         fd = syscall(SYS_openat2, dir_fd, path, &how, sizeof(how));
@@ -90,7 +90,7 @@ static int read_open_file(int fd, const char *path, size_t size_bytes_max, struc
 int files_read(int dir_fd, const char *path, size_t size_bytes_max, struct buf *contents,
                struct error *error)
 {
-    /* O_NONBLOCK: a FIFO of that name must not hang us. */
+    /* O_NONBLOCK prevents a FIFO from blocking the open. */
     int fd = files_open_beneath(dir_fd, path, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0);
     if (fd < 0)
         return error_set_errno(error, errno, "open %s", path);

@@ -1,8 +1,5 @@
-/*
- * The boundary to the file system: everything below a directory descriptor, nothing through a
- * symbolic link, a mount or "..". Functions that take no error give -1 with errno set, as system
- * calls do.
- */
+/* File access confined to a directory descriptor, never crossing a symbolic link, a mount or "..".
+ * Functions without an `error` parameter return -1 and set errno. */
 #ifndef SHOAL_IMAGE_FILES_H
 #define SHOAL_IMAGE_FILES_H
 
@@ -18,22 +15,22 @@
  * anywhere gives ELOOP. */
 int files_open_beneath(int dir_fd, const char *path, int flags, mode_t mode);
 
-/* All of it, over short writes and EINTR. */
+/* Writes all the data, retrying after short writes and EINTR. */
 int files_write_all(int fd, const void *data, size_t size_bytes);
-/* Until the buffer is full or the file ends; the bytes read, or -1. */
+/* Reads until the buffer is full or EOF. Returns the number of bytes read, or -1. */
 ssize_t files_read_full(int fd, void *data, size_t size_bytes);
-/* The whole of a regular file below `dir_fd`; ERROR_LIMIT above `size_bytes_max`. */
+/* Reads a whole regular file below `dir_fd`. Fails with ERROR_LIMIT above `size_bytes_max`. */
 int files_read(int dir_fd, const char *path, size_t size_bytes_max, struct buf *contents,
                struct error *error);
 
-/* Creates `name` in `dir_fd` (it must not exist) with these contents, synced. */
+/* Creates and syncs file `name` in `dir_fd`. The file must not exist. */
 int files_create(int dir_fd, const char *name, const void *data, size_t size_bytes,
                  struct error *error);
 
-/* Makes a directory below `dir_fd` if it is not there and opens it. */
+/* Opens a directory below `dir_fd`, creating it if necessary. */
 int files_open_dir(int dir_fd, const char *name, mode_t mode);
 
-/* close() that keeps errno; fd < 0 is fine. */
+/* Closes `fd` without changing errno. Ignores negative descriptors. */
 void files_close(int fd);
 
 #endif

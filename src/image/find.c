@@ -1,4 +1,4 @@
-/* What the store knows: one image, all of them, their size. */
+/* Store queries: finding an image, listing all images, and computing their total size. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -27,7 +27,7 @@ void image_free(struct image *image)
     mem_free(image);
 }
 
-/* An image without a name is kept under its own id, which is no name to show. */
+/* Copies the references, skipping the ID that serves as the placeholder for an untagged image. */
 static void copy_names(const struct image_texts *from, struct image_texts *to)
 {
     for (size_t i = 0; i < from->count; i++)
@@ -53,7 +53,7 @@ static int read_config(const struct image_store *store, const struct index_image
     image->config_bytes = text.size_bytes;
     buf_fini(&text);
     if (result < 0 && error->code == ERROR_NOT_FOUND)
-        error->code = ERROR_CORRUPT; /* the image is there, its file is not */
+        error->code = ERROR_CORRUPT; /* The index has the image, but its file is missing. */
     return result;
 }
 
@@ -68,9 +68,9 @@ static int add_lowerdir(const struct image_store *store, const char *digest, str
     (void)snprintf(path, sizeof(path), "%s/%s", store->layers_path, name);
     if (fstatat(store->layers_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0 ||
         !S_ISDIR(status.st_mode))
-        return error_set(error, ERROR_CORRUPT, "layer %s is gone from the store", layer);
-    /* overlayfs refuses one directory twice (ELOOP). The upper of two equal layers hides all that
-     * the lower one could show. */
+        return error_set(error, ERROR_CORRUPT, "layer %s is missing from the store", layer);
+    /* overlayfs rejects a repeated directory (ELOOP). Skipping the lower copy is safe because the
+     * upper one hides all of it. */
     if (!image_texts_contain(&image->lowerdirs, path))
         image_texts_add(&image->lowerdirs, path);
     return 0;

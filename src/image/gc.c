@@ -1,4 +1,5 @@
-/* What goes: references, then images that nothing holds, then objects that no image names. */
+/* Garbage collection: removes references, then unused images, then unreferenced blobs and
+ * layers. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -25,7 +26,7 @@ int image_store_remove(struct image_store *store, const char *reference, struct 
     if (image_reference_parse(reference, &parsed, error) < 0)
         return -1;
     pthread_mutex_lock(&store->slow);
-    image_index_copy(&store->index, &index); /* only holders of slow change it */
+    image_index_copy(&store->index, &index); /* Safe: the index changes only under `slow`. */
     long position = image_index_find(&index, &parsed);
     int result = -1;
     if (position < 0) {
@@ -44,7 +45,7 @@ int image_store_remove(struct image_store *store, const char *reference, struct 
     return result;
 }
 
-/* The hex names of everything that the index needs of one kind, sorted. */
+/* Collects the sorted hex digests of all layers, or all blobs, that the index references. */
 static void mark(const struct index *index, bool layers, struct image_texts *names)
 {
     for (size_t i = 0; i < index->count; i++) {
@@ -75,11 +76,11 @@ static int sweep_blob(struct image_store *store, const char *name, uint64_t *fre
     if (fstatat(store->blobs_fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0 && status.st_size > 0)
         *freed_bytes += (uint64_t)status.st_size;
     if (dirtree_remove(store->blobs_fd, name) < 0)
-        return error_set_errno(error, errno, "remove blob %s", name);
+        return error_set_errno(error, errno, "cannot remove blob %s", name);
     return 0;
 }
 
-/* Out of sight first: a layer that is half deleted must not look like one. */
+/* Moves the layer to tmp/ before deleting it, so that a half-deleted layer never looks valid. */
 static int sweep_layer(struct image_store *store, const char *name, uint64_t *freed_bytes,
                        struct error *error)
 {
@@ -93,9 +94,9 @@ static int sweep_layer(struct image_store *store, const char *name, uint64_t *fr
         (void)store_layer_info(store, digest, &info, &ignored);
     store_tmp_name(store, "dead", tmp_name);
     if (renameat(store->layers_fd, name, store->tmp_fd, tmp_name) < 0)
-        return error_set_errno(error, errno, "remove layer %s", name);
+        return error_set_errno(error, errno, "cannot remove layer %s", name);
     if (dirtree_remove(store->tmp_fd, tmp_name) < 0)
-        return error_set_errno(error, errno, "remove layer %s", name);
+        return error_set_errno(error, errno, "cannot remove layer %s", name);
     *freed_bytes += info.size_bytes;
     return 0;
 }
@@ -128,7 +129,7 @@ static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, 
     return result;
 }
 
-/* What has come of blobs whose pull has failed. */
+/* Deletes the partial blobs of failed pulls. */
 static int sweep_parts(struct image_store *store, struct error *error)
 {
     int copy = files_open_beneath(store->tmp_fd, ".", O_RDONLY | O_DIRECTORY, 0);
@@ -162,8 +163,8 @@ int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *
     return sweep(store, true, freed_bytes, error);
 }
 
-/* Removes images that nothing holds from the index in memory, at once, so that nobody can pin one
- * of them from here on; `old` is what was before. */
+/* Atomically removes images with no reference or pin from the in-memory index, so that they cannot
+ * be pinned afterward. `ret_old` receives the previous index. Returns the number removed. */
 static size_t drop_unheld(struct image_store *store, struct index *ret_old)
 {
     size_t dropped = 0;
@@ -191,7 +192,7 @@ static int collect(struct image_store *store, uint64_t *freed_bytes, struct erro
         image_index_copy(&store->index, &kept);
         result = store_replace_index(store, &kept, &installed, error);
     }
-    if (!installed) { /* index.json still has them: so do we */
+    if (!installed) { /* Roll back to match index.json. */
         pthread_mutex_lock(&store->fast);
         image_index_fini(&store->index);
         store->index = old;
@@ -212,13 +213,13 @@ int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct 
     store_keep_reserve(store);
     pthread_mutex_unlock(&store->slow);
     if (result < 0)
-        return error_prefix(error, "collect unused images");
+        return error_prefix(error, "cannot collect unused images");
     if (ret_freed_bytes != NULL)
         *ret_freed_bytes = freed_bytes;
     return 0;
 }
 
-/* ---- what nobody names */
+/* ---- pruning */
 
 static bool is_wanted(const struct image_texts *wanted, const struct index_image *image)
 {
@@ -232,8 +233,8 @@ static bool is_wanted(const struct image_texts *wanted, const struct index_image
     return false;
 }
 
-/* Takes the names of the unwanted away: image_store_gc() does the rest, and leaves what a pod has
- * pinned meanwhile. */
+/* Removes the references of unwanted images. image_store_gc() then deletes them unless a pod has
+ * pinned them in the meantime. */
 static size_t unname(struct image_store *store, const struct image_texts *wanted,
                      uint64_t before_wall_s, struct index *index, struct image_texts *removed)
 {
@@ -260,7 +261,7 @@ int image_store_prune(struct image_store *store, const struct image_texts *wante
     struct index index;
     int result = 0;
     pthread_mutex_lock(&store->slow);
-    image_index_copy(&store->index, &index); /* only holders of slow change it */
+    image_index_copy(&store->index, &index); /* Safe: the index changes only under `slow`. */
     if (unname(store, wanted, before_wall_s, &index, ret_removed) > 0)
         result = store_replace_index(store, &index, NULL, error);
     else

@@ -24,7 +24,7 @@ void holds_fini(struct holds *holds)
     (void)pthread_mutex_destroy(&holds->lock);
 }
 
-/* Locked. */
+/* Requires the lock. */
 static struct hold *find(struct holds *holds, const char *hex)
 {
     for (size_t i = 0; i < holds->count; i++)

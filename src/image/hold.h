@@ -1,5 +1,5 @@
-/* What running pulls need of the store: blobs and layers that no image names yet, or no longer. The
- * sweep leaves them, and what two pulls want comes once. */
+/* Tracks the blobs and layers that running pulls need but the index may not reference. A hold
+ * protects them from garbage collection and lets concurrent pulls share one download. */
 #ifndef SHOAL_IMAGE_HOLD_H
 #define SHOAL_IMAGE_HOLD_H
 
@@ -13,7 +13,7 @@
 struct hold {
     char digest[IMAGE_DIGEST_BYTES_MAX];
     unsigned int users_count;
-    bool busy; /* one of them is getting it */
+    bool busy; /* A pull is downloading it. */
 };
 
 /* Invariant: each digest occurs once, with at least one user. */
@@ -27,14 +27,15 @@ struct holds {
 void holds_init(struct holds *holds);
 void holds_fini(struct holds *holds);
 
-/* The caller holds the store's slow lock, so that no sweep is under way that has looked already. */
+/* Adds a hold. The caller must have the store's `slow` lock, which excludes a concurrent sweep. */
 void holds_add(struct holds *holds, const char *digest);
 void holds_drop(struct holds *holds, const char *digest);
-/* Is this the hex part of a digest that somebody holds, or is getting? */
+/* These return whether the digest with this hex part is held, or is being downloaded. */
 bool holds_has(struct holds *holds, const char *hex);
 bool holds_is_busy(struct holds *holds, const char *hex);
 
-/* Waits until nobody else is getting what the caller holds already; false: `cancelled` was set. */
+/* Waits for the exclusive right to download a digest that the caller holds. Returns false if
+ * `cancelled` was set. */
 bool holds_begin(struct holds *holds, const char *digest, const atomic_bool *cancelled);
 void holds_end(struct holds *holds, const char *digest);
 

@@ -189,7 +189,7 @@ void image_index_drop(struct index *index, size_t position)
     index->count--;
 }
 
-/* An image is called by its own id exactly as long as it has no other name. */
+/* Sorts the references and drops the ID placeholder once the image has a real name. */
 static void settle_names(struct index_image *image)
 {
     if (image->references.count > 1)
@@ -238,7 +238,7 @@ long image_index_find(const struct index *index, const struct image_reference *r
     (void)image_reference_format(reference, text);
     for (size_t i = 0; i < index->count; i++) {
         const struct index_image *image = &index->items[i];
-        /* A digest says exactly which contents: the name before it adds nothing. */
+        /* A digest identifies the contents, so the name is ignored. */
         if (reference->digest[0] != '\0' ? has_digest(image, reference->digest)
                                          : image_texts_contain(&image->references, text))
             return (long)i;

@@ -63,7 +63,7 @@ int json_get_count(const json_t *object, const char *key, uint64_t *ret_count, s
 {
     const json_t *value = member(object, key);
     if (value != NULL && (!json_is_integer(value) || json_integer_value(value) < 0))
-        return wrong_type(key, "a count", error);
+        return wrong_type(key, "a non-negative integer", error);
     *ret_count = value == NULL ? 0 : (uint64_t)json_integer_value(value);
     return 0;
 }
@@ -84,7 +84,7 @@ int json_get_list(const json_t *object, const char *key, const json_t **ret_list
     if (value != NULL && !json_is_array(value))
         return wrong_type(key, "a list", error);
     if (json_array_size(value) > JSON_LIST_MAX)
-        return error_set(error, ERROR_LIMIT, "\"%s\" has more than %d members", key, JSON_LIST_MAX);
+        return error_set(error, ERROR_LIMIT, "\"%s\" has more than %d items", key, JSON_LIST_MAX);
     *ret_list = value;
     return 0;
 }

@@ -12,7 +12,7 @@
 #include "layer_internal.h"
 #include "rootfs.h"
 
-/* Headers, padding and long names on top of the files themselves. */
+/* Allowance for headers, padding and long names. */
 #define OVERHEAD_BYTES ((uint64_t)1 << 20)
 
 static struct stream_limits stream_limits_of(const struct image_limits *limits)
@@ -46,7 +46,7 @@ static int unpack_entries(struct unpack *unpack, struct error *error)
     }
 }
 
-/* In the order of the tar: the last entry of a directory counts. */
+/* Applies directory times in tar order, so that the last entry for a directory wins. */
 static int set_directory_times(struct unpack *unpack, struct error *error)
 {
     for (size_t i = 0; i < unpack->directories_count; i++) {
@@ -54,14 +54,14 @@ static int set_directory_times(struct unpack *unpack, struct error *error)
         const char *path = directory->path[0] == '\0' ? "." : directory->path;
         int fd = files_open_beneath(unpack->root_fd, path, O_RDONLY | O_DIRECTORY, 0);
         if (fd < 0 && (errno == ENOENT || errno == ENOTDIR || errno == ELOOP))
-            continue; /* replaced by a later entry */
+            continue; /* A later entry replaced it. */
         if (fd < 0)
-            return error_set_errno(error, errno, "open a directory");
+            return error_set_errno(error, errno, "cannot open a directory");
         struct timespec times[2] = {directory->modified, directory->modified};
         int result = futimens(fd, times);
         files_close(fd);
         if (result < 0)
-            return error_set_errno(error, errno, "set the time of a directory");
+            return error_set_errno(error, errno, "cannot set the time of a directory");
     }
     return 0;
 }
@@ -75,7 +75,7 @@ static void unpack_fini(struct unpack *unpack)
     tar_free(unpack->tar);
 }
 
-/* The top is a folder like any other that a layer need not name. */
+/* Copies the root's mode and owner from the lower layers, as for any implied directory. */
 static int set_top(struct unpack *unpack, struct error *error)
 {
     struct stat status;
@@ -86,7 +86,7 @@ static int set_top(struct unpack *unpack, struct error *error)
         return 0;
     if (fchown(unpack->root_fd, status.st_uid, status.st_gid) < 0 ||
         fchmod(unpack->root_fd, status.st_mode & 07777) < 0)
-        return error_set_errno(error, errno, "set mode and owner of the top");
+        return error_set_errno(error, errno, "cannot set the mode and owner of the root");
     return 0;
 }
 

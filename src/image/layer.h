@@ -14,36 +14,37 @@
 #include "image/store.h"
 
 struct layer_info {
-    char diff_id[IMAGE_DIGEST_BYTES_MAX]; /* of the tar without its compression */
-    uint64_t size_bytes;                  /* sum of the file sizes */
+    char diff_id[IMAGE_DIGEST_BYTES_MAX]; /* Digest of the uncompressed tar. */
+    uint64_t size_bytes;                  /* Sum of the file sizes. */
     uint64_t entries_count;
-    bool is_root_opaque; /* nothing of the layers below shows */
+    bool is_root_opaque; /* The layer hides all lower layers. */
 };
 
-/* 600,000 directories with names of usual length; a hostile tar would use 4 KiB for each. */
+/* Enough for 600,000 directories with typical names. A malicious tar could use 4 KiB for each. */
 #define LAYER_DIRECTORIES_BYTES_MAX ((size_t)64 << 20)
 
-/* Folders that a name needs and the layer does not have. Their mode and owner, or that they are
- * symbolic links, is what the layers below say. */
+/* Context for implied directories, which a path needs but the layer has no entry for. The lower
+ * layers determine their mode and owner, or that they are symbolic links. */
 struct layer_folders {
-    const int *below_fds; /* the tops of the layers below, topmost first */
-    size_t below_count;   /* 0: there are none, or they are not known yet */
-    struct buf implied;   /* filled: the names of these folders, a NUL after each; buf_fini */
+    const int *below_fds; /* Roots of the lower layers, topmost first. */
+    size_t below_count;   /* 0 if there are none or they are not yet known. */
+    /* Output: the NUL-terminated paths of implied directories. The caller frees it. */
+    struct buf implied;
 };
 
-/*
- * Unpacks the tar (plain, gzip, zstd) in `fd` into the empty directory `dir_fd` and says what it
- * was. `file_digest` is the known digest of the bytes in `fd`: for a plain tar it is the diff id,
- * and they are not hashed again. `bytes_left` is what this load may still unpack and is reduced. On
- * failure the directory holds rubbish for the caller to remove. ERROR_DENIED: an entry tries to
- * leave the directory or goes through a file; ERROR_CORRUPT, ERROR_LIMIT, ERROR_NO_SPACE,
- * ERROR_UNSUPPORTED (a file system without extended attributes).
- */
+/* Unpacks the tar (plain, gzip or zstd) in `fd` into the empty directory `dir_fd`. `file_digest` is
+ * the known digest of `fd`, which for a plain tar serves as the diff ID without rehashing.
+ * `bytes_left` is the load's remaining size budget and is decremented. On failure the caller must
+ * remove the directory's contents.
+ *
+ * Fails with ERROR_DENIED if an entry escapes the directory or passes through a file,
+ * ERROR_UNSUPPORTED if the file system lacks extended attributes, ERROR_CORRUPT, ERROR_LIMIT or
+ * ERROR_NO_SPACE. */
 int layer_unpack(int fd, const char *file_digest, int dir_fd, struct layer_folders *folders,
                  const struct image_limits *limits, uint64_t *bytes_left,
                  struct layer_info *ret_info, struct image_texts *warnings, struct error *error);
 
-/* Only reads and hashes it. */
+/* Computes a layer's diff ID without unpacking it. */
 int layer_diff_id(int fd, const struct image_limits *limits,
                   char ret_diff_id[static IMAGE_DIGEST_BYTES_MAX], struct error *error);
 

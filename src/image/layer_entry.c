@@ -1,4 +1,4 @@
-/* One entry of a layer's tar: what it may do, and doing it. */
+/* Validates and unpacks one entry of a layer's tar. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,15 +17,15 @@
 #define WHITEOUT_META_PREFIX  ".wh..wh."
 #define WHITEOUT_OPAQUE       ".wh..wh..opq"
 
-/* Removes what an earlier entry of this layer left under the name: in a tar the last one counts. */
+/* Removes an earlier entry of the same name, since the last entry in a tar wins. */
 static int remove_earlier(int dir_fd, const char *name, struct error *error)
 {
     struct stat status;
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
         return errno == ENOENT ? 0 : error_set_errno(error, errno, "stat");
-    /* The cached parent is dir_fd itself, which stays. */
+    /* The cached parent is `dir_fd` itself, so it stays valid. */
     int result = S_ISDIR(status.st_mode) ? dirtree_remove(dir_fd, name) : unlinkat(dir_fd, name, 0);
-    return result < 0 ? error_set_errno(error, errno, "replace an earlier entry") : 0;
+    return result < 0 ? error_set_errno(error, errno, "cannot replace an earlier entry") : 0;
 }
 
 static int write_at(int fd, const void *data, size_t size_bytes, uint64_t offset_bytes,
@@ -56,13 +56,13 @@ static int write_contents(struct unpack *unpack, int fd, uint64_t file_bytes, st
         if (size_bytes == 0)
             break;
         if (offset_bytes > file_bytes || size_bytes > file_bytes - offset_bytes)
-            return error_set(error, ERROR_CORRUPT, "it has more contents than its header says");
+            return error_set(error, ERROR_CORRUPT, "its contents exceed the size in its header");
         if (write_at(fd, data, size_bytes, offset_bytes, error) < 0)
             return -1;
     }
     /* A sparse file may end in a hole. */
     if (ftruncate(fd, (off_t)file_bytes) < 0)
-        return error_set_errno(error, errno, "set its size");
+        return error_set_errno(error, errno, "cannot set its size");
     return 0;
 }
 
@@ -106,7 +106,7 @@ static int apply_file(struct unpack *unpack, int dir_fd, const char *name,
     return result;
 }
 
-/* mem_free. */
+/* Free the result with mem_free(). */
 static char *join(const char *folder, const char *base)
 {
     size_t size_bytes = strlen(folder) + strlen(base) + 2;
@@ -123,7 +123,7 @@ static int apply_directory(struct unpack *unpack, int dir_fd, const struct layer
                      ? (fd = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0))
                      : layer_directory_open(dir_fd, path->base, true, &fd, error);
     if (path->base[0] == '\0' && fd < 0)
-        return error_set_errno(error, errno, "open the layer");
+        return error_set_errno(error, errno, "cannot open the layer");
     unpack->has_top = unpack->has_top || path->base[0] == '\0';
     if (result < 0)
         return -1;
@@ -151,13 +151,13 @@ static int apply_symlink(int dir_fd, const char *name, struct archive_entry *ent
         return error_set(error, ERROR_CORRUPT, "its target is empty or too long");
     if (remove_earlier(dir_fd, name, error) < 0)
         return -1;
-    /* Whatever it points to: it is data here, and inside the container it means the container. */
+    /* Any target is safe: it is only data here, and the container resolves it in its own root. */
     if (symlinkat(target, dir_fd, name) < 0)
         return error_set_errno(error, errno, "symlink");
     return layer_meta_set_at(dir_fd, name, entry, error);
 }
 
-/* The target must already be in this layer, and be a file or link. */
+/* Opens the target's directory. The target must already exist in this layer. */
 static int open_link_target(struct unpack *unpack, const struct layer_path *target, int *ret_dir_fd,
                             struct stat *ret_status, struct error *error)
 {
@@ -184,7 +184,7 @@ static int apply_hardlink(struct unpack *unpack, int dir_fd, const struct layer_
     if (layer_path_parse(unpack->limits, archive_entry_hardlink(entry), &target, error) < 0)
         return error_prefix(error, "hard link target");
     if (target.base[0] == '\0')
-        return error_set(error, ERROR_DENIED, "it is a hard link to the top directory");
+        return error_set(error, ERROR_DENIED, "it is a hard link to the root directory");
     if (strcmp(target.text, path->text) == 0)
         return error_set(error, ERROR_CORRUPT, "it is a hard link to itself");
     if (open_link_target(unpack, &target, &target_fd, &status, error) < 0)
@@ -210,26 +210,24 @@ static int apply_fifo(int dir_fd, const char *name, struct archive_entry *entry,
     return layer_meta_set_at(dir_fd, name, entry, error);
 }
 
-/*
- * ".wh.x" hides x of the layers below, and only of those (layer.md "Whiteouts"): where this layer
- * has an x of its own, that one already hides a file, and a directory becomes opaque.
- */
+/* ".wh.x" hides x in the lower layers only (layer.md "Whiteouts"). If this layer has its own x, a
+ * file already hides them, and a directory is made opaque. */
 static int apply_whiteout(int dir_fd, const char *name, struct error *error)
 {
     struct stat status;
     if (name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
-        return error_set(error, ERROR_DENIED, "it is a whiteout of nothing or of a parent");
+        return error_set(error, ERROR_DENIED, "it is a whiteout of an empty name, \".\" or \"..\"");
     if (mknodat(dir_fd, name, S_IFCHR, makedev(0, 0)) == 0)
         return 0;
     if (errno != EEXIST)
-        return error_set_errno(error, errno, "make a whiteout");
+        return error_set_errno(error, errno, "cannot create a whiteout");
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
         return error_set_errno(error, errno, "stat");
     if (!S_ISDIR(status.st_mode))
         return 0;
     int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
     if (fd < 0)
-        return error_set_errno(error, errno, "open directory");
+        return error_set_errno(error, errno, "cannot open a directory");
     int result = layer_set_opaque(fd, error);
     files_close(fd);
     return result;
@@ -241,7 +239,8 @@ static int apply_special(struct unpack *unpack, const struct layer_path *path, i
     if (strcmp(path->base, WHITEOUT_OPAQUE) == 0) {
         if (unpack->parent_real[0] != '\0')
             return layer_set_opaque(dir_fd, error);
-        unpack->info.is_root_opaque = true; /* overlayfs does not look at a layer's own top */
+        /* overlayfs ignores the opaque flag on a layer's root. */
+        unpack->info.is_root_opaque = true;
         return 0;
     }
     return apply_whiteout(dir_fd, path->base + WHITEOUT_PREFIX_BYTES, error);
@@ -263,8 +262,9 @@ static int apply_node(struct unpack *unpack, int dir_fd, const struct layer_path
     case AE_IFIFO:
         return apply_fifo(dir_fd, path->base, entry, error);
     default:
-        /* Devices: the runtime makes the ones a container may have; 0/0 would act as a whiteout. */
-        warning_add(unpack->warnings, "device or socket \"%s\" is left out",
+        /* The runtime creates the devices that a container may use, and device 0/0 would act as a
+         * whiteout. */
+        warning_add(unpack->warnings, "skipped device or socket \"%s\"",
                     text_quote(path->text, quoted));
         return 0;
     }
@@ -281,11 +281,11 @@ int layer_entry_apply(struct unpack *unpack, struct archive_entry *entry, struct
         return -1;
     bool is_top = path.base[0] == '\0';
     if (is_top && archive_entry_filetype(entry) != AE_IFDIR)
-        return error_set(error, ERROR_DENIED, "it would replace the top directory");
+        return error_set(error, ERROR_DENIED, "it would replace the root directory");
     bool is_meta = strncmp(path.base, WHITEOUT_META_PREFIX, sizeof(WHITEOUT_META_PREFIX) - 1) == 0;
     if (layer_path_is_inside_whiteout(&path) ||
         (is_meta && strcmp(path.base, WHITEOUT_OPAQUE) != 0)) {
-        warning_add(unpack->warnings, "leftovers of AUFS (.wh..wh.*) are left out");
+        warning_add(unpack->warnings, "skipped AUFS metadata (.wh..wh.*)");
         return 0;
     }
     if (layer_parent_open(unpack, path.parent, &dir_fd, error) < 0)

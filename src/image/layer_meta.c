@@ -1,5 +1,5 @@
-/* Owner, mode, attributes and time of what was unpacked: in this order, because chown clears set-id
- * bits and capabilities. */
+/* Sets the owner, mode, attributes and time of unpacked files. The order matters because chown
+ * clears set-ID bits and capabilities. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 
 #include "layer_internal.h"
 
-/* (uid_t)-1 means "leave it" to chown(2). */
+/* chown(2) treats (uid_t)-1 as "unchanged". */
 #define ID_MAX ((la_int64_t)UINT32_MAX - 1)
 
 static int check_owner(struct archive_entry *entry, struct error *error)
@@ -51,17 +51,17 @@ static int set_attributes(struct unpack *unpack, int fd, struct archive_entry *e
     (void)archive_entry_xattr_reset(entry);
     while (archive_entry_xattr_next(entry, &name, &value, &size_bytes) == ARCHIVE_OK) {
         if (name == NULL || !layer_meta_is_kept(name)) {
-            warning_add(unpack->warnings, "extended attributes \"%s\" are left out",
+            warning_add(unpack->warnings, "skipped extended attribute \"%s\"",
                         text_quote(name == NULL ? "" : name, quoted));
             continue;
         }
         if (fsetxattr(fd, name, value, size_bytes, 0) == 0)
             continue;
         if (errno != ENOTSUP)
-            return error_set_errno(error, errno, "set the extended attribute \"%s\"",
+            return error_set_errno(error, errno, "cannot set extended attribute \"%s\"",
                                    text_quote(name, quoted));
         warning_add(unpack->warnings,
-                    "extended attributes \"%s\" are left out: the file system has none",
+                    "skipped extended attribute \"%s\": the file system does not support it",
                     text_quote(name, quoted));
     }
     return 0;
@@ -80,7 +80,7 @@ int layer_meta_set_fd(struct unpack *unpack, int fd, struct archive_entry *entry
         return -1;
     struct timespec times[2] = {layer_meta_modified(entry), layer_meta_modified(entry)};
     if (futimens(fd, times) < 0)
-        return error_set_errno(error, errno, "set its time");
+        return error_set_errno(error, errno, "cannot set its time");
     return 0;
 }
 
@@ -92,12 +92,12 @@ int layer_meta_set_at(int dir_fd, const char *name, struct archive_entry *entry,
     if (fchownat(dir_fd, name, (uid_t)archive_entry_uid(entry), (gid_t)archive_entry_gid(entry),
                  AT_SYMLINK_NOFOLLOW) < 0)
         return error_set_errno(error, errno, "chown");
-    /* Links have no mode. Nobody else can put a link here in between: tmp/ is ours alone. */
+    /* Symbolic links have no mode. No other process can swap in a link, because tmp/ is private. */
     if (archive_entry_filetype(entry) != AE_IFLNK &&
         fchmodat(dir_fd, name, (mode_t)archive_entry_perm(entry) & 07777, 0) < 0)
         return error_set_errno(error, errno, "chmod");
     struct timespec times[2] = {layer_meta_modified(entry), layer_meta_modified(entry)};
     if (utimensat(dir_fd, name, times, AT_SYMLINK_NOFOLLOW) < 0)
-        return error_set_errno(error, errno, "set its time");
+        return error_set_errno(error, errno, "cannot set its time");
     return 0;
 }

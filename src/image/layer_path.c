@@ -1,4 +1,4 @@
-/* Names in a tar, and directories of the layer. */
+/* Sanitizes tar paths and creates the directories of a layer. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -66,9 +66,9 @@ int layer_set_opaque(int dir_fd, struct error *error)
         return 0;
     if (errno == ENOTSUP)
         return error_set(error, ERROR_UNSUPPORTED,
-                         "the file system of the image store has no extended attributes (ramfs?); "
-                         "put the data directory on tmpfs, ext4, xfs or btrfs");
-    return error_set_errno(error, errno, "mark a directory as opaque");
+                         "the image store's file system does not support extended attributes "
+                         "(ramfs?); put the data directory on tmpfs, ext4, xfs or btrfs");
+    return error_set_errno(error, errno, "cannot mark a directory as opaque");
 }
 
 void layer_parent_forget(struct unpack *unpack)
@@ -77,8 +77,9 @@ void layer_parent_forget(struct unpack *unpack)
     unpack->parent_fd = -1;
 }
 
-/* Something else stands where a directory is wanted: removes a whiteout (1: the directory must
- * become opaque) or, if `replace`, whatever it is (0). */
+/* Removes a non-directory that is in the way of a directory. Returns 1 for a whiteout, in which
+ * case the directory must become opaque. Removes other files only if `replace` is set, returning
+ * 0. */
 static int make_room(int dir_fd, const char *name, bool replace, struct error *error)
 {
     struct stat status;
@@ -86,7 +87,7 @@ static int make_room(int dir_fd, const char *name, bool replace, struct error *e
         return error_set_errno(error, errno, "stat");
     bool whiteout = layer_is_whiteout(&status);
     if (!whiteout && !replace)
-        return error_set(error, ERROR_DENIED, "its name goes through a %s of the same layer",
+        return error_set(error, ERROR_DENIED, "its path passes through a %s in the same layer",
                          S_ISLNK(status.st_mode) ? "symbolic link" : "file");
     if (unlinkat(dir_fd, name, 0) < 0)
         return error_set_errno(error, errno, "unlink");
@@ -97,9 +98,9 @@ static int open_new(int dir_fd, const char *name, bool opaque, int *ret_fd, stru
 {
     int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
     if (fd < 0)
-        return error_set_errno(error, errno, "open the new directory");
+        return error_set_errno(error, errno, "cannot open the new directory");
     int result = 0;
-    /* mkdir obeys the umask, which belongs to the whole process. */
+    /* mkdir() applies the process-wide umask. */
     if (fchmod(fd, 0755) < 0)
         result = error_set_errno(error, errno, "chmod");
     if (result == 0 && opaque)
@@ -127,12 +128,12 @@ int layer_directory_open(int dir_fd, const char *name, bool replace, int *ret_fd
             return 0;
         }
         if (errno != ENOTDIR && errno != ELOOP)
-            return error_set_errno(error, errno, "open directory");
+            return error_set_errno(error, errno, "cannot open a directory");
         opaque = make_room(dir_fd, name, replace, error);
         if (opaque < 0)
             return -1;
     }
-    return error_set(error, ERROR_INTERNAL, "somebody else writes into the layer");
+    return error_set(error, ERROR_INTERNAL, "another process is modifying the layer");
 }
 
 int layer_parent_open(struct unpack *unpack, const char *parent, int *ret_fd, struct error *error)

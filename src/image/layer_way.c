@@ -1,8 +1,6 @@
-/*
- * From the folder of a name in a tar to a directory of the layer. Symbolic links on the way are
- * followed as inside a container: an absolute one begins at the top of the layer, and nothing leads
- * above it. The kernel never follows one here; each step is a single name below an open directory.
- */
+/* Resolves a tar entry's parent path to a directory of the layer. Symbolic links are followed as in
+ * a container: absolute links start at the layer's root, and no link can escape it. The kernel
+ * never follows a link here, because each step opens one name below an open directory. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,31 +12,31 @@
 #include "layer_internal.h"
 #include "rootfs.h"
 
-/* Links and ".." on one way; the kernel's limit of links (path_resolution(7)). */
+/* Limit on links and ".." per path, equal to the kernel's link limit (path_resolution(7)). */
 #define TURNS_MAX 40
 
-/* Invariant: `done` has no links and no "..", and `fd` is that directory. */
+/* `done` contains no links or "..", and `fd` is that directory. */
 struct way {
     struct unpack *unpack;
-    char done[PATH_MAX]; /* "": the top */
+    char done[PATH_MAX]; /* "" for the root. */
     char rest[PATH_MAX];
     int fd;
-    bool below_shows; /* no directory on the way hides the layers below */
+    bool below_shows; /* No directory on the path hides the lower layers. */
     unsigned int turns_count;
 };
 
 static int begin(struct way *way, struct error *error)
 {
     if (way->turns_count++ > TURNS_MAX)
-        return error_set(error, ERROR_INVALID, "its name goes through too many symbolic links");
+        return error_set(error, ERROR_INVALID, "its path has too many symbolic links");
     files_close(way->fd);
     way->done[0] = '\0';
     way->below_shows = true;
     way->fd = files_open_beneath(way->unpack->root_fd, ".", O_RDONLY | O_DIRECTORY, 0);
-    return way->fd < 0 ? error_set_errno(error, errno, "open the layer") : 0;
+    return way->fd < 0 ? error_set_errno(error, errno, "cannot open the layer") : 0;
 }
 
-/* Begins again at the top with `from`, `middle` and what was left. */
+/* Restarts at the root with the path `from`/`middle`/`rest`. */
 static int turn(struct way *way, const char *from, size_t from_bytes, const char *middle,
                 struct error *error)
 {
@@ -46,12 +44,12 @@ static int turn(struct way *way, const char *from, size_t from_bytes, const char
     int size =
         snprintf(joined, sizeof(joined), "%.*s/%s/%s", (int)from_bytes, from, middle, way->rest);
     if (size < 0 || (size_t)size >= sizeof(joined))
-        return error_set(error, ERROR_LIMIT, "its name is too long with its links followed");
+        return error_set(error, ERROR_LIMIT, "its path is too long after resolving links");
     memcpy(way->rest, joined, (size_t)size + 1);
     return begin(way, error);
 }
 
-/* `layer_fd`: where the link `path` is. */
+/* Follows the link `path` in the layer `layer_fd`. */
 static int follow(struct way *way, int layer_fd, const char *path, struct error *error)
 {
     char target[PATH_MAX];
@@ -64,8 +62,8 @@ static int follow(struct way *way, int layer_fd, const char *path, struct error 
     return turn(way, way->done, target[0] == '/' ? 0 : strlen(way->done), target, error);
 }
 
-/* The layer does not have it. It looks as in the layers below, and the mode and owner that they
- * give it hold; else it is as mkdir(1) makes it. */
+/* Creates an implied directory with the mode and owner that it has in the lower layers, or with the
+ * defaults of mkdir(1). If the lower layers have a link there, follows that instead. */
 static int make_directory(struct way *way, const char *name, const char *path, struct error *error)
 {
     struct unpack *unpack = way->unpack;
@@ -83,7 +81,7 @@ static int make_directory(struct way *way, const char *name, const char *path, s
     if (found == ROOTFS_DIRECTORY && (fchown(next_fd, status.st_uid, status.st_gid) < 0 ||
                                       fchmod(next_fd, status.st_mode & 07777) < 0)) {
         files_close(next_fd);
-        return error_set_errno(error, errno, "set mode and owner of its folder");
+        return error_set_errno(error, errno, "cannot set the mode and owner of its directory");
     }
     buf_append(&unpack->folders->implied, path, strlen(path) + 1);
     if (unpack->folders->implied.overflowed) {
@@ -102,7 +100,7 @@ static int enter(struct way *way, const char *name, struct error *error)
     int size =
         snprintf(path, sizeof(path), "%s%s%s", way->done, way->done[0] == '\0' ? "" : "/", name);
     if (size < 0 || (size_t)size >= sizeof(path))
-        return error_set(error, ERROR_LIMIT, "its name is too long with its links followed");
+        return error_set(error, ERROR_LIMIT, "its path is too long after resolving links");
     if (fstatat(way->fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0) {
         if (errno != ENOENT)
             return error_set_errno(error, errno, "stat");
@@ -110,7 +108,7 @@ static int enter(struct way *way, const char *name, struct error *error)
         if (make_directory(way, name, path, error) < 0)
             return -1;
         if (way->turns_count != turns_count)
-            return 0; /* followed a link: at the top again */
+            return 0; /* A link restarted the walk at the root. */
     } else if (S_ISLNK(status.st_mode)) {
         return follow(way, way->unpack->root_fd, path, error);
     } else {
@@ -135,7 +133,7 @@ static int go(struct way *way, struct error *error)
         if (size_bytes == 0)
             return 0;
         if (size_bytes > NAME_MAX)
-            return error_set_errno(error, ENAMETOOLONG, "its folder");
+            return error_set_errno(error, ENAMETOOLONG, "its directory");
         memcpy(name, start, size_bytes);
         name[size_bytes] = '\0';
         memmove(way->rest, start + size_bytes, strlen(start + size_bytes) + 1);

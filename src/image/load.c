@@ -1,4 +1,4 @@
-/* What comes in: from a path, a descriptor, or in pieces. */
+/* Loads image archives from a path, a descriptor or an incremental upload. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -29,7 +29,7 @@ static void report(const struct plan *plan, struct image_texts *references)
     image_texts_sort(references);
 }
 
-/* Where the bytes come from: a descriptor with an archive, or an open directory. */
+/* The input: an archive or an open layout directory. */
 struct source {
     int fd;
     bool is_directory;
@@ -69,10 +69,11 @@ static int load_source(struct image_store *store, const struct source *source,
     store_tmp_name(store, "load", name);
     int dir_fd = files_open_dir(store->tmp_fd, name, 0700);
     if (dir_fd < 0)
-        return error_set_errno(error, errno, "make a directory in %s/tmp", store->root_path);
+        return error_set_errno(error, errno, "cannot create a directory in %s/tmp",
+                               store->root_path);
     int verdict = load_into(store, source, dir_fd, &options, &result, error);
     files_close(dir_fd);
-    /* What cannot be removed now is removed at the next open. */
+    /* Any leftovers are removed when the store is next opened. */
     (void)dirtree_remove(store->tmp_fd, name);
     if (verdict < 0) {
         image_load_result_fini(&result);
@@ -106,12 +107,12 @@ int image_store_load(struct image_store *store, const char *path,
     return result < 0 ? error_prefix(error, "%s", path) : 0;
 }
 
-/* Invariant: size_bytes have been written to fd, at most archive_bytes_max. */
+/* `size_bytes` have been written to `fd`, at most `archive_bytes_max`. */
 struct image_load {
     struct image_store *store;
     struct image_load_options options;
-    char *architecture, *name; /* what options points to */
-    int fd;                    /* unlinked */
+    char *architecture, *name; /* Owned copies that `options` points to. */
+    int fd;                    /* An unlinked file. */
     uint64_t size_bytes;
 };
 
@@ -122,7 +123,7 @@ int image_load_begin(struct image_store *store, const struct image_load_options 
     store_tmp_name(store, "upload", name);
     int fd = files_open_beneath(store->tmp_fd, name, O_RDWR | O_CREAT | O_EXCL, 0600);
     if (fd < 0)
-        return error_set_errno(error, errno, "create a file in %s/tmp", store->root_path);
+        return error_set_errno(error, errno, "cannot create a file in %s/tmp", store->root_path);
     (void)unlinkat(store->tmp_fd, name, 0);
     struct image_load *load = MEM_NEW(struct image_load);
     load->store = store;
@@ -144,7 +145,7 @@ int image_load_write(struct image_load *load, const void *data, size_t size_byte
         return error_set(error, ERROR_LIMIT, "image archive: it is larger than %llu bytes",
                          (unsigned long long)max_bytes);
     if (files_write_all(load->fd, data, size_bytes) < 0)
-        return error_set_errno(error, errno, "image archive: write to %s/tmp",
+        return error_set_errno(error, errno, "image archive: cannot write to %s/tmp",
                                load->store->root_path);
     load->size_bytes += size_bytes;
     return 0;
@@ -155,7 +156,7 @@ int image_load_finish(struct image_load *load, struct image_load_result *ret_res
 {
     int result = 0;
     if (lseek(load->fd, 0, SEEK_SET) < 0)
-        result = error_set_errno(error, errno, "image archive: rewind");
+        result = error_set_errno(error, errno, "image archive: cannot rewind");
     else
         result = image_store_load_fd(load->store, load->fd, &load->options, ret_result, error);
     image_load_abort(load);

@@ -19,15 +19,16 @@
 #include "layer_internal.h"
 #include "store_internal.h"
 
-/* As deep as image_store_load() takes it. */
-#define DEPTH_MAX            256
-#define ATTRIBUTES_BYTES_MAX ((size_t)64 << 10) /* of names, or of one value (xattr(7)) */
+/* The depth that image_store_load() accepts. */
+#define DEPTH_MAX 256
+/* Limit for the name list or one value (xattr(7)). */
+#define ATTRIBUTES_BYTES_MAX ((size_t)64 << 10)
 /* Limits the memory for sorted directory listings and for the paths of hard links: enough for a
  * million files with names of usual length. */
 #define NAMES_BYTES_MAX     ((size_t)128 << 20)
-#define NAME_OVERHEAD_BYTES 64 /* for its pointer or tree node, and the allocator */
+#define NAME_OVERHEAD_BYTES 64 /* For the pointer or tree node, and the allocator. */
 
-/* A file with several names: the first one that came. */
+/* The first path seen for a hard-linked file. */
 struct linked {
     RB_ENTRY(linked) by_inode;
     dev_t device;
@@ -45,22 +46,22 @@ static int compare_linked(const struct linked *a, const struct linked *b)
 RB_HEAD(linked_tree, linked);
 TREE_GENERATE(linked_tree, linked, by_inode, compare_linked)
 
-/* A directory whose members are being written. */
+/* A directory whose entries are being written. */
 struct level {
     int fd;
-    struct image_texts names; /* sorted */
-    size_t next;              /* index of the next name to write */
-    size_t path_bytes;        /* length of its own path */
+    struct image_texts names; /* Sorted. */
+    size_t next;              /* Index of the next name to write. */
+    size_t path_bytes;        /* Length of the directory's own path. */
 };
 
 struct maker {
     struct tar_writer *writer;
-    struct buf records; /* attributes of what is written next */
+    struct buf records; /* pax records for the next entry. */
     struct linked_tree linked;
-    char path[PATH_MAX]; /* of what is being written; "" is the top */
+    char path[PATH_MAX]; /* The current entry; "" for the root. */
     struct level levels[DEPTH_MAX];
     size_t depth;
-    size_t names_bytes; /* of all names so far, at most NAMES_BYTES_MAX */
+    size_t names_bytes; /* Total so far, at most NAMES_BYTES_MAX. */
     char value[ATTRIBUTES_BYTES_MAX];
 };
 
@@ -74,25 +75,26 @@ static int count_name(struct maker *maker, const char *name, struct error *error
 
 /* ---- one entry */
 
-/* `path`: "/proc/self/fd/N", or N/NAME for links, which have no descriptor. */
+/* Adds the extended attributes of `path`, which has the form "/proc/self/fd/N". */
 static int add_attributes(struct maker *maker, const char *path, struct error *error)
 {
     char keyword[XATTR_NAME_MAX + sizeof("SCHILY.xattr.")];
     char names[4096];
     ssize_t names_bytes = listxattr(path, names, sizeof(names));
     if (names_bytes < 0)
-        return errno == ENOTSUP ? 0 : error_set_errno(error, errno, "list attributes");
+        return errno == ENOTSUP ? 0
+                                : error_set_errno(error, errno, "cannot list extended attributes");
     for (const char *name = names; name < names + names_bytes; name += strlen(name) + 1) {
         if (strcmp(name, "trusted.overlay.redirect") == 0 ||
             strcmp(name, "trusted.overlay.metacopy") == 0)
             return error_set(error, ERROR_UNSUPPORTED,
-                             "overlayfs runs with redirect_dir or metacopy here: turn them off in "
+                             "overlayfs has redirect_dir or metacopy enabled: disable them in "
                              "/sys/module/overlay/parameters");
         if (!layer_meta_is_kept(name))
             continue;
         ssize_t value_bytes = getxattr(path, name, maker->value, sizeof(maker->value));
         if (value_bytes < 0)
-            return error_set_errno(error, errno, "read the attribute %s", name);
+            return error_set_errno(error, errno, "cannot read extended attribute %s", name);
         (void)snprintf(keyword, sizeof(keyword), "SCHILY.xattr.%s", name);
         tar_add_record(&maker->records, keyword, maker->value, (size_t)value_bytes);
     }
@@ -112,7 +114,7 @@ static struct image_tar_entry entry_of(char type, const char *path, const struct
     };
 }
 
-/* With the attributes that were added before. */
+/* Writes an entry together with the pending pax records. */
 static int add(struct maker *maker, const struct image_tar_entry *entry, int contents_fd,
                struct error *error)
 {
@@ -125,7 +127,7 @@ static int add(struct maker *maker, const struct image_tar_entry *entry, int con
     return result;
 }
 
-/* An empty file called ".wh.<name>" beside `path`. */
+/* Adds an empty file named ".wh.<name>" to `directory`. */
 static int add_whiteout(struct maker *maker, const char *folder, size_t folder_bytes,
                         const char *name, struct error *error)
 {
@@ -137,7 +139,7 @@ static int add_whiteout(struct maker *maker, const char *folder, size_t folder_b
     return add(maker, &entry, -1, error);
 }
 
-/* The path that this file already has in the layer; NULL: this is the first. */
+/* Returns the path under which this file was already written, or NULL if it is new. */
 static const char *find_linked(struct maker *maker, const struct stat *status)
 {
     if (status->st_nlink < 2)
@@ -181,7 +183,7 @@ static int add_symlink(struct maker *maker, int dir_fd, const char *name, const 
     char target[PATH_MAX];
     ssize_t target_bytes = readlinkat(dir_fd, name, target, sizeof(target) - 1);
     if (target_bytes < 0)
-        return error_set_errno(error, errno, "read the link");
+        return error_set_errno(error, errno, "cannot read the link");
     target[target_bytes] = '\0';
     struct image_tar_entry entry = entry_of('2', maker->path, status);
     entry.link = target;
@@ -190,7 +192,7 @@ static int add_symlink(struct maker *maker, int dir_fd, const char *name, const 
 
 /* ---- a directory */
 
-/* The names of a directory, sorted. */
+/* Lists a directory's names in sorted order. */
 static int list_names(struct maker *maker, int fd, struct image_texts *names, struct error *error)
 {
     int copy = files_open_beneath(fd, ".", O_RDONLY | O_DIRECTORY, 0);
@@ -220,13 +222,13 @@ static bool is_opaque(int fd)
     return fgetxattr(fd, "trusted.overlay.opaque", &value, 1) == 1 && value == 'y';
 }
 
-/* Writes the directory's own entry and makes its members the next ones to write. */
+/* Writes the directory's own entry and queues its contents. */
 static int enter_directory(struct maker *maker, int dir_fd, const char *name, struct error *error)
 {
     char path[64];
     struct stat status;
     if (maker->depth == DEPTH_MAX)
-        return error_set(error, ERROR_LIMIT, "folders are nested deeper than %d", DEPTH_MAX);
+        return error_set(error, ERROR_LIMIT, "directories are nested deeper than %d", DEPTH_MAX);
     int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
     struct level *level = &maker->levels[maker->depth++];
     *level = (struct level){.fd = fd, .path_bytes = strlen(maker->path)};
@@ -269,7 +271,7 @@ static int add_one(struct maker *maker, int dir_fd, const char *name, struct err
     return S_ISDIR(status.st_mode) ? enter_directory(maker, dir_fd, name, error) : 0;
 }
 
-/* After a failure, `maker->path` names the entry that failed. */
+/* After a failure, `packer->path` names the entry that failed. */
 static int add_tree(struct maker *maker, int dir_fd, struct error *error)
 {
     int result = enter_directory(maker, dir_fd, ".", error);

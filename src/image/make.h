@@ -1,5 +1,4 @@
-/* The rooms of writing a layer: make.c (the tree), make_tar.c (the tar, its digests and
- * compression). */
+/* The layer tar writer. make.c walks the tree, and make_tar.c formats, hashes and compresses. */
 #ifndef SHOAL_IMAGE_MAKE_INTERNAL_H
 #define SHOAL_IMAGE_MAKE_INTERNAL_H
 
@@ -9,13 +8,12 @@
 struct tar_writer;
 
 struct tar_writer *tar_writer_new(int fd);
-void tar_writer_free(struct tar_writer *writer); /* NULL is fine */
-/* Adds what a header has no room for (pax, "Extended Header"): "SCHILY.xattr.NAME" and its value.
- */
+void tar_writer_free(struct tar_writer *writer); /* Accepts NULL. */
+/* Appends a pax extended header record, such as "SCHILY.xattr.NAME" and its value. */
 void tar_add_record(struct buf *records, const char *keyword, const void *value,
                     size_t value_bytes);
-/* Writes `records`, the header, then the contents of `contents_fd` (-1: none), of which the entry
- * says the size. */
+/* Writes `records`, the header, and `entry->size_bytes` from `contents_fd` (-1 if there are
+ * none). */
 int tar_writer_add(struct tar_writer *writer, const struct image_tar_entry *entry,
                    const struct buf *records, int contents_fd, struct error *error);
 int tar_writer_finish(struct tar_writer *writer, struct image_made_layer *ret_layer,

@@ -1,4 +1,4 @@
-/* A tar that is hashed, compressed, hashed again and written while it comes. */
+/* Streams a layer tar: hashes it, compresses it with zstd, hashes the result and writes it. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,7 +12,7 @@
 #include "make.h"
 
 #define PIECE_BYTES ((size_t)256 << 10)
-/* zstd's own default: 200 MB/s and more on one core, a third smaller than gzip -1. */
+/* zstd's default: over 200 MB/s on one core, and a third smaller than gzip -1. */
 #define ZSTD_LEVEL 3
 
 struct tar_writer {
@@ -20,12 +20,12 @@ struct tar_writer {
     ZSTD_CStream *zstd;
     uint8_t *output, *piece;
     struct digest *plain, *packed;
-    uint64_t size_bytes; /* written */
+    uint64_t size_bytes; /* Compressed bytes written. */
 };
 
 /* ---- headers */
 
-/* Octal digits and a NUL; what does not fit is binary, with the first bit set. */
+/* Writes NUL-terminated octal, or binary with the high bit set if the value does not fit. */
 static void put_number(uint8_t *field, size_t field_bytes, uint64_t value)
 {
     char digits[32];
@@ -51,7 +51,7 @@ void image_tar_header(const struct image_tar_entry *entry,
     put_number(header + 116, 8, entry->gid);
     put_number(header + 124, 12, entry->size_bytes);
     put_number(header + 136, 12, entry->time_s > 0 ? (uint64_t)entry->time_s : 0);
-    memset(header + 148, ' ', 8); /* the sum counts its own field as spaces */
+    memset(header + 148, ' ', 8); /* The checksum treats its own field as spaces. */
     header[156] = (uint8_t)entry->type;
     if (entry->link != NULL)
         memcpy(header + 157, entry->link, strnlen(entry->link, 100));
@@ -61,7 +61,7 @@ void image_tar_header(const struct image_tar_entry *entry,
     put_number(header + 148, 7, sum);
 }
 
-/* "LENGTH KEYWORD=VALUE\n", where LENGTH counts its own digits, too. */
+/* The format is "LENGTH KEYWORD=VALUE" and a newline, where LENGTH includes its own digits. */
 void tar_add_record(struct buf *records, const char *keyword, const void *value, size_t value_bytes)
 {
     char digits[32];
@@ -86,10 +86,10 @@ static int compress(struct tar_writer *writer, const void *data, size_t size_byt
     while (directive == ZSTD_e_end ? left > 0 : input.pos < input.size) {
         ZSTD_outBuffer output = {writer->output, PIECE_BYTES, 0};
         left = ZSTD_compressStream2(writer->zstd, &output, &input, directive);
-        ASSERT(!ZSTD_isError(left)); /* only for want of memory */
+        ASSERT(!ZSTD_isError(left)); /* Fails only if memory is exhausted. */
         digest_add(writer->packed, writer->output, output.pos);
         if (files_write_all(writer->fd, writer->output, output.pos) < 0)
-            return error_set_errno(error, errno, "write the layer");
+            return error_set_errno(error, errno, "cannot write the layer");
         writer->size_bytes += output.pos;
     }
     return 0;
@@ -101,7 +101,7 @@ static int put(struct tar_writer *writer, const void *data, size_t size_bytes, s
     return compress(writer, data, size_bytes, ZSTD_e_continue, error);
 }
 
-/* Zeros up to a whole block. */
+/* Pads with zeros to a block boundary. */
 static int pad(struct tar_writer *writer, uint64_t size_bytes, struct error *error)
 {
     static const uint8_t zeros[IMAGE_TAR_BLOCK_BYTES];

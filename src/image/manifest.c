@@ -23,7 +23,7 @@ static const char *const config_types[] = {
     "application/vnd.docker.container.image.v1+json",
     NULL,
 };
-/* The compression itself is seen from the bytes, as containerd and docker do. */
+/* As in containerd and Docker, the actual compression is detected from the contents. */
 static const char *const layer_types[] = {
     "application/vnd.oci.image.layer.v1.tar",
     "application/vnd.oci.image.layer.v1.tar+gzip",
@@ -150,7 +150,7 @@ static int parse_image(const json_t *root, struct manifest *manifest, struct err
     return 0;
 }
 
-/* Sets is_index or says why the document is neither. */
+/* Sets `is_index`, or fails if the document is neither an index nor a manifest. */
 static int tell_apart(const json_t *root, const char *given_type, struct manifest *manifest,
                       struct error *error)
 {
@@ -170,10 +170,11 @@ static int tell_apart(const json_t *root, const char *given_type, struct manifes
     if (type[0] == '\0')
         type = given_type;
     else if (given_type[0] != '\0' && strcmp(type, given_type) != 0)
-        return error_set(error, ERROR_CORRUPT, "its media type \"%s\" is not what refers to it",
+        return error_set(error, ERROR_CORRUPT,
+                         "its media type \"%s\" does not match its descriptor",
                          text_quote(type, quoted));
     if (has_manifests && has_layers)
-        return error_set(error, ERROR_CORRUPT, "it is an index and a manifest at once");
+        return error_set(error, ERROR_CORRUPT, "it is both an index and a manifest");
     bool known = type[0] == '\0' || is_one_of(type, has_manifests ? index_types : manifest_types);
     if (!known)
         return error_set(error, ERROR_UNSUPPORTED, "unsupported media type \"%s\"",
@@ -218,7 +219,7 @@ void docker_images_fini(struct docker_images *images)
 static int parse_docker_image(const json_t *object, struct docker_image *image, struct error *error)
 {
     if (!json_is_object(object))
-        return error_set(error, ERROR_CORRUPT, "a member is not an object");
+        return error_set(error, ERROR_CORRUPT, "an entry is not an object");
     if (copy_text(object, "Config", &image->config, error) < 0 ||
         json_get_texts(object, "RepoTags", &image->tags, error) < 0)
         return -1;

@@ -1,7 +1,5 @@
-/*
- * The documents between an archive and its layers: OCI image index and manifest (image-spec 1.1),
- * docker's schema 2 equivalents, and the manifest.json of `docker save`.
- */
+/* Parses OCI image indexes and manifests (image-spec 1.1), their Docker schema 2 equivalents, and
+ * the manifest.json of `docker save`. */
 #ifndef SHOAL_IMAGE_MANIFEST_H
 #define SHOAL_IMAGE_MANIFEST_H
 
@@ -13,16 +11,16 @@
 #include "image/image.h"
 #include "image/reference.h"
 
-/* Texts are non-NULL, "" if absent. */
+/* Absent strings are "", never NULL. */
 struct descriptor {
     char *media_type;
     char digest[IMAGE_DIGEST_BYTES_MAX];
     uint64_t size_bytes;
     bool has_platform;
-    char *architecture, *os, *variant; /* of the platform */
-    char *name;                        /* io.containerd.image.name: a whole reference */
-    char *ref_name;                    /* org.opencontainers.image.ref.name: a tag or a reference */
-    bool is_attestation;               /* a buildx document about an image, not an image */
+    char *architecture, *os, *variant; /* The platform. */
+    char *name;                        /* io.containerd.image.name, a full reference. */
+    char *ref_name;      /* org.opencontainers.image.ref.name, a tag or a reference. */
+    bool is_attestation; /* A buildx attestation, not an image. */
 };
 
 struct descriptors {
@@ -35,24 +33,24 @@ void descriptors_fini(struct descriptors *descriptors);
 
 struct manifest {
     bool is_index;
-    struct descriptors manifests; /* of an index */
-    struct descriptor config;     /* of an image manifest */
-    struct descriptors layers;    /* bottom first */
+    struct descriptors manifests; /* Set for an index. */
+    struct descriptor config;     /* Set for an image manifest. */
+    struct descriptors layers;    /* Bottom layer first. */
 };
 
 void manifest_fini(struct manifest *manifest);
 
-/* Index or image manifest, told apart by media type and members (a document that is both is
- * refused: CVE-2021-41190). `media_type` is what the descriptor said, or "". ERROR_UNSUPPORTED:
- * other media types, schema 1, artifacts. */
+/* Parses an index or an image manifest, rejecting a document that is both (CVE-2021-41190).
+ * `media_type` comes from the descriptor and may be "". Fails with ERROR_UNSUPPORTED for other
+ * media types, schema 1 and artifacts. */
 int manifest_parse(const char *text, size_t size_bytes, const char *media_type,
                    struct manifest *ret_manifest, struct error *error);
 
-/* One member of docker save's manifest.json. */
+/* One entry of the manifest.json of `docker save`. */
 struct docker_image {
-    char *config;              /* name in the archive */
+    char *config;              /* File name in the archive. */
     struct image_texts tags;   /* "nginx:latest" */
-    struct image_texts layers; /* names in the archive, bottom first */
+    struct image_texts layers; /* File names in the archive, bottom layer first. */
 };
 
 struct docker_images {
@@ -64,7 +62,8 @@ int docker_images_parse(const char *text, size_t size_bytes, struct docker_image
                         struct error *error);
 void docker_images_fini(struct docker_images *images);
 
-/* The OCI manifest for an image that came without one. Deterministic. mem_free. */
+/* Input to manifest_write(), which deterministically builds an OCI manifest for an image that has
+ * none. Free its result with mem_free(). */
 struct manifest_layer {
     const char *media_type;
     const char *digest;

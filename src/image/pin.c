@@ -1,5 +1,5 @@
-/* Who holds which image: one symbolic link a pin, because making one is atomic and needs no sync.
- * It must outlive this process, not the machine: pods do not either. */
+/* Image pins. Each pin is a symbolic link, which can be created atomically. Pins are not synced,
+ * because like pods they must survive a process crash but not a reboot. */
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
@@ -24,15 +24,17 @@ static int check_name(const char *name, struct error *error)
     for (; name[i] != '\0'; i++)
         if (!isalnum((unsigned char)name[i]) && name[i] != '_' && name[i] != '-' &&
             (name[i] != '.' || i == 0))
-            return error_set(error, ERROR_INVALID,
-                             "pin name \"%s\": allowed are A-Z a-z 0-9 . _ -, not starting with .",
-                             text_quote(name, quoted));
+            return error_set(
+                error, ERROR_INVALID,
+                "pin name \"%s\" may contain only A-Z a-z 0-9 . _ - and must not start with .",
+                text_quote(name, quoted));
     if (i == 0 || i > PIN_NAME_BYTES_MAX)
-        return error_set(error, ERROR_INVALID, "a pin name has 1 to %d bytes", PIN_NAME_BYTES_MAX);
+        return error_set(error, ERROR_INVALID, "a pin name must be 1 to %d bytes long",
+                         PIN_NAME_BYTES_MAX);
     return 0;
 }
 
-/* Where the name is or belongs. */
+/* Returns the position of `name`, or where it would be inserted. */
 static size_t position_of(const struct image_store *store, const char *name, bool *ret_found)
 {
     size_t low = 0;
@@ -126,8 +128,7 @@ void store_free_pins(struct image_store *store)
     mem_free(store->pins);
 }
 
-/* A new link is one step; one that is there cannot be overwritten: another beside, renamed over it.
- */
+/* Creates the link. An existing link is replaced atomically by renaming a new one over it. */
 static int write_pin(struct image_store *store, const char *name, const char *image_id,
                      struct error *error)
 {
@@ -135,12 +136,12 @@ static int write_pin(struct image_store *store, const char *name, const char *im
     if (symlinkat(image_id, store->pins_fd, name) == 0)
         return 0;
     if (errno != EEXIST)
-        return error_set_errno(error, errno, "pin %s", name);
+        return error_set_errno(error, errno, "cannot pin %s", name);
     store_tmp_name(store, "pin", tmp_name);
     if (symlinkat(image_id, store->tmp_fd, tmp_name) < 0)
-        return error_set_errno(error, errno, "pin %s", name);
+        return error_set_errno(error, errno, "cannot pin %s", name);
     if (renameat(store->tmp_fd, tmp_name, store->pins_fd, name) < 0) {
-        (void)error_set_errno(error, errno, "pin %s", name);
+        (void)error_set_errno(error, errno, "cannot pin %s", name);
         (void)unlinkat(store->tmp_fd, tmp_name, 0);
         return -1;
     }
@@ -162,12 +163,13 @@ int image_store_pin(struct image_store *store, const char *name, const char *ima
     int result = 0;
     if (check_name(name, error) < 0)
         return -1;
-    /* Under the lock from the look at the index to the link, so that a collection sees either. */
+    /* Hold the lock from the index lookup until the link exists, so that garbage collection cannot
+     * remove the image in between. */
     pthread_mutex_lock(&store->fast);
     bool found = false;
     size_t position = position_of(store, name, &found);
     if (found && strcmp(store->pins[position].image_id, image_id) == 0)
-        result = 0; /* it is what a restarted agent asks for again */
+        result = 0; /* A restarted agent pins its images again. */
     else if (!has_image(store, image_id))
         result = error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on this node",
                            text_quote(image_id, quoted));
@@ -188,7 +190,7 @@ int image_store_unpin(struct image_store *store, const char *name, struct error 
         return -1;
     pthread_mutex_lock(&store->fast);
     if (unlinkat(store->pins_fd, name, 0) < 0 && errno != ENOENT)
-        result = error_set_errno(error, errno, "unpin %s", name);
+        result = error_set_errno(error, errno, "cannot unpin %s", name);
     else
         forget(store, name);
     pthread_mutex_unlock(&store->fast);

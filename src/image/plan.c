@@ -34,14 +34,15 @@ static int check_config(struct planner *planner, const struct image_config *conf
     char architecture[QUOTED_BYTES_MAX];
     if (!platform_fits(planner->architecture, config->os, config->architecture)) {
         (void)error_set(&planner->mismatch, ERROR_UNSUPPORTED,
-                        "the image is for %s/%s, this node is linux/%s", text_quote(config->os, os),
-                        text_quote(config->architecture, architecture), planner->architecture);
+                        "the image is for %s/%s, but this node is linux/%s",
+                        text_quote(config->os, os), text_quote(config->architecture, architecture),
+                        planner->architecture);
         return PLAN_OTHER_MACHINE;
     }
     if (diff_ids->count != layers_count)
         return error_set(error, ERROR_CORRUPT,
-                         "the configuration names %zu layers, the manifest %zu", diff_ids->count,
-                         layers_count);
+                         "the configuration lists %zu layers, but the manifest lists %zu",
+                         diff_ids->count, layers_count);
     if (layers_count > planner->options->limits.layers_max)
         return error_set(error, ERROR_LIMIT, "it has %zu layers, more than %u", layers_count,
                          planner->options->limits.layers_max);
@@ -112,12 +113,13 @@ void plan_name(struct planner *planner, struct plan_image *image, const char *te
     if (strcmp(text, "<none>:<none>") == 0)
         return;
     if (image_reference_parse(text, &reference, &error) < 0) {
-        warning_add(planner->warnings, "the archive calls the image \"%s\", which is no reference",
+        warning_add(planner->warnings,
+                    "the archive names the image \"%s\", which is not a valid reference",
                     text_quote(text, quoted));
         return;
     }
     if (reference.name[0] == '\0' || reference.tag[0] == '\0')
-        return; /* only a digest: it is found by its digest anyway */
+        return; /* Images can always be found by digest. */
     reference.digest[0] = '\0';
     (void)image_reference_format(&reference, canonical);
     if (!image_texts_contain(&image->references, canonical))
@@ -140,7 +142,7 @@ void plan_name_word(struct planner *planner, struct plan_image *image, const cha
     plan_name(planner, image, text);
 }
 
-/* One reference, two images: which one would it be? */
+/* Rejects a reference that names two images. */
 static int check_names(const struct plan *plan, struct error *error)
 {
     for (size_t i = 0; i < plan->count; i++)
@@ -149,7 +151,7 @@ static int check_names(const struct plan *plan, struct error *error)
                 if (image_texts_contain(&plan->items[j].references,
                                         plan->items[i].references.items[k]))
                     return error_set(
-                        error, ERROR_CONFLICT, "the archive has two images called %s: %s and %s",
+                        error, ERROR_CONFLICT, "the archive has two images named %s: %s and %s",
                         plan->items[i].references.items[k], plan->items[i].manifest_digest,
                         plan->items[j].manifest_digest);
     return 0;
@@ -187,7 +189,7 @@ static int check_option_name(const char *name, struct error *error)
     if (image_reference_parse(name, &reference, error) < 0)
         return -1;
     if (reference.digest[0] != '\0')
-        return error_set(error, ERROR_INVALID, "an image is not named by a digest");
+        return error_set(error, ERROR_INVALID, "an image name must not contain a digest");
     return 0;
 }
 

@@ -1,4 +1,4 @@
-/* A `docker save` archive: manifest.json names configuration and layer files. */
+/* Plans a `docker save` archive, whose manifest.json names the configuration and layer files. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -9,7 +9,7 @@
 #include "stream.h"
 #include "text.h"
 
-/* <hex>.json and blobs/sha256/<hex> are named by their digest, which then must be right. */
+/* Verifies files that are named after their digest: <hex>.json and blobs/sha256/<hex>. */
 static int check_name(const struct bundle_file *file, struct error *error)
 {
     const char *base = strrchr(file->name, '/');
@@ -128,7 +128,7 @@ static int read_list(const struct planner *planner, const struct bundle_file *li
     return result;
 }
 
-/* docker load refuses an archive as a whole too when one image is for another machine. */
+/* Like `docker load`, rejects the whole archive if one image is for another platform. */
 int plan_docker(struct planner *planner, const struct bundle_file *list, struct error *error)
 {
     struct docker_images images;

@@ -1,4 +1,5 @@
-/* An OCI layout (image-spec 1.1 image-layout.md): index.json, perhaps nested indexes, manifests. */
+/* Plans an OCI layout (image-spec 1.1 image-layout.md): index.json, nested indexes and
+ * manifests. */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,10 +11,10 @@
 #include "platform.h"
 #include "text.h"
 
-/* index.json -> image index -> manifest; one more for a registry's own nesting. */
+/* Allows index.json -> image index -> manifest, plus a registry's own nesting. */
 #define INDEX_DEPTH_MAX 4
 
-/* The blob that a descriptor means; its contents have been hashed when it came in. */
+/* Finds and checks the blob for a descriptor. The bundle has already hashed its contents. */
 static int find_blob(const struct planner *planner, const struct descriptor *descriptor,
                      const char *what, const struct bundle_file **ret_file, struct error *error)
 {
@@ -26,8 +27,9 @@ static int find_blob(const struct planner *planner, const struct descriptor *des
         return error_set(error, ERROR_CORRUPT, "digest mismatch: %s %s has the contents of %s",
                          what, descriptor->digest, file->digest);
     if (file->size_bytes != descriptor->size_bytes)
-        return error_set(error, ERROR_CORRUPT, "%s %s has %llu bytes, its descriptor says %llu",
-                         what, descriptor->digest, (unsigned long long)file->size_bytes,
+        return error_set(error, ERROR_CORRUPT,
+                         "%s %s has %llu bytes, but its descriptor specifies %llu", what,
+                         descriptor->digest, (unsigned long long)file->size_bytes,
                          (unsigned long long)descriptor->size_bytes);
     *ret_file = file;
     return 0;
@@ -45,7 +47,8 @@ static int parse_blob(const struct planner *planner, const struct bundle_file *f
     return result < 0 ? error_prefix(error, "%s", text_quote(file->name, quoted)) : 0;
 }
 
-/* A layout may leave blobs to "an external blob store" (image-layout.md, "Blobs"): ours. */
+/* A layout may leave blobs to "an external blob store" (image-layout.md, "Blobs"), here the
+ * node's. */
 static int add_layer(const struct planner *planner, const struct descriptor *descriptor,
                      struct plan_layer *layer, struct error *error)
 {
@@ -122,9 +125,8 @@ static int add_any(struct planner *planner, const struct descriptor *descriptor,
     return verdict;
 }
 
-/* containerd and docker write the whole reference; skopeo, umoci and the specification a tag or a
- * reference; a lone word is a tag where the user gives the name, and a name otherwise (as podman).
- */
+/* containerd and Docker write a full reference, while skopeo, umoci and the specification allow a
+ * tag too. As in Podman, a single word is a tag if the user gave a name, and a name otherwise. */
 static void name_image(struct planner *planner, struct plan_image *image,
                        const struct descriptor *descriptor)
 {
@@ -149,8 +151,8 @@ static bool is_named_elsewhere(struct planner *planner, const struct descriptor 
     return found;
 }
 
-/* The members of index.json are images of their own, each with its name; several of one name are
- * one image for several machines. */
+/* Adds each entry of index.json as a separate image. Entries with the same name are one image for
+ * several platforms. */
 static int add_members(struct planner *planner, const struct descriptors *members,
                        struct error *error)
 {
@@ -189,7 +191,7 @@ static int check_layout_version(const struct planner *planner, struct error *err
     struct buf text = BUF_INIT;
     int result = 0;
     if (file == NULL)
-        return 0; /* some builders forget it */
+        return 0; /* Some builders omit this file. */
     if (bundle_read(planner->bundle, file, &text, error) < 0)
         return -1;
     if (strstr(buf_text(&text), "\"1.") == NULL)

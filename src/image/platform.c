@@ -19,7 +19,7 @@ int platform_fitness(const char *wanted_architecture, const struct descriptor *d
     if (descriptor->architecture[0] == '\0')
         return 1;
     bool usual = descriptor->variant[0] == '\0' || strcmp(descriptor->variant, "v8") == 0;
-    return usual ? 3 : 2; /* amd64/v3 would need a newer processor than it says */
+    return usual ? 3 : 2; /* A variant such as amd64/v3 may need a newer CPU. */
 }
 
 void platform_mismatch(const char *wanted_architecture, const struct descriptors *members,
@@ -37,6 +37,6 @@ void platform_mismatch(const char *wanted_architecture, const struct descriptors
                                        used_bytes == 0 ? "" : ", ", text_quote(member->os, os),
                                        text_quote(member->architecture, architecture));
     }
-    (void)error_set(error, ERROR_UNSUPPORTED, "there is no image for linux/%s in it, only for: %s",
+    (void)error_set(error, ERROR_UNSUPPORTED, "there is no image for linux/%s, only for: %s",
                     wanted_architecture, list);
 }

@@ -1,4 +1,5 @@
-/* Which images run here: operating system and processor, in the words of OCI (Go's GOARCH). */
+/* Matches an image's operating system and architecture (OCI uses Go's GOARCH names) to this
+ * node. */
 #ifndef SHOAL_IMAGE_PLATFORM_H
 #define SHOAL_IMAGE_PLATFORM_H
 
@@ -6,13 +7,13 @@
 
 #include "manifest.h"
 
-/* An image that does not say what it is for fits. */
+/* Returns true if the platform matches or is unspecified. */
 bool platform_fits(const char *wanted_architecture, const char *os, const char *architecture);
-/* How well a member of an index fits: 0 not at all, 1 it does not say, 2 with a variant, 3 exactly.
- */
+/* Scores an index entry: 0 for a mismatch, 1 if unspecified, 2 for a variant, 3 for an exact
+ * match. */
 int platform_fitness(const char *wanted_architecture, const struct descriptor *descriptor);
 #define PLATFORM_FITNESS_MAX 3
-/* "there is no image for linux/amd64 in it, only for: ..." */
+/* Sets `error` to a message that lists the available platforms. */
 void platform_mismatch(const char *wanted_architecture, const struct descriptors *members,
                        struct error *error);
 

@@ -1,8 +1,6 @@
-/*
- * A pull: the manifest that fits this machine, its configuration, then the layers, and last the
- * entry in the index. Blobs and layers get their names as soon as they are verified, which the
- * store's invariant allows: without an entry in the index they are only garbage.
- */
+/* Pulls an image: the manifest for this platform, the configuration, the layers, and finally the
+ * index entry. Blobs and layers are published as soon as they are verified. This is safe because
+ * without an index entry they are only garbage. */
 #include "pull.h"
 
 #include <errno.h>
@@ -23,9 +21,9 @@
 #include "settle.h"
 #include "text.h"
 
-/* As many layers at once as Docker gets. */
+/* Concurrent layer downloads, as in Docker. */
 #define THREADS_MAX 3
-/* Index -> manifest; registries nest them at most once more. */
+/* Allows index -> manifest, plus a registry's own nesting. */
 #define INDEX_DEPTH_MAX 4
 
 int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
@@ -33,11 +31,11 @@ int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *cont
 {
     sigset_t all;
     sigset_t before;
-    (void)sigfillset(&all); /* signals are for the threads that expect them */
+    (void)sigfillset(&all); /* The new thread inherits this mask. */
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     int errnum = pthread_create(thread, NULL, run, context);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return errnum == 0 ? 0 : error_set_errno(error, errnum, "start a thread");
+    return errnum == 0 ? 0 : error_set_errno(error, errnum, "cannot start a thread");
 }
 
 /* ---- documents */
@@ -48,10 +46,11 @@ static int check_document(const struct buf *text, const char *digest, struct err
     digest_of(buf_text(text), text->size_bytes, found);
     if (strcmp(found, digest) == 0)
         return 0;
-    return error_set(error, ERROR_CORRUPT, "digest mismatch: for %s there came %s", digest, found);
+    return error_set(error, ERROR_CORRUPT, "digest mismatch: expected %s, received %s", digest,
+                     found);
 }
 
-/* A document that the store has needs no source. */
+/* Reads a document from the store. Returns false if it is missing or corrupt. */
 static bool read_own(const struct pull *pull, const char *digest, struct buf *text)
 {
     struct error ignored = ERROR_INIT;
@@ -63,7 +62,7 @@ static bool read_own(const struct pull *pull, const char *digest, struct buf *te
     return false;
 }
 
-/* Reads the manifest or index that `reference` means into pull->manifest_text. */
+/* Reads the manifest or index for `reference` into `pull->manifest_text`. */
 static int get_manifest(struct pull *pull, const struct image_reference *reference,
                         struct error *error)
 {
@@ -133,7 +132,7 @@ static int resolve(struct pull *pull, struct error *error)
 
 static int on_config_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
 {
-    (void)error; /* pull_transfer() keeps to the announced size, which has been checked */
+    (void)error; /* pull_transfer() enforces the size, which was already checked. */
     buf_append(context, data, size_bytes);
     return 0;
 }
@@ -144,12 +143,13 @@ static int check_config(const struct pull *pull, const struct image_config *conf
     char os[QUOTED_BYTES_MAX];
     char architecture[QUOTED_BYTES_MAX];
     if (!platform_fits(pull->options.architecture, config->os, config->architecture))
-        return error_set(error, ERROR_UNSUPPORTED, "the image is for %s/%s, this node is linux/%s",
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "the image is for %s/%s, but this node is linux/%s",
                          text_quote(config->os, os), text_quote(config->architecture, architecture),
                          pull->options.architecture);
     if (pull->diff_ids.count != pull->manifest.layers.count)
         return error_set(error, ERROR_CORRUPT,
-                         "the configuration names %zu layers, the manifest %zu",
+                         "the configuration lists %zu layers, but the manifest lists %zu",
                          pull->diff_ids.count, pull->manifest.layers.count);
     if (pull->diff_ids.count > pull->options.limits.layers_max)
         return error_set(error, ERROR_LIMIT, "it has %zu layers, more than %u",
@@ -197,7 +197,7 @@ static int make_layers(struct pull *pull, struct error *error)
         pull->layers[i] = (struct pull_layer){.blob = blob, .diff_id = pull->diff_ids.items[i]};
     }
     pull->layers_count = blobs->count;
-    atomic_store(&pull->progress->done_bytes, 0); /* the configuration does not count */
+    atomic_store(&pull->progress->done_bytes, 0); /* Do not count the configuration. */
     atomic_store(&pull->progress->total_bytes, total_bytes);
     return 0;
 }
@@ -221,8 +221,8 @@ static void *get_layers(void *context)
     return NULL;
 }
 
-/* The caller's thread does its share; after a failure the others end their layer, which the next
- * try will find. */
+/* Downloads the layers on several threads, including the caller's. After a failure the other
+ * threads finish their current layer, which a retry reuses. */
 static int get_all_layers(struct pull *pull, struct error *error)
 {
     pthread_t threads[THREADS_MAX - 1];
@@ -239,7 +239,7 @@ static int get_all_layers(struct pull *pull, struct error *error)
     return pull->failed ? -1 : 0;
 }
 
-/* ---- the entry in the index */
+/* ---- the index entry */
 
 static int write_blob(struct pull *pull, const struct buf *text, const char *digest,
                       struct error *error)
@@ -252,7 +252,7 @@ static int write_blob(struct pull *pull, const struct buf *text, const char *dig
         return -1;
     }
     if (renameat(store->tmp_fd, name, store->blobs_fd, digest_hex(digest)) < 0)
-        return error_set_errno(error, errno, "store blob %s", digest);
+        return error_set_errno(error, errno, "cannot store blob %s", digest);
     return 0;
 }
 
@@ -271,7 +271,7 @@ static void fill_entry(const struct pull *pull, struct index_image *entry)
     memcpy(entry->id, pull->manifest.config.digest, sizeof(entry->id));
     memcpy(entry->manifest_digest, pull->manifest_digest, sizeof(entry->manifest_digest));
     memcpy(entry->index_digest, pull->index_digest, sizeof(entry->index_digest));
-    if (pull->name.digest[0] == '\0') /* else it is found by its digest */
+    if (pull->name.digest[0] == '\0') /* Otherwise the image is found by its digest. */
         image_texts_add(&entry->references, image_reference_format(&pull->name, text));
     entry->layers = MEM_NEW_ARRAY(struct index_object, pull->layers_count);
     entry->blobs = MEM_NEW_ARRAY(struct index_object, pull->layers_count + 3);
@@ -297,7 +297,7 @@ static int open_layer(void *context, size_t index, const char **ret_digest, stru
     const struct pull *pull = context;
     *ret_digest = pull->layers[index].blob->digest;
     int fd = files_open_beneath(pull->store->blobs_fd, digest_hex(*ret_digest), O_RDONLY, 0);
-    return fd >= 0 ? fd : error_set_errno(error, errno, "open blob %s", *ret_digest);
+    return fd >= 0 ? fd : error_set_errno(error, errno, "cannot open blob %s", *ret_digest);
 }
 
 static int enter(struct pull *pull, struct error *error)
@@ -307,14 +307,14 @@ static int enter(struct pull *pull, struct error *error)
     struct image_store *store = pull->store;
     pthread_mutex_lock(&store->slow);
     int result = 0;
-    if (pull->index_digest[0] != '\0') /* for members with another processor */
+    if (pull->index_digest[0] != '\0') /* Peers with another architecture need the index. */
         result = write_blob(pull, &pull->index_text, pull->index_digest, error);
     if (result == 0)
         result = write_blob(pull, &pull->manifest_text, pull->manifest_digest, error);
     if (result == 0)
         result = write_blob(pull, &pull->config_text, pull->manifest.config.digest, error);
     if (result == 0 && fsync(store->blobs_fd) < 0)
-        result = error_set_errno(error, errno, "sync the image store");
+        result = error_set_errno(error, errno, "cannot sync the image store");
     if (result == 0) {
         fill_entry(pull, &entry);
         result = store_settle(store, &entry, &pull->options.limits, open_layer, pull, error);
@@ -330,7 +330,7 @@ static int enter(struct pull *pull, struct error *error)
     return result;
 }
 
-/* ---- all of it */
+/* ---- entry points */
 
 static void hold(struct pull *pull, void (*change)(struct holds *holds, const char *digest))
 {
@@ -344,7 +344,8 @@ static int run(struct pull *pull, struct error *error)
 {
     if (resolve(pull, error) < 0 || get_config(pull, error) < 0 || make_layers(pull, error) < 0)
         return -1;
-    pthread_mutex_lock(&pull->store->slow); /* no sweep has looked and not yet deleted */
+    /* Exclude a sweep that has already checked the holds. */
+    pthread_mutex_lock(&pull->store->slow);
     hold(pull, holds_add);
     pthread_mutex_unlock(&pull->store->slow);
     int result = get_all_layers(pull, error);
@@ -371,7 +372,7 @@ int image_store_fetch(struct image_store *store, const char *reference, const ch
         return -1;
     pull.options = store_options(NULL);
     if (!image_digest_is_valid(digest) || size_bytes > pull.options.limits.archive_bytes_max)
-        return error_set(error, ERROR_INVALID, "there can be no such blob");
+        return error_set(error, ERROR_INVALID, "invalid blob digest or size");
     memcpy(blob.digest, digest, strlen(digest) + 1);
     atomic_store(&progress->total_bytes, size_bytes);
     hold_one(store, digest);
@@ -389,7 +390,7 @@ enum image_blob_state image_store_blob(struct image_store *store, const char *di
     (void)snprintf(name, sizeof(name), PART_PREFIX "%s", hex);
     if (holds_is_busy(&store->holds, hex))
         fd = files_open_beneath(store->tmp_fd, name, O_RDONLY, 0);
-    if (fd < 0) { /* in this order: a part becomes a blob at any moment */
+    if (fd < 0) { /* Check in this order, since a partial blob may be published at any moment. */
         state = IMAGE_BLOB_COMPLETE;
         fd = files_open_beneath(store->blobs_fd, hex, O_RDONLY, 0);
     }
@@ -409,8 +410,7 @@ int image_store_pull(struct image_store *store, const char *reference,
     if (image_reference_parse(reference, &pull.reference, error) < 0)
         return -1;
     if (pull.reference.name[0] == '\0')
-        return error_set(error, ERROR_INVALID,
-                         "a digest alone does not say which registry has the image");
+        return error_set(error, ERROR_INVALID, "a bare digest does not identify a registry");
     pull.options = store_options(options);
     pull.name = pull.reference;
     if (pull.options.name != NULL &&

@@ -1,8 +1,6 @@
-/*
- * One layer: its bytes go to a file and through a socket to a thread that unpacks them, so that the
- * layer is there as soon as its last byte has come. Both are in tmp/ until the digests of the blob
- * and of what it unpacks to are seen to be right.
- */
+/* Downloads one layer to a file while a thread unpacks it through a socket, so the layer is ready
+ * as soon as its last byte arrives. Both stay in tmp/ until the blob digest and diff ID are
+ * verified. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -24,13 +22,13 @@
 struct fetch {
     struct pull *pull;
     const struct descriptor *blob;
-    struct pull_layer *layer; /* NULL: nobody here needs it unpacked */
-    char part_name[80];       /* in tmp/: the blob as far as it has come, kept for the next try */
-    char dir_name[48];        /* in tmp/: the unpacked layer */
+    struct pull_layer *layer; /* NULL if only the blob is needed. */
+    char part_name[80];       /* The partial blob in tmp/, kept for a retry. */
+    char dir_name[48];        /* The unpacked layer in tmp/. */
     int part_fd;
     struct digest *digest;
     uint64_t have_bytes;
-    int to_fd, from_fd; /* to and from the thread that unpacks */
+    int to_fd, from_fd; /* The two ends of the socket to the unpacking thread. */
     pthread_t thread;
     int unpack_result;
     struct error unpack_error;
@@ -62,7 +60,7 @@ static void *unpack_in_thread(void *context)
 {
     struct fetch *fetch = context;
     fetch->unpack_result = unpack(fetch, fetch->from_fd, &fetch->unpack_error);
-    /* Ends the transfer, if that is still under way. */
+    /* Aborts the transfer if it is still running. */
     (void)shutdown(fetch->from_fd, SHUT_RDWR);
     return NULL;
 }
@@ -77,7 +75,7 @@ static int start_unpacking(struct fetch *fetch, struct error *error)
     return pull_thread_start(&fetch->thread, unpack_in_thread, fetch, error);
 }
 
-/* ---- the bytes */
+/* ---- downloading */
 
 static int hand_on(struct fetch *fetch, const void *data, size_t size_bytes, struct error *error)
 {
@@ -86,7 +84,7 @@ static int hand_on(struct fetch *fetch, const void *data, size_t size_bytes, str
         ssize_t size = send(fetch->to_fd, next, size_bytes, MSG_NOSIGNAL);
         if (size < 0 && errno == EINTR)
             continue;
-        if (size < 0) /* the thread has ended, and says why */
+        if (size < 0) /* The thread has exited and reports its own error. */
             return error_set_errno(error, errno, "unpack");
         next += size;
         size_bytes -= (size_t)size;
@@ -98,7 +96,7 @@ static int on_bytes(void *context, const void *data, size_t size_bytes, struct e
 {
     struct fetch *fetch = context;
     if (files_write_all(fetch->part_fd, data, size_bytes) < 0)
-        return error_set_errno(error, errno, "write to the image store");
+        return error_set_errno(error, errno, "cannot write to the image store");
     digest_add(fetch->digest, data, size_bytes);
     if (hand_on(fetch, data, size_bytes, error) < 0)
         return -1;
@@ -106,7 +104,7 @@ static int on_bytes(void *context, const void *data, size_t size_bytes, struct e
     return 0;
 }
 
-/* What an earlier try has brought. */
+/* Replays the data that an earlier attempt downloaded. */
 static int read_part(struct fetch *fetch, struct error *error)
 {
     uint8_t *data = mem_alloc(READ_BYTES, 1);
@@ -119,7 +117,7 @@ static int read_part(struct fetch *fetch, struct error *error)
         result = hand_on(fetch, data, (size_t)size, error);
     }
     mem_free(data);
-    return size < 0 ? error_set_errno(error, errno, "read from the image store") : result;
+    return size < 0 ? error_set_errno(error, errno, "cannot read from the image store") : result;
 }
 
 static int open_part(struct fetch *fetch, struct error *error)
@@ -129,7 +127,7 @@ static int open_part(struct fetch *fetch, struct error *error)
         files_open_beneath(fetch->pull->store->tmp_fd, fetch->part_name, O_RDWR | O_CREAT, 0600);
     if (fd < 0 || fstat(fd, &status) < 0 ||
         ((uint64_t)status.st_size > fetch->blob->size_bytes && ftruncate(fd, 0) < 0)) {
-        (void)error_set_errno(error, errno, "create a file in tmp/");
+        (void)error_set_errno(error, errno, "cannot create a file in tmp/");
         files_close(fd);
         return -1;
     }
@@ -143,7 +141,7 @@ static int check_digest(struct fetch *fetch, struct error *error)
     digest_take(fetch->digest, digest);
     if (strcmp(digest, fetch->blob->digest) == 0)
         return 0;
-    return error_set(error, ERROR_CORRUPT, "digest mismatch: what came has the digest %s", digest);
+    return error_set(error, ERROR_CORRUPT, "digest mismatch: received %s", digest);
 }
 
 static int transfer(struct fetch *fetch, struct error *error)
@@ -155,8 +153,8 @@ static int transfer(struct fetch *fetch, struct error *error)
     return check_digest(fetch, error);
 }
 
-/* Returns what went wrong first: a wrong digest explains what the unpacking makes of it, and an end
- * of the unpacking explains why no more bytes were taken. */
+/* Reports the root cause of a failure: a digest mismatch explains an unpacking error, and an
+ * unpacking error explains a closed socket. */
 static int download(struct fetch *fetch, struct error *error)
 {
     int result = open_part(fetch, error);
@@ -179,7 +177,7 @@ static int download(struct fetch *fetch, struct error *error)
     return result;
 }
 
-/* ---- into the store */
+/* ---- publishing */
 
 static int publish_layer(struct fetch *fetch, struct error *error)
 {
@@ -187,7 +185,7 @@ static int publish_layer(struct fetch *fetch, struct error *error)
     struct layer_info info;
     struct error ignored = ERROR_INIT;
     const char *diff_id = fetch->layer->diff_id;
-    /* An archive may have brought the same layer meanwhile, and a pod may use it. */
+    /* A concurrent load may have added the same layer, and a pod may be using it. */
     if (store_layer_info(store, diff_id, &info, &ignored) == 0)
         return 0;
     return unpacked_publish(store, store->tmp_fd, fetch->dir_name, diff_id, error);
@@ -198,32 +196,32 @@ static int publish(struct fetch *fetch, bool has_part, struct error *error)
     struct image_store *store = fetch->pull->store;
     int result = 0;
     if (syncfs(store->tmp_fd) < 0)
-        return error_set_errno(error, errno, "sync the image store");
+        return error_set_errno(error, errno, "cannot sync the image store");
     pthread_mutex_lock(&store->slow);
     if (has_part && renameat(store->tmp_fd, fetch->part_name, store->blobs_fd,
                              digest_hex(fetch->blob->digest)) < 0)
-        result = error_set_errno(error, errno, "store the blob");
+        result = error_set_errno(error, errno, "cannot store the blob");
     if (result == 0 && fetch->layer != NULL)
         result = publish_layer(fetch, error);
     if (result == 0 && (fsync(store->blobs_fd) < 0 || fsync(store->layers_fd) < 0))
-        result = error_set_errno(error, errno, "sync the image store");
+        result = error_set_errno(error, errno, "cannot sync the image store");
     pthread_mutex_unlock(&store->slow);
     return result;
 }
 
-/* The store has the blob but not the layer: an image that was removed, or one cut short. */
+/* Unpacks a blob that the store already has, left by a removed image or an interrupted pull. */
 static int unpack_blob(struct fetch *fetch, struct error *error)
 {
     int fd = files_open_beneath(fetch->pull->store->blobs_fd, digest_hex(fetch->blob->digest),
                                 O_RDONLY, 0);
     if (fd < 0)
-        return error_set_errno(error, errno, "open the blob");
+        return error_set_errno(error, errno, "cannot open the blob");
     int result = unpack(fetch, fd, error);
     files_close(fd);
     return result;
 }
 
-/* After a break the part is worth keeping; after anything else it may be what is wrong. */
+/* Keeps the partial blob only after an interruption. After other errors it may be the cause. */
 static bool is_worth_keeping(const struct error *error)
 {
     return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT;
@@ -249,8 +247,8 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
         (void)unlinkat(store->tmp_fd, fetch.part_name, 0);
     if (result < 0)
         atomic_fetch_sub(&pull->progress->done_bytes,
-                         fetch.have_bytes);              /* the next try counts it */
-    (void)dirtree_remove(store->tmp_fd, fetch.dir_name); /* gone already when all went well */
+                         fetch.have_bytes);              /* A retry counts these bytes again. */
+    (void)dirtree_remove(store->tmp_fd, fetch.dir_name); /* Already gone after a success. */
     if (result == 0 && has_blob)
         atomic_fetch_add(&pull->progress->done_bytes, blob->size_bytes);
     return result;
@@ -270,7 +268,7 @@ int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error)
     struct holds *holds = &pull->store->holds;
     struct error ignored = ERROR_INIT;
     if (!holds_begin(holds, layer->blob->digest, &pull->progress->cancelled))
-        return error_set(error, ERROR_DENIED, "given up");
+        return error_set(error, ERROR_DENIED, "canceled");
     int result = 0;
     if (store_layer_info(pull->store, layer->diff_id, &layer->info, &ignored) == 0)
         atomic_fetch_add(&pull->progress->done_bytes, layer->blob->size_bytes);
@@ -284,7 +282,7 @@ int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *er
 {
     struct holds *holds = &pull->store->holds;
     if (!holds_begin(holds, blob->digest, &pull->progress->cancelled))
-        return error_set(error, ERROR_DENIED, "given up");
+        return error_set(error, ERROR_DENIED, "canceled");
     int result = pull_has_blob(pull->store, blob) ? 0 : get_from_anywhere(pull, blob, NULL, error);
     holds_end(holds, blob->digest);
     return result;

@@ -2,8 +2,8 @@
 
 #include "pull.h"
 
-/* So often a source may break without a single byte in between; the pauses double. Together 15 s: a
- * registry that restarts is back by then. */
+/* Consecutive attempts without progress. The pauses double and total 15 s, long enough for a
+ * registry to restart. */
 #define TRIES_MAX      6
 #define PAUSE_FIRST_MS 500U
 #define CANCEL_MS      100
@@ -13,7 +13,7 @@ struct transfer {
     const struct descriptor *blob;
     const struct image_sink *sink;
     uint64_t have_bytes;
-    bool refused; /* by us: there is no point in asking again */
+    bool refused; /* The failure was local, so a retry is pointless. */
 };
 
 static int on_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
@@ -22,9 +22,9 @@ static int on_bytes(void *context, const void *data, size_t size_bytes, struct e
     struct image_progress *progress = transfer->pull->progress;
     transfer->refused = true;
     if (atomic_load(&progress->cancelled))
-        return error_set(error, ERROR_DENIED, "given up");
+        return error_set(error, ERROR_DENIED, "canceled");
     if (size_bytes > transfer->blob->size_bytes - transfer->have_bytes)
-        return error_set(error, ERROR_CORRUPT, "it is longer than the %llu bytes announced",
+        return error_set(error, ERROR_CORRUPT, "it is longer than the expected %llu bytes",
                          (unsigned long long)transfer->blob->size_bytes);
     if (transfer->sink->write(transfer->sink->context, data, size_bytes, error) < 0)
         return -1;
@@ -40,7 +40,7 @@ bool pull_doubts(const struct pull *pull, const char *digest, const struct error
            pull->source->doubt(pull->source->context, digest);
 }
 
-/* False: given up meanwhile. */
+/* Returns false if the pull is canceled during the pause. */
 static bool pause_for(const struct pull *pull, unsigned int pause_ms)
 {
     const struct timespec piece = {.tv_nsec = CANCEL_MS * 1000000L};
@@ -72,14 +72,15 @@ int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t off
         if (result < 0 && (transfer.refused || !may_pass(error)))
             return -1;
         if (result == 0 && transfer.have_bytes < blob->size_bytes)
-            (void)error_set(error, ERROR_UNAVAILABLE, "it ends after %llu of %llu bytes",
+            (void)error_set(error, ERROR_UNAVAILABLE, "it is truncated after %llu of %llu bytes",
                             (unsigned long long)transfer.have_bytes,
                             (unsigned long long)blob->size_bytes);
         if (transfer.have_bytes > before_bytes)
             tries = 0;
         if (transfer.have_bytes == blob->size_bytes)
             break;
-        tries += error->code == ERROR_TIMEOUT ? TRIES_MAX / 2 : 1; /* that took long already */
+        /* A timeout has already used up much time. */
+        tries += error->code == ERROR_TIMEOUT ? TRIES_MAX / 2 : 1;
         if (tries >= TRIES_MAX || !pause_for(pull, PAUSE_FIRST_MS << (tries - 1)))
             return -1;
     }

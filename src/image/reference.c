@@ -100,7 +100,8 @@ static bool tag_is_valid(const char *text)
     return i > 0 && i < IMAGE_TAG_BYTES_MAX;
 }
 
-/* Is the part before the first slash a registry? (distribution/reference splitDockerDomain) */
+/* Returns true if the first path component is a registry (distribution/reference
+ * splitDockerDomain). */
 static bool is_domain(const char *text, size_t size_bytes)
 {
     if (size_bytes == strlen("localhost") && memcmp(text, "localhost", size_bytes) == 0)
@@ -120,11 +121,11 @@ static int path_check(const char *path, const char *whole, struct error *error)
             for (const char *c = path; *c != '\0'; c++)
                 if (isupper((unsigned char)*c))
                     return error_set(error, ERROR_INVALID,
-                                     "image reference \"%s\": names are lower case",
+                                     "image reference \"%s\": the name must be lowercase",
                                      text_quote(whole, quoted));
             return error_set(error, ERROR_INVALID,
-                             "image reference \"%s\": a name is made of a-z, 0-9 and single "
-                             "separators . _ - between them",
+                             "image reference \"%s\": the name may contain only a-z and 0-9, "
+                             "separated by single . _ or -",
                              text_quote(whole, quoted));
         }
         if (path[size_bytes] == '\0')
@@ -133,7 +134,7 @@ static int path_check(const char *path, const char *whole, struct error *error)
     }
 }
 
-/* Fills `name` from "nginx", "library/nginx", "host/path". */
+/* Expands "nginx", "library/nginx" or "host/path" into `ret_name`. */
 static int name_normalise(const char *name, const char *whole, char *ret_name, struct error *error)
 {
     char quoted[QUOTED_BYTES_MAX];
@@ -176,9 +177,10 @@ static int digest_check(const char *digest, const char *whole, struct error *err
         return error_set(error, ERROR_INVALID,
                          "image reference \"%s\": only sha256 digests are supported",
                          text_quote(whole, quoted));
-    return error_set(error, ERROR_INVALID,
-                     "image reference \"%s\": a digest is \"sha256:\" and 64 lower-case hex digits",
-                     text_quote(whole, quoted));
+    return error_set(
+        error, ERROR_INVALID,
+        "image reference \"%s\": a digest must be \"sha256:\" and 64 lowercase hex digits",
+        text_quote(whole, quoted));
 }
 
 int image_reference_parse(const char *text, struct image_reference *ret_reference,
@@ -214,8 +216,8 @@ int image_reference_parse(const char *text, struct image_reference *ret_referenc
     if (colon != NULL) {
         if (!tag_is_valid(colon + 1))
             return error_set(error, ERROR_INVALID,
-                             "image reference \"%s\": a tag is 1 to 128 of A-Z a-z 0-9 _ . -, "
-                             "not starting with . or -",
+                             "image reference \"%s\": a tag must be 1 to 128 of A-Z a-z 0-9 _ . - "
+                             "and not start with . or -",
                              text_quote(text, quoted));
         memcpy(reference.tag, colon + 1, strlen(colon + 1) + 1);
         *colon = '\0';

@@ -13,15 +13,15 @@
 #include "base/memory.h"
 #include "files.h"
 
-/* What the kernel allows (path_resolution(7)). */
+/* The kernel's limit (path_resolution(7)). */
 #define SYMLINKS_MAX 40
 
-/* Where a walk stands. Invariant: path[] is free of symbolic links, "." and ".."; layer_fds[] are
- * those layers, top first, that show through at it. */
+/* A position in the merged tree. `path` has no symbolic links, "." or "..", and `layer_fds` are the
+ * layers visible there, topmost first. */
 struct walk {
     int *layer_fds;
     size_t layers_count;
-    char path[PATH_MAX]; /* relative to every layer; "" at the top */
+    char path[PATH_MAX]; /* Relative to each layer; "" for the root. */
 };
 
 enum found { FOUND_NOTHING, FOUND_DIRECTORY, FOUND_OTHER };
@@ -32,7 +32,7 @@ bool rootfs_is_opaque(int dir_fd)
     return fgetxattr(dir_fd, "trusted.overlay.opaque", &value, 1) == 1 && value == 'y';
 }
 
-/* Looks `path` up in one layer. FOUND_OTHER with *ret_mode 0 is a whiteout. */
+/* Looks up `path` in one layer. A whiteout is FOUND_OTHER with `*ret_mode` 0. */
 static enum found look(int layer_fd, const char *path, mode_t *ret_mode, bool *ret_opaque)
 {
     struct stat status;
@@ -55,11 +55,8 @@ static enum found look(int layer_fd, const char *path, mode_t *ret_mode, bool *r
     return found;
 }
 
-/*
- * Steps to `path` below the current directory. Layers that do not take part in a directory there
- * are left behind. For anything else `*ret_layer_fd` and `*ret_mode` are of the topmost that has
- * it.
- */
+/* Descends to `path`. For a directory, drops the layers that do not contribute to it. For anything
+ * else, `*ret_layer_fd` and `*ret_mode` refer to the topmost layer that has it. */
 static enum found step(struct walk *walk, const char *path, int *ret_layer_fd, mode_t *ret_mode)
 {
     enum found result = FOUND_NOTHING;
@@ -76,7 +73,7 @@ static enum found step(struct walk *walk, const char *path, int *ret_layer_fd, m
                 *ret_mode = mode;
                 result = FOUND_OTHER;
             }
-            break; /* it hides what is below */
+            break; /* A non-directory hides the lower layers. */
         }
         result = FOUND_DIRECTORY;
         walk->layer_fds[kept++] = walk->layer_fds[i];
@@ -122,7 +119,7 @@ enum rootfs_found rootfs_look(const int *layer_fds, size_t layers_count, const c
     return S_ISLNK(mode) ? ROOTFS_LINK : ROOTFS_OTHER;
 }
 
-/* Puts the target of the link `path` in front of `rest` and starts again at the top. */
+/* Prepends the target of the link `path` to `rest`, which is then relative to the root. */
 static int follow(int layer_fd, const char *path, const char *parent, char *rest,
                   struct error *error)
 {
@@ -142,7 +139,7 @@ static int follow(int layer_fd, const char *path, const char *parent, char *rest
     return 0;
 }
 
-/* Takes the next component off `rest`; "" at its end. */
+/* Removes the next component from `rest`. The component is "" at the end. */
 static void take_component(char *rest, char component[static NAME_MAX + 1], bool *ret_too_long)
 {
     char *start = rest + strspn(rest, "/");
@@ -155,18 +152,18 @@ static void take_component(char *rest, char component[static NAME_MAX + 1], bool
     memmove(rest, start + size_bytes, strlen(start + size_bytes) + 1);
 }
 
-/* A walk from the top, and the path it still has to go. */
+/* A path resolution in progress: the current position and the remaining path. */
 struct journey {
     struct walk walk;
-    const int *all_fds; /* every layer, top first */
+    const int *all_fds; /* All layers, topmost first. */
     size_t all_count;
     char rest[PATH_MAX];
-    unsigned int turns; /* links and ".." met so far */
+    unsigned int turns; /* Links and ".." seen so far. */
 };
 
 static int start_again(struct journey *journey, struct error *error)
 {
-    if (++journey->turns > SYMLINKS_MAX + 1) /* the first start is no turn */
+    if (++journey->turns > SYMLINKS_MAX + 1) /* The initial start does not count. */
         return error_set(error, ERROR_INVALID, "too many symbolic links");
     memcpy(journey->walk.layer_fds, journey->all_fds,
            journey->all_count * sizeof(journey->all_fds[0]));
@@ -175,8 +172,8 @@ static int start_again(struct journey *journey, struct error *error)
     return 0;
 }
 
-/* "..": the path so far has no links, so its text without the last component is its parent, and the
- * layers that show there are found by going there again. */
+/* Handles "..". The current path has no links, so its parent is found lexically and then walked
+ * again from the root to find the visible layers. */
 static int go_up(struct journey *journey, struct error *error)
 {
     char joined[PATH_MAX];
@@ -190,8 +187,8 @@ static int go_up(struct journey *journey, struct error *error)
     return start_again(journey, error);
 }
 
-/* One component down. 1: `*ret_layer_fd` and the path of the walk are of a regular file, the goal.
- */
+/* Descends one component. Returns 1 on reaching the final regular file, which is in
+ * `*ret_layer_fd`. */
 static int go_down(struct journey *journey, const char *component, int *ret_layer_fd,
                    struct error *error)
 {
@@ -273,5 +270,5 @@ int rootfs_read(const struct image *image, const char *path, size_t size_bytes_m
     for (size_t i = 0; i < opened; i++)
         files_close(layer_fds[i]);
     mem_free(layer_fds);
-    return result < 0 ? error_prefix(error, "%s of the image", path) : 0;
+    return result < 0 ? error_prefix(error, "%s in the image", path) : 0;
 }

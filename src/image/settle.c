@@ -19,9 +19,9 @@ struct settle {
     const struct image_limits *limits;
     settle_open *open_layer;
     void *context;
-    struct buf chain; /* the diff ids up to the layer that is looked at */
-    int *tops;        /* of the settled layers, bottom first */
-    int *below_fds;   /* those that show below it, topmost first */
+    struct buf chain; /* The diff IDs up to the current layer. */
+    int *tops;        /* Roots of the processed layers, bottom first. */
+    int *below_fds;   /* Roots of the visible lower layers, topmost first. */
     size_t below_count;
 };
 
@@ -48,7 +48,7 @@ static void look_below(struct settle *settle, size_t index)
 static int unpack_again(struct settle *settle, size_t index, const char *name, struct error *error)
 {
     struct image_store *store = settle->store;
-    struct image_texts warnings = {.items = NULL}; /* those of the first time */
+    struct image_texts warnings = {.items = NULL}; /* Discarded; the first unpack reported them. */
     struct layer_info info;
     char tmp_name[48];
     uint64_t bytes_left = settle->limits->unpacked_bytes_max;
@@ -64,12 +64,12 @@ static int unpack_again(struct settle *settle, size_t index, const char *name, s
     image_texts_fini(&warnings);
     files_close(source.fd);
     if (result == 0 && syncfs(store->tmp_fd) < 0)
-        result = error_set_errno(error, errno, "sync the image store");
+        result = error_set_errno(error, errno, "cannot sync the image store");
     if (result == 0)
         result = unpacked_publish(store, store->tmp_fd, tmp_name, name, error);
     if (result == 0 && fsync(store->layers_fd) < 0)
-        result = error_set_errno(error, errno, "sync the image store");
-    (void)dirtree_remove(store->tmp_fd, tmp_name); /* gone already when all went well */
+        result = error_set_errno(error, errno, "cannot sync the image store");
+    (void)dirtree_remove(store->tmp_fd, tmp_name); /* Already gone after a success. */
     return result;
 }
 

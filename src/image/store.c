@@ -21,7 +21,7 @@
 #include "text.h"
 
 #define RESERVE_FILE "reserve"
-/* An index is rounded up to whole blocks, and a folder may grow by one. */
+/* Covers rounding the index up to whole blocks, and a directory growing by one block. */
 #define RESERVE_MORE_BYTES 8192
 
 static uint64_t or_default(uint64_t value, uint64_t preset)
@@ -63,8 +63,7 @@ static int make_root(const char *root_dir, struct error *error)
     char path[PATH_MAX];
     size_t size_bytes = strlen(root_dir);
     if (size_bytes == 0 || size_bytes >= sizeof(path))
-        return error_set(error, ERROR_INVALID,
-                         "the directory of the image store has no valid name");
+        return error_set(error, ERROR_INVALID, "the image store's path is empty or too long");
     memcpy(path, root_dir, size_bytes + 1);
     for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
@@ -72,7 +71,7 @@ static int make_root(const char *root_dir, struct error *error)
             return error_set_errno(error, errno, "mkdir %s", path);
         *slash = '/';
     }
-    /* Nobody else on the machine may reach set-id programs of images. */
+    /* Other users on the host must not reach the images' set-ID programs. */
     if (mkdir(path, 0700) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "mkdir %s", path);
     return 0;
@@ -118,12 +117,14 @@ static int open_dirs(struct image_store *store, struct error *error)
     if (result < 0 && errno == EEXIST)
         result = 0;
     if (result < 0)
-        (void)error_set_errno(error, errno, "make %s/layers/%s", store->root_path, LAYER_EMPTY);
+        (void)error_set_errno(error, errno, "cannot create %s/layers/%s", store->root_path,
+                              LAYER_EMPTY);
     files_close(empty_fd);
     return result;
 }
 
-/* A store that has blobs had an index: it was written before them. */
+/* Creates the first index. It is written before any blob, so blobs without an index mean
+ * corruption. */
 static int begin_index(struct image_store *store, struct error *error)
 {
     struct stat status;
@@ -133,8 +134,9 @@ static int begin_index(struct image_store *store, struct error *error)
                          "%s has blobs but no index.json: restore it, or delete the directory and "
                          "load the images again",
                          store->root_path);
-    if (dirtree_remove_contents(store->tmp_fd, 0) < 0) /* the first open was cut short */
-        return error_set_errno(error, errno, "clean %s/tmp", store->root_path);
+    /* The first open may have been interrupted. */
+    if (dirtree_remove_contents(store->tmp_fd, 0) < 0)
+        return error_set_errno(error, errno, "cannot clean %s/tmp", store->root_path);
     return store_replace_index(store, &empty, NULL, error);
 }
 
@@ -164,7 +166,7 @@ static int open_all(struct image_store *store, const char *root_dir, struct erro
     store->layers_path = mem_strdup(path);
     if (take_lock(store, error) < 0)
         return -1;
-    /* The index first: nothing is deleted or made in a store that we cannot read. */
+    /* Read the index first, so that an unreadable store is left unchanged. */
     store->tmp_fd = files_open_dir(store->root_fd, "tmp", 0700);
     if (store->tmp_fd < 0)
         return error_set_errno(error, errno, "open %s/tmp", store->root_path);
@@ -174,12 +176,12 @@ static int open_all(struct image_store *store, const char *root_dir, struct erro
     if (open_dirs(store, error) < 0 || store_read_pins(store, error) < 0)
         return -1;
     if (dirtree_remove_contents(store->tmp_fd, 0) < 0)
-        return error_set_errno(error, errno, "clean %s/tmp", store->root_path);
+        return error_set_errno(error, errno, "cannot clean %s/tmp", store->root_path);
     store_keep_reserve(store);
     return 0;
 }
 
-/* Without the lock: nothing is made or deleted. */
+/* Opens the store without locking or modifying it. */
 static int open_look(struct image_store *store, const char *root_dir, struct error *error)
 {
     char path[PATH_MAX];
@@ -261,7 +263,7 @@ void store_keep_reserve(const struct image_store *store)
     files_close(fd);
 }
 
-/* An index that becomes shorter may take the reserve. */
+/* Writes the new index. On a full disk, an index that shrinks may use the reserve. */
 static int create_index(const struct image_store *store, const char *name, const char *text,
                         struct error *error)
 {

@@ -13,7 +13,7 @@
 #define INPUT_BYTES  ((size_t)128 << 10)
 #define OUTPUT_BYTES ((size_t)256 << 10)
 #define MAGIC_BYTES  6
-/* What `zstd -1` to `-19` and every image builder stay below: 128 MiB of window. */
+/* A 128 MiB window, enough for `zstd -1` to `-19` and all image builders. */
 #define ZSTD_WINDOW_LOG_MAX 27
 
 struct stream {
@@ -23,15 +23,15 @@ struct stream {
     uint64_t input_bytes;
     uint64_t output_bytes;
     uint8_t *input;
-    size_t input_start, input_end; /* what is read and not yet used */
+    size_t input_start, input_end; /* The unconsumed range of `input`. */
     bool input_ended;
-    bool frame_open; /* inside a gzip member or zstd frame */
+    bool frame_open; /* Inside a gzip member or zstd frame. */
     bool ended;
     uint8_t *output;
     z_stream gzip;
     bool gzip_ready;
     ZSTD_DStream *zstd;
-    struct error failure; /* the first; sticks */
+    struct error failure; /* The first error, which is sticky. */
 };
 
 static int refill(struct stream *stream)
@@ -83,7 +83,7 @@ static int sniff(struct stream *stream)
             continue;
         if (formats[i].unsupported != NULL)
             return error_set(&stream->failure, ERROR_UNSUPPORTED,
-                             "it is compressed with %s; supported are gzip, zstd and none",
+                             "it is compressed with %s; only gzip and zstd are supported",
                              formats[i].unsupported);
         stream->format = formats[i].format;
     }
@@ -96,7 +96,8 @@ static int prepare(struct stream *stream)
         return 0;
     stream->output = mem_alloc(OUTPUT_BYTES, 1);
     if (stream->format == STREAM_GZIP) {
-        ASSERT(inflateInit2(&stream->gzip, 15 + 16) == Z_OK); /* 16: gzip header and CRC */
+        /* Adding 16 selects the gzip header and CRC. */
+        ASSERT(inflateInit2(&stream->gzip, 15 + 16) == Z_OK);
         stream->gzip_ready = true;
         return 0;
     }
@@ -141,7 +142,7 @@ enum stream_format stream_format_of(const struct stream *stream)
     return stream->format;
 }
 
-/* One step from input to output; the bytes made, or -1. */
+/* Runs one decompression step. Returns the number of bytes produced, or -1. */
 static ssize_t step_gzip(struct stream *stream)
 {
     stream->gzip.next_in = stream->input + stream->input_start;
@@ -172,10 +173,8 @@ static ssize_t step_zstd(struct stream *stream)
     return (ssize_t)out.pos;
 }
 
-/*
- * Between frames: another one, or the end. gzip(1) and Docker ignore what follows a gzip member and
- * is none (RFC 1952 2.2 only knows members); for zstd every further byte is a frame.
- */
+/* Returns true if another frame follows. Like gzip(1) and Docker, ignores trailing data that is not
+ * a gzip member (RFC 1952 2.2). For zstd, any further byte starts a frame. */
 static bool another_frame(struct stream *stream)
 {
     if (stream->format == STREAM_GZIP) {
@@ -197,9 +196,10 @@ static int check_output(struct stream *stream, size_t size_bytes)
                          (unsigned long long)stream->limits.output_bytes_max);
     if (stream->output_bytes > STREAM_RATIO_FLOOR_BYTES &&
         stream->output_bytes / stream->limits.ratio_max > stream->input_bytes)
-        return error_set(&stream->failure, ERROR_LIMIT,
-                         "it unpacks to more than %u times its size: refused as a bomb",
-                         stream->limits.ratio_max);
+        return error_set(
+            &stream->failure, ERROR_LIMIT,
+            "it unpacks to more than %u times its size: rejected as a decompression bomb",
+            stream->limits.ratio_max);
     return 0;
 }
 
@@ -219,7 +219,7 @@ static int next_plain(struct stream *stream, const uint8_t **ret_data, size_t *r
 static int next_compressed(struct stream *stream, const uint8_t **ret_data, size_t *ret_size_bytes)
 {
     ssize_t made = 0;
-    bool idle = false; /* the last step made nothing: it needs more input */
+    bool idle = false; /* The last step made no progress and needs more input. */
     while (made == 0 && !stream->ended) {
         if (stream->input_start == stream->input_end || (idle && stream->frame_open)) {
             if (stream->input_start != stream->input_end)

@@ -1,8 +1,5 @@
-/*
- * Bytes of a file, pipe or socket, with gzip or zstd taken off, in pieces, counted and limited.
- * Invariant: output_bytes never passes output_bytes_max; above STREAM_RATIO_FLOOR_BYTES of output
- * it never passes input_bytes * ratio_max.
- */
+/* Reads a file, pipe or socket in chunks, decompressing gzip or zstd. The output never exceeds
+ * `output_bytes_max`, nor, above STREAM_RATIO_FLOOR_BYTES, `ratio_max` times the input. */
 #ifndef SHOAL_IMAGE_STREAM_H
 #define SHOAL_IMAGE_STREAM_H
 
@@ -12,7 +9,7 @@
 
 #include "base/error.h"
 
-/* Small things may compress as well as they like: an empty layer is 1,024 zeros. */
+/* Small outputs may have any ratio; an empty layer is 1,024 zeros. */
 #define STREAM_RATIO_FLOOR_BYTES ((uint64_t)64 << 20)
 
 enum stream_format {
@@ -29,15 +26,15 @@ struct stream_limits {
 
 struct stream;
 
-/* Looks at the first bytes; the descriptor stays the caller's and is read from where it stands.
- * ERROR_UNSUPPORTED for other compressions. */
+/* Detects the format from the first bytes at the current offset. The caller keeps `fd`. Fails with
+ * ERROR_UNSUPPORTED for other compression formats. */
 int stream_new(int fd, const struct stream_limits *limits, struct stream **ret_stream,
                struct error *error);
-void stream_free(struct stream *stream); /* NULL is fine */
+void stream_free(struct stream *stream); /* Accepts NULL. */
 enum stream_format stream_format_of(const struct stream *stream);
 
-/* The next piece, valid until the next call; size 0 at the end. ERROR_CORRUPT: damaged or cut
- * short; ERROR_LIMIT; ERROR_IO. After a failure it fails again in the same way. */
+/* Gets the next chunk, which is valid until the next call and empty at EOF. Fails with
+ * ERROR_CORRUPT for damaged or truncated data, ERROR_LIMIT or ERROR_IO. Errors are sticky. */
 int stream_next(struct stream *stream, const uint8_t **ret_data, size_t *ret_size_bytes,
                 struct error *error);
 

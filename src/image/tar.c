@@ -15,14 +15,14 @@ struct tar {
     struct archive *archive;
     locale_t locale, locale_before;
     enum tar_end end;
-    uint64_t bytes_count; /* given to libarchive */
+    uint64_t bytes_count; /* Bytes passed to libarchive. */
     bool end_given;
-    struct error stream_error; /* what made the read callback fail */
+    struct error stream_error; /* Why the read callback failed. */
     bool opened;
     bool entry_seen;
 };
 
-/* The missing end of a tar: zeros up to a whole block, then two blocks of zeros. Not hashed. */
+/* Supplies a missing end of archive, without hashing it: padding and two blocks of zeros. */
 static la_ssize_t give_end(struct tar *tar, const void **ret_data)
 {
     static const uint8_t zeros[3 * TAR_BLOCK_BYTES];
@@ -104,7 +104,7 @@ int tar_next(struct tar *tar, struct archive_entry **ret_entry, struct error *er
         *ret_entry = NULL;
         return 0;
     }
-    /* ARCHIVE_WARN: a name outside ASCII, kept as it is, or an attribute that was left out. */
+    /* ARCHIVE_WARN means a non-ASCII name, which is kept as is, or a skipped attribute. */
     if (verdict != ARCHIVE_OK && verdict != ARCHIVE_WARN)
         return fail(tar, error);
     tar->entry_seen = true;
@@ -121,7 +121,8 @@ int tar_read(struct tar *tar, const void **ret_data, size_t *ret_size_bytes,
     int verdict = ARCHIVE_OK;
     do
         verdict = archive_read_data_block(tar->archive, &data, &size_bytes, &offset);
-    while (verdict == ARCHIVE_OK && size_bytes == 0); /* the hole at the end of a sparse file */
+    /* Skip the hole at the end of a sparse file. */
+    while (verdict == ARCHIVE_OK && size_bytes == 0);
     if (verdict != ARCHIVE_EOF && verdict != ARCHIVE_OK)
         return fail(tar, error);
     if (offset < 0)

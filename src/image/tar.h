@@ -1,7 +1,5 @@
-/*
- * A tar in a stream: libarchive with the tar format alone (its other formats pull in libraries that
- * a static executable has no room for), its input hashed as it goes by.
- */
+/* Reads a tar from a stream with libarchive, hashing the input. Only the tar format is enabled,
+ * because the others would pull more libraries into the static binary. */
 #ifndef SHOAL_IMAGE_TAR_H
 #define SHOAL_IMAGE_TAR_H
 
@@ -20,29 +18,29 @@ struct tar;
 
 enum tar_end {
     TAR_END_NEEDED,
-    /* The padding of the last entry and the end mark may be missing, as in layers that `umoci
-     * insert` makes (0.4.7) and every Go program accepts. Only where a digest vouches for the
-     * contents. */
+    /* The last entry's padding and the end marker may be missing, as in layers from `umoci insert`
+     * (0.4.7), which Go programs accept. Use this only where a digest verifies the contents. */
     TAR_END_OPTIONAL,
 };
 
-/* Reads from `stream`, which stays the caller's; every byte of it is added to `digest` (NULL:
- * none). Until tar_free() the calling thread is in the "C" locale, so that libarchive keeps names
- * byte for byte; use and free it on the same thread. */
+/* Creates a reader on the borrowed `stream` and adds every byte to `digest`, which may be NULL. The
+ * calling thread uses the "C" locale until tar_free(), so that libarchive preserves names exactly.
+ * Use and free the reader on that thread. */
 struct tar *tar_new(struct stream *stream, struct digest *digest, enum tar_end end);
-void tar_free(struct tar *tar); /* NULL is fine */
+void tar_free(struct tar *tar); /* Accepts NULL. */
 
-/* The next entry, valid until the next call; NULL at the end of the archive.
- * ERROR_INVALID: not a tar at all; ERROR_CORRUPT: damaged or truncated; what the stream gives. */
+/* Gets the next entry, which is valid until the next call and NULL at the end. Fails with
+ * ERROR_INVALID if the input is not a tar, ERROR_CORRUPT if it is damaged or truncated, or a stream
+ * error. */
 int tar_next(struct tar *tar, struct archive_entry **ret_entry, struct error *error);
 
-/* The next piece of the current entry's contents and where in the file it belongs (sparse files
- * have holes); size 0 at the end. */
+/* Gets the next chunk of the current entry and its file offset (sparse files have holes). The size
+ * is 0 at the end. */
 int tar_read(struct tar *tar, const void **ret_data, size_t *ret_size_bytes,
              uint64_t *ret_offset_bytes, struct error *error);
 
-/* Reads (and hashes) what follows the end of the archive up to the end of the stream, so that its
- * checksum is looked at and whoever writes into the pipe can finish. */
+/* Reads and hashes the rest of the stream, so that its checksum is verified and a pipe's writer can
+ * finish. */
 int tar_drain(struct tar *tar, struct error *error);
 
 #endif

@@ -50,7 +50,7 @@ bool image_texts_drop(struct image_texts *texts, const char *text)
             continue;
         mem_free(texts->items[i]);
         memmove(&texts->items[i], &texts->items[i + 1],
-                (texts->count - i) * sizeof(*texts->items)); /* the closing NULL too */
+                (texts->count - i) * sizeof(*texts->items)); /* Includes the terminating NULL. */
         texts->count--;
         return true;
     }

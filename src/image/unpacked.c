@@ -12,7 +12,7 @@
 #include "json.h"
 #include "rootfs.h"
 
-/* Beside layer.json: struct layer_folders, implied. */
+/* Stores `layer_directories.implied` next to layer.json. */
 #define IMPLIED_FILE      "implied"
 #define IMPLIED_BYTES_MAX LAYER_DIRECTORIES_BYTES_MAX
 
@@ -62,9 +62,10 @@ int unpacked_check_diff_id(const char *wanted, const char *found, struct error *
 {
     if (strcmp(wanted, found) == 0)
         return 0;
-    return error_set(error, ERROR_CORRUPT,
-                     "digest mismatch: the configuration says diff id %s, it unpacks to %s", wanted,
-                     found);
+    return error_set(
+        error, ERROR_CORRUPT,
+        "digest mismatch: the configuration has diff ID %s, but the layer unpacks to %s", wanted,
+        found);
 }
 
 static int unpack_into(int layer_fd, const struct unpacked_source *source,
@@ -77,7 +78,7 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
                       ? -1
                       : files_open_beneath(layer_fd, "fs", O_RDONLY | O_DIRECTORY, 0);
     if (root_fd < 0 || fchmod(root_fd, 0755) < 0) {
-        (void)error_set_errno(error, errno, "make a directory in tmp/");
+        (void)error_set_errno(error, errno, "cannot create a directory in tmp/");
         files_close(root_fd);
         return -1;
     }
@@ -106,7 +107,7 @@ int unpacked_make(int parent_fd, const char *name, const struct unpacked_source 
 {
     int layer_fd = files_open_dir(parent_fd, name, 0755);
     if (layer_fd < 0)
-        return error_set_errno(error, errno, "make a directory in tmp/");
+        return error_set_errno(error, errno, "cannot create a directory in tmp/");
     int result = unpack_into(layer_fd, source, limits, bytes_left, ret_info, warnings, error);
     files_close(layer_fd);
     return result;
@@ -139,9 +140,9 @@ int unpacked_publish(struct image_store *store, int parent_fd, const char *name,
                      struct error *error)
 {
     const char *hex = digest_hex(layer);
-    /* What has the name without a layer.json is the debris of somebody's repair. */
+    /* An existing directory without layer.json is left over from a manual repair. */
     if (dirtree_remove(store->layers_fd, hex) < 0 ||
         renameat(parent_fd, name, store->layers_fd, hex) < 0)
-        return error_set_errno(error, errno, "store layer %s", layer);
+        return error_set_errno(error, errno, "cannot store layer %s", layer);
     return 0;
 }

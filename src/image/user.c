@@ -1,4 +1,4 @@
-/* Who a container runs as: the rules of docker and runc (libcontainer/user GetExecUser). */
+/* Resolves a container's user and groups like Docker and runc (libcontainer/user GetExecUser). */
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,16 +11,16 @@
 #define FILE_BYTES_MAX ((size_t)1 << 20)
 #define GROUPS_MAX     1024
 #define TEXT_BYTES_MAX 512
-/* The kernel's ids have 32 bits; runc stops at 2^31 - 1, and so do we. */
+/* Kernel IDs have 32 bits, but runc's limit is 2^31 - 1. */
 #define ID_MAX INT32_MAX
 
-/* A line of passwd(5) or group(5), cut into its fields. */
+/* A line of passwd(5) or group(5), split into fields. */
 struct fields {
     char *items[8];
     size_t count;
 };
 
-/* Cuts the next line off `*rest` (changing it); false at the end. */
+/* Splits the next line of `*rest` in place. Returns false at the end. */
 static bool next_line(char **rest, struct fields *fields)
 {
     if (*rest == NULL || **rest == '\0')
@@ -56,7 +56,7 @@ static bool parse_id(const char *text, uint32_t *ret_id)
     return true;
 }
 
-/* A file that is not there is an empty one: images from scratch have neither. */
+/* Treats a missing file as empty, since images built from scratch have neither file. */
 static int read_file(const struct image *image, const char *path, struct buf *contents,
                      struct error *error)
 {
@@ -99,7 +99,7 @@ static int find_user(const struct image *image, const char *text, struct image_u
     return 0;
 }
 
-/* Is `name` in the comma-separated list? */
+/* Returns true if the comma-separated list contains `name`. */
 static bool is_member(const char *list, const char *name)
 {
     size_t name_bytes = strlen(name);

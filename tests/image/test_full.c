@@ -237,7 +237,7 @@ START_TEST(a_file_system_without_attributes_is_named)
     (void)oci_layout(&parcel, &recipe);
     struct buf tar = parcel_tar(&parcel);
     expect_error(load_bytes(store, &tar, NULL, &result), ERROR_UNSUPPORTED,
-                 "has no extended attributes");
+                 "does not support extended attributes");
     expect_objects(3, 1);
     parcel_fini(&parcel);
     buf_fini(&layer);

@@ -155,7 +155,7 @@ START_TEST(wrong_digests_and_holes_are_named)
         {"M", NULL, NULL, false, ERROR_CORRUPT, "manifest sha256:"},
         {"L", NULL, NULL, false, ERROR_CORRUPT, "layer sha256:"},
         {"index.json", NULL, NULL, false, ERROR_INVALID, "neither index.json"},
-        {"index.json", "\"size\":", "\"size\":1", false, ERROR_CORRUPT, "its descriptor says"},
+        {"index.json", "\"size\":", "\"size\":1", false, ERROR_CORRUPT, "its descriptor specifies"},
         {"index.json", "sha256:", "sha512:", false, ERROR_UNSUPPORTED, "sha512"},
         {"index.json", "sha256:", "sha256:..", false, ERROR_CORRUPT, "not a sha256 digest"},
         {"index.json", "vnd.oci.image.manifest.v1+json", "vnd.cncf.helm.config.v1+json", false,
@@ -167,16 +167,16 @@ START_TEST(wrong_digests_and_holes_are_named)
         {"index.json", "\"schemaVersion\":2", "\"schemaVersion\":2,\"schemaVersion\":2", false,
          ERROR_CORRUPT, "duplicate"},
         {"index.json", "\"schemaVersion\":2", "\"schemaVersion\":2,\"layers\":[]", false,
-         ERROR_CORRUPT, "an index and a manifest at once"},
+         ERROR_CORRUPT, "both an index and a manifest"},
         {"index.json", "\"annotations\":{", "\"annotations\":3,\"x\":{", false, ERROR_CORRUPT,
          "\"annotations\" is not an object"},
         {"oci-layout", "1.0.0", "2.0.0", false, ERROR_UNSUPPORTED, "oci-layout"},
         {"C", "rootfs", "rootsf", true, ERROR_CORRUPT, "digest mismatch: \""},
-        {"L", "xxxx", "xxyx", true, ERROR_CORRUPT, "digest mismatch: the configuration says"},
+        {"L", "xxxx", "xxyx", true, ERROR_CORRUPT, "digest mismatch: the configuration has"},
         {"C", NULL, NULL, true, ERROR_CORRUPT, "configuration \""},
         {"L", NULL, NULL, true, ERROR_CORRUPT, "layer \""},
         {"manifest.json", "\"Layers\":[", "\"Layers\":[\"../../../etc/passwd\",", true,
-         ERROR_CORRUPT, "names 1 layers, the manifest 2"},
+         ERROR_CORRUPT, "lists 1 layers, but the manifest lists 2"},
         {"manifest.json", "layer.tar", "../../layer.tar", true, ERROR_CORRUPT, "missing"},
         {"manifest.json", "[", "{", true, ERROR_CORRUPT, "not a list"},
         {"manifest.json", "[\"web:1\"]", "[3]", true, ERROR_CORRUPT, "not a list of strings"},
@@ -286,10 +286,10 @@ START_TEST(a_layer_that_lies_about_its_diff_id_is_refused_also_when_stored)
         digest, strlen(text));
     parcel_add(&lie, "index.json", index, strlen(index));
     struct buf tar = parcel_tar(&lie);
-    expect_refused(store, &tar, ERROR_CORRUPT, "the configuration says diff id");
+    expect_refused(store, &tar, ERROR_CORRUPT, "the configuration has diff ID");
     must_load(store, parcel_tar(&good));
     expect_error(load_bytes(store, &tar, NULL, &result), ERROR_CORRUPT,
-                 "the configuration says diff id");
+                 "the configuration has diff ID");
     expect_objects(3, 1);
     mem_free(text);
     image_store_close(store);
@@ -317,7 +317,7 @@ START_TEST(hostile_names_in_the_outer_archive_stay_names)
             ck_assert_int_eq(image_store_remove(store, "web:1", &fixture_error), 0);
             ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);
         } else {
-            expect_refused(store, &tar, ERROR_DENIED, "out of the archive");
+            expect_refused(store, &tar, ERROR_DENIED, "escapes the archive");
         }
         ck_assert_int_ne(access("/etc/evil", F_OK), 0);
         ck_assert_int_eq(count_entries(fixture_dir), 1);
@@ -412,7 +412,8 @@ START_TEST(a_hostile_layer_leaves_nothing)
     struct recipe recipe = {.layers = both, .layers_count = 2, .ref_name = "evil:1"};
     (void)oci_layout(&parcel, &recipe);
     struct buf tar = parcel_tar(&parcel);
-    expect_refused(store, &tar, ERROR_DENIED, "entry \"fine/evil\": its name goes through a file");
+    expect_refused(store, &tar, ERROR_DENIED,
+                   "entry \"fine/evil\": its path passes through a file");
     parcel_fini(&parcel);
     buf_fini(&tar);
     buf_fini(&both[0]);

@@ -249,7 +249,7 @@ START_TEST(devices_and_aufs_leftovers_are_left_out)
     ck_assert(!exists(".wh.x"));
     ck_assert(exists("kept"));
     ck_assert_uint_eq(warnings.count, 4);
-    ck_assert_ptr_nonnull(strstr(warnings.items[0], "\"dev/null\" is left out"));
+    ck_assert_ptr_nonnull(strstr(warnings.items[0], "skipped device or socket \"dev/null\""));
 }
 END_TEST
 
@@ -347,9 +347,9 @@ START_TEST(hostile_entries_are_refused_or_contained)
         {{DIRECTORY("d"), HARDLINK("copy", "d")}, ERROR_DENIED, "directory or device"},
         {{FILE_OF(".wh.w", ""), HARDLINK("copy", "w")}, ERROR_DENIED, "directory or device"},
         {{HARDLINK("copy", "copy")}, ERROR_CORRUPT, "itself"},
-        {{HARDLINK("copy", "/")}, ERROR_DENIED, "top directory"},
+        {{HARDLINK("copy", "/")}, ERROR_DENIED, "root directory"},
         {{FILE_OF("/", "evil")}, ERROR_CORRUPT, ""},
-        {{SYMLINK(".", "/etc")}, ERROR_DENIED, "top directory"},
+        {{SYMLINK(".", "/etc")}, ERROR_DENIED, "root directory"},
         {{FILE_OF("file", "x"), FILE_OF("file/inner", "x")}, ERROR_DENIED, "through a file"},
         {{FILE_OF("a\x1b[31m/..", "x")}, ERROR_DENIED, "\\x1b[31m"},
     };

@@ -247,7 +247,7 @@ START_TEST(layers_of_the_store_may_be_left_out)
     fixture_remove("store");
     store = fixture_store();
     expect_error(load_bytes(store, &partial, NULL, &result), ERROR_CORRUPT,
-                 "missing there, and this node does not have it");
+                 "missing, and this node does not have it");
     expect_objects(0, 0);
     image_store_close(store);
     buf_fini(&partial);
@@ -384,9 +384,8 @@ START_TEST(the_platform_is_chosen_from_an_index)
     ck_assert_str_eq(image->config.architecture, "s390x");
     image_free(image);
     options.architecture = "riscv64";
-    expect_error(
-        load_bytes(store, &tar, &options, &result), ERROR_UNSUPPORTED,
-        "no image for linux/riscv64 in it, only for: linux/arm64, linux/amd64, linux/s390x");
+    expect_error(load_bytes(store, &tar, &options, &result), ERROR_UNSUPPORTED,
+                 "no image for linux/riscv64, only for: linux/arm64, linux/amd64, linux/s390x");
     image_store_close(store);
     parcel_fini(&parcel);
     buf_fini(&tar);
@@ -407,7 +406,7 @@ START_TEST(an_image_for_another_machine_is_refused)
             (void)oci_layout(&parcel, &recipe);
         struct buf tar = parcel_tar(&parcel);
         expect_error(load_bytes(store, &tar, NULL, &result), ERROR_UNSUPPORTED,
-                     "the image is for linux/sparc, this node is linux/");
+                     "the image is for linux/sparc, but this node is linux/");
         expect_objects(0, 0);
         parcel_fini(&parcel);
         buf_fini(&tar);
@@ -590,7 +589,7 @@ START_TEST(several_images_come_in_one_archive)
     memcpy(strstr(text, "xeb:1"), "web:0", 5);
     parcel_add(&parcel, "index.json", text, index.size_bytes);
     struct buf twice = parcel_tar(&parcel);
-    expect_error(load_bytes(store, &twice, NULL, &result), ERROR_CONFLICT, "two images called");
+    expect_error(load_bytes(store, &twice, NULL, &result), ERROR_CONFLICT, "two images named");
     mem_free(text);
     image_store_close(store);
     parcel_fini(&parcel);

@@ -126,7 +126,7 @@ START_TEST(what_overlayfs_keeps_elsewhere_is_refused)
     make_upper();
     ck_assert_int_eq(setxattr(fixture_path("upper/new"), "trusted.overlay.redirect", "/old", 4, 0),
                      0);
-    expect_error(make(&fd, &layer), ERROR_UNSUPPORTED, "/new: overlayfs runs with redirect_dir");
+    expect_error(make(&fd, &layer), ERROR_UNSUPPORTED, "/new: overlayfs has redirect_dir");
     (void)close(fd);
 }
 END_TEST

@@ -384,7 +384,7 @@ START_TEST(a_pull_can_be_given_up)
     char digest[IMAGE_DIGEST_BYTES_MAX];
     publish(PACK_GZIP);
     expect_error(image_store_pull(store, NAME, &source, NULL, &progress, digest, &fixture_error),
-                 ERROR_DENIED, "given up");
+                 ERROR_DENIED, "canceled");
     ck_assert_int_eq(pull(store, NAME), 0);
     image_store_close(store);
 }

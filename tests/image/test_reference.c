@@ -47,12 +47,12 @@ START_TEST(bad_names_are_explained)
         const char *text, *says;
     } cases[] = {
         {"", "is empty"},
-        {"Nginx", "lower case"},
-        {"shoal.example/Web", "lower case"},
-        {"nginx:", "a tag is"},
-        {"nginx:-1", "a tag is"},
-        {"nginx:a b", "a tag is"},
-        {"nginx::1", "a tag is"},
+        {"Nginx", "lowercase"},
+        {"shoal.example/Web", "lowercase"},
+        {"nginx:", "a tag must be"},
+        {"nginx:-1", "a tag must be"},
+        {"nginx:a b", "a tag must be"},
+        {"nginx::1", "a tag must be"},
         {"/nginx", "separators"},
         {"a//b", "separators"},
         {"nginx/", "separators"},
@@ -67,9 +67,9 @@ START_TEST(bad_names_are_explained)
         {"host:/a", "host"},
         {"host:123456/a", "host"},
         {"host-.x/a", "host"},
-        {"nginx@sha256:1234", "64 lower-case"},
+        {"nginx@sha256:1234", "64 lowercase"},
         {"nginx@sha512:" HEX HEX, "only sha256"},
-        {"sha256:1234", "64 lower-case"},
+        {"sha256:1234", "64 lowercase"},
         {"nginx\x1b[31m", "\\x1b"},
     };
     for (size_t i = 0; i < COUNT(cases); i++) {

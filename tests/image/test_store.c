@@ -141,7 +141,7 @@ START_TEST(damaged_contents_are_reported_and_a_new_load_heals)
                        lost[i]);
         fixture_remove(layer);
         expect_error(image_store_find(store, "web:1", &image, &fixture_error), ERROR_CORRUPT,
-                     "is gone from the store");
+                     "is missing from the store");
         (void)load_image(store, "web:1");
         image = must_find(store, "web:1");
         ck_assert_int_eq(access(image->lowerdirs.items[0], F_OK), 0);
@@ -163,7 +163,7 @@ START_TEST(removing_a_name_and_an_image)
     must_not_find(store, first.config);
     expect_objects(3, 1);
     expect_error(image_store_remove(store, "web:1", &fixture_error), ERROR_NOT_FOUND, "web:1");
-    expect_error(image_store_remove(store, "WEB", &fixture_error), ERROR_INVALID, "lower case");
+    expect_error(image_store_remove(store, "WEB", &fixture_error), ERROR_INVALID, "lowercase");
     ck_assert_int_eq(image_store_remove(store, second.manifest, &fixture_error), 0);
     must_not_find(store, "web:2");
     uint64_t freed_bytes = 0;

@@ -222,7 +222,7 @@ START_TEST(huge_files_and_lines_are_bounded)
     struct image *image = image_of(store, &layer, 1);
     struct image_user user;
     expect_error(image_resolve_user(image, "root", &user, &fixture_error), ERROR_LIMIT,
-                 "/etc/passwd of the image");
+                 "/etc/passwd in the image");
     image_free(image);
     buf_fini(&layer);
     /* One line as long as the file may be, then no line of use; thousands of groups. */

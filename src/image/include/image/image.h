@@ -1,5 +1,4 @@
-/* One image of the store: its parsed configuration and the directories to mount. Plain data; see
- * store.h. */
+/* An image in the store: its parsed configuration and the directories to mount. See store.h. */
 #ifndef SHOAL_IMAGE_IMAGE_H
 #define SHOAL_IMAGE_IMAGE_H
 
@@ -9,15 +8,14 @@
 
 #include "base/error.h"
 
-/* An ordered list of texts; owns both the array and the texts. */
+/* An ordered list of strings. Owns both the array and the strings. */
 struct image_texts {
-    char *
-        *items; /* NULL when count == 0; otherwise a NULL follows the last item (an argv or envp) */
+    char **items; /* NULL if empty; otherwise NULL-terminated like argv. */
     size_t count;
 };
 
 void image_texts_add(struct image_texts *texts, const char *text);
-void image_texts_fini(struct image_texts *texts); /* an empty list again */
+void image_texts_fini(struct image_texts *texts); /* Leaves an empty list. */
 void image_texts_sort(struct image_texts *texts);
 
 struct image_port {
@@ -30,18 +28,18 @@ struct image_label {
     char *value;
 };
 
-/* The `config` object of an image configuration (OCI image-spec 1.1, config.md). Every text is
- * non-NULL, "" if absent. */
+/* The `config` object of an image configuration (OCI image-spec 1.1, config.md). Absent strings are
+ * "", never NULL. */
 struct image_config {
     struct image_texts entrypoint;
     struct image_texts command; /* `Cmd` */
     struct image_texts env;     /* "KEY=value" */
     char *working_dir;          /* "" means "/" */
-    char *user;                 /* for image_resolve_user() */
+    char *user;                 /* Input for image_resolve_user(). */
     char *stop_signal;          /* "SIGTERM", "15" or "" */
     struct image_port *ports;
     size_t ports_count;
-    struct image_texts volumes; /* absolute paths inside the container */
+    struct image_texts volumes; /* Absolute paths inside the container. */
     struct image_label *labels;
     size_t labels_count;
     char *architecture; /* "amd64" */
@@ -50,47 +48,46 @@ struct image_config {
 };
 
 struct image {
-    char *id;                      /* "sha256:...": the digest of the configuration */
-    char *manifest_digest;         /* "sha256:...": what a registry calls this image */
-    struct image_texts references; /* normalised; empty for an image that has no name (any more) */
+    char *id;                      /* Digest of the configuration ("sha256:..."). */
+    char *manifest_digest;         /* The digest by which registries identify the image. */
+    struct image_texts references; /* Normalized; empty for an untagged image. */
     struct image_config config;
-    size_t config_bytes; /* of the document that `config` was parsed from */
-    /* Absolute directories, top first, as overlay's `lowerdir=` wants them; each occurs once. At
-     * least one: an image without layers gets an empty directory. Read-only for everybody. */
+    size_t config_bytes; /* Size of the configuration document. */
+    /* Absolute, distinct, read-only directories, topmost first as overlayfs's `lowerdir=` expects.
+     * An image without layers has one empty directory. */
     struct image_texts lowerdirs;
-    /* Every lowerdir is "<layers_dir>/<name>/fs": from this working directory the relative names
-     * keep a mount(2) of sixty layers below its 4,096 bytes. */
+    /* Every lowerdir is "<layers_dir>/<name>/fs". Paths relative to this directory keep the
+     * mount(2) options for sixty layers under the 4,096-byte limit. */
     char *layers_dir;
-    uint64_t size_bytes; /* unpacked */
-    bool is_pulled;      /* from a registry or member; false: loaded by hand */
+    uint64_t size_bytes; /* Unpacked size. */
+    bool is_pulled;      /* Pulled from a registry or peer, not loaded manually. */
 };
 
-void image_free(struct image *image); /* NULL is fine */
+void image_free(struct image *image); /* Accepts NULL. */
 
-/* The number of "SIGTERM", "TERM" or "15"; 0: there is no such signal, or the text is empty. */
+/* Returns the signal number for "SIGTERM", "TERM" or "15", or 0 if `text` is empty or unknown. */
 int image_stop_signal(const char *text);
 
-/* Who a process of this image runs as. */
+/* The identity that a process of the image runs as. */
 struct image_user {
     uint32_t uid;
     uint32_t gid;
-    uint32_t *groups; /* supplementary; does not contain `gid` twice */
+    uint32_t *groups; /* Supplementary groups; `gid` appears at most once. */
     size_t groups_count;
-    char *home; /* from /etc/passwd, else "/" */
-    char *name; /* from /etc/passwd, else "" */
+    char *home; /* From /etc/passwd, or "/". */
+    char *name; /* From /etc/passwd, or "". */
 };
 
 void image_user_fini(struct image_user *user);
 
-/*
- * Resolves "", "name", "uid", "name:group", "uid:gid" (the `USER` of a Dockerfile, a pod's
- * runAsUser as text) against /etc/passwd and /etc/group of the merged layers, with the rules that
- * Docker has: "" is uid 0, a number need not exist (its group is 0 then), a name must; with an
- * explicit group there are no supplementary groups. The files are read inside the image only
- * (whiteouts, opaque directories and symbolic links are followed as overlayfs would), must be
- * regular and at most 1 MiB. ERROR_NOT_FOUND: no such user or group; ERROR_INVALID: not a user;
- * ERROR_LIMIT: file too large. Reads files: about 50 us; call it from a worker if that matters.
- */
+/* Resolves "", "name", "uid", "name:group" or "uid:gid" (a Dockerfile's `USER` or a pod's
+ * runAsUser) against /etc/passwd and /etc/group of the merged layers. Follows Docker's rules: "" is
+ * UID 0, a name must exist, an unknown number gets group 0, and an explicit group disables
+ * supplementary groups.
+ *
+ * The files are resolved inside the image as overlayfs would, and must be regular files of at most
+ * 1 MiB. Fails with ERROR_NOT_FOUND for an unknown user or group, ERROR_INVALID for bad syntax, and
+ * ERROR_LIMIT for an oversized file. Blocks on file I/O for about 50 us. */
 int image_resolve_user(const struct image *image, const char *text, struct image_user *ret_user,
                        struct error *error);
 

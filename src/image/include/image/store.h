@@ -1,23 +1,21 @@
-/*
- * The node's image store: a directory that one process at a time owns.
+/* The node's image store, a directory that one process at a time owns:
  *
- *   lock                      flock()ed while open
- *   index.json                images and their references; replaced atomically
- *   reserve                   room for the next index when the disk is full
- *   blobs/sha256/<hex>        manifests, configurations, layers as they came
- *   layers/<diff id>/fs       unpacked, ready as an overlay lowerdir; layer.json beside it
- *   pins/<name> -> <image id> what running pods hold: dangling symbolic links, made in one step
- *   tmp/                      everything unfinished; emptied at open
+ *   lock                       locked with flock() while open
+ *   index.json                 images and their references; replaced atomically
+ *   reserve                    space for the next index when the disk is full
+ *   blobs/sha256/<hex>         manifests, configurations and layers as received
+ *   layers/<diff id>/fs        an unpacked overlay lowerdir, with layer.json next to it
+ *   pins/<name> -> <image id>  images used by running pods, as dangling symbolic links
+ *   tmp/                       unfinished work; emptied on open
  *
- * Invariants: whatever has a name outside tmp/ is complete, synced and verified by its digest;
- * index.json only names what was complete before it; so a crash at any moment leaves the old or the
- * new state and at most unreferenced objects, which image_store_gc() sweeps. Nothing of an image's
- * contents is ever used as a path outside the layer being unpacked.
+ * Everything outside tmp/ is complete, synced and verified by its digest, and index.json refers
+ * only to objects that were complete before it was written. A crash therefore leaves the old or the
+ * new state, plus unreferenced objects that image_store_gc() removes. Image contents are never used
+ * as paths outside the layer being unpacked.
  *
- * Threads: every function may be called from any thread. Those marked SLOW read, write and sync
- * files (seconds for a big image) and run one at a time, a second one waits: call them from a
- * worker, and queue at most one there. The others take microseconds and never wait for a slow one.
- */
+ * All functions are thread-safe. Those marked SLOW do file I/O (seconds for a large image) and run
+ * one at a time, so call them from a worker and queue at most one. The others take microseconds and
+ * never wait for a slow one. */
 #ifndef SHOAL_IMAGE_STORE_H
 #define SHOAL_IMAGE_STORE_H
 
@@ -31,100 +29,92 @@
 
 struct image_store;
 
-/* A field of 0 means its default. */
+/* A field of 0 selects the default shown. */
 struct image_limits {
-    uint64_t archive_bytes_max;     /* an archive, as it comes and decompressed; 32 GiB */
-    uint64_t unpacked_bytes_max;    /* all files of all layers of one load; 64 GiB */
-    uint64_t file_bytes_max;        /* one file of a layer, by its apparent size; 16 GiB */
-    uint32_t archive_entries_max;   /* files of the outer archive; 16,384 */
-    uint32_t layer_entries_max;     /* files of one layer; 2,000,000 */
-    uint32_t compression_ratio_max; /* output : input, looked at from 64 MiB output on; 1,000 */
-    uint32_t path_bytes_max;        /* of an entry of a layer; 4,095 */
-    uint32_t path_depth_max;        /* components of an entry of a layer; 256 */
-    uint32_t layers_max;            /* of one image; 256 */
-    uint32_t images_max;            /* of one archive; 64 */
+    uint64_t archive_bytes_max;     /* Archive size, compressed and decompressed; 32 GiB. */
+    uint64_t unpacked_bytes_max;    /* Total file size of all layers of one load; 64 GiB. */
+    uint64_t file_bytes_max;        /* Apparent size of one file in a layer; 16 GiB. */
+    uint32_t archive_entries_max;   /* Files in the outer archive; 16,384. */
+    uint32_t layer_entries_max;     /* Files in one layer; 2,000,000. */
+    uint32_t compression_ratio_max; /* Output to input, enforced above 64 MiB of output; 1,000. */
+    uint32_t path_bytes_max;        /* Path length in a layer; 4,095. */
+    uint32_t path_depth_max;        /* Path components in a layer; 256. */
+    uint32_t layers_max;            /* Layers per image; 256. */
+    uint32_t images_max;            /* Images per archive; 64. */
 };
 
-/* All zero is a good default, and NULL means the same. */
+/* A zeroed struct or a NULL pointer selects the defaults. */
 struct image_load_options {
     struct image_limits limits;
-    const char *architecture; /* OCI name ("amd64", "arm64"); NULL: this machine's */
-    const char *name;         /* for images without one: "web", "shoal.example/web:1"; or NULL */
-    bool discard_layer_blobs; /* saves space, but peers cannot fetch the image from this node */
+    const char *architecture; /* OCI name ("amd64", "arm64"); NULL for the host's. */
+    /* Name for untagged images, such as "web" or "shoal.example/web:1"; may be NULL. */
+    const char *name;
+    bool discard_layer_blobs; /* Saves space, but peers cannot fetch the image from this node. */
 };
 
 struct image_load_result {
-    struct image_texts references; /* normalised, sorted; "sha256:<id>" for a nameless image */
-    struct image_texts warnings;   /* what was left out, such as device nodes; at most 32 */
+    struct image_texts references; /* Normalized and sorted; "sha256:<id>" for an untagged image. */
+    struct image_texts warnings;   /* Up to 32 notes on skipped entries, such as device nodes. */
 };
 
 void image_load_result_fini(struct image_load_result *result);
 
-/*
- * Opens or creates the store; removes what a crash left in tmp/. SLOW (only after a crash).
- * ERROR_UNAVAILABLE: another process has it; ERROR_CORRUPT: index.json is damaged or gone (nothing
- * is changed then); ERROR_UNSUPPORTED: written by a newer version.
- */
+/* Opens or creates the store and empties tmp/. SLOW only after a crash. Fails with
+ * ERROR_UNAVAILABLE if another process has it open, ERROR_CORRUPT (changing nothing) if index.json
+ * is damaged or missing, and ERROR_UNSUPPORTED if a newer version wrote it. */
 int image_store_open(const char *root_dir, struct image_store **ret_store, struct error *error);
-void image_store_close(struct image_store *store); /* NULL is fine; no call may be running */
-/*
- * A look into a store that another process owns, as it is now: only image_store_find(), _has(),
- * _list() and _blob() may be used. What it shows may be deleted meanwhile. ERROR_NOT_FOUND: there
- * is none.
- */
+void image_store_close(struct image_store *store); /* Accepts NULL. No other call may be running. */
+/* Opens a read-only snapshot of a store that another process owns. Only image_store_find(), _has(),
+ * _list() and _blob() may be used, and the owner may delete images at any time. Fails with
+ * ERROR_NOT_FOUND if there is no store. */
 int image_store_look(const char *root_dir, struct image_store **ret_store, struct error *error);
 
-/*
- * Loads every image of a file or directory: an OCI layout (directory or tar), a `docker save`
- * archive, or docker's hybrid of both, plain or compressed with gzip or zstd. All or nothing: on
- * failure the store is as before. SLOW. ERROR_INVALID: not an image archive; ERROR_CORRUPT:
- * truncated, or a digest does not match (the message names which); ERROR_UNSUPPORTED: media type,
- * digest algorithm, compression or architecture; ERROR_LIMIT; ERROR_NO_SPACE; ERROR_DENIED: an
- * entry tries to leave its layer; ERROR_IO.
- */
+/* Loads all images from an OCI layout (directory or tar), a `docker save` archive, or Docker's
+ * hybrid of both, plain or compressed with gzip or zstd. On failure the store is unchanged. SLOW.
+ * Errors, besides ERROR_LIMIT, ERROR_NO_SPACE and ERROR_IO:
+ * - ERROR_INVALID: not an image archive.
+ * - ERROR_CORRUPT: truncated, or the digest named in the message does not match.
+ * - ERROR_UNSUPPORTED: media type, digest algorithm, compression or architecture.
+ * - ERROR_DENIED: an entry tries to escape its layer. */
 int image_store_load(struct image_store *store, const char *path,
                      const struct image_load_options *options, struct image_load_result *ret_result,
                      struct error *error);
-/* Same from a descriptor (file, pipe, socket; blocking), read once to its end; the caller keeps it.
- * `fd` must not be a directory. */
+/* Like image_store_load(), but reads a blocking file, pipe or socket to EOF. `fd` stays open and
+ * must not be a directory. */
 int image_store_load_fd(struct image_store *store, int fd, const struct image_load_options *options,
                         struct image_load_result *ret_result, struct error *error);
 
-/*
- * A load whose bytes arrive in pieces (an upload). begin and write are quick (a write to an
- * unlinked temporary file: a crash leaves nothing); finish is SLOW and does all the checking. Each
- * load belongs to one thread at a time; any number at once.
- */
+/* An incremental load, for uploads. image_load_begin() and image_load_write() are fast and write to
+ * an unlinked file, so a crash leaves nothing behind. image_load_finish() is SLOW and does all
+ * validation. Loads may run concurrently, each used by one thread at a time. */
 struct image_load;
 int image_load_begin(struct image_store *store, const struct image_load_options *options,
                      struct image_load **ret_load, struct error *error);
-/* ERROR_LIMIT beyond archive_bytes_max, ERROR_NO_SPACE; after a failure only abort makes sense. */
+/* Fails with ERROR_LIMIT beyond `archive_bytes_max`, or ERROR_NO_SPACE. Abort after a failure. */
 int image_load_write(struct image_load *load, const void *data, size_t size_bytes,
                      struct error *error);
-/* Always consumes `load`. */
+/* Always frees `load`. */
 int image_load_finish(struct image_load *load, struct image_load_result *ret_result,
                       struct error *error);
-void image_load_abort(struct image_load *load); /* NULL is fine */
+void image_load_abort(struct image_load *load); /* Accepts NULL. */
 
-/*
- * Finds by reference (short or full), by "name@sha256:..." or by digest of the manifest, of the
- * index it was chosen from, or of the configuration. Reads and verifies the configuration: about
- * 100 us. The caller frees with image_free(). ERROR_NOT_FOUND; ERROR_INVALID: not a reference;
- * ERROR_CORRUPT: a file of the image is damaged or gone (load it again).
- */
+/* Finds an image by reference (short or full), by "name@sha256:...", or by the digest of its
+ * manifest, index or configuration. Reads and verifies the configuration, which takes about 100 us.
+ * Free the result with image_free(). Fails with ERROR_NOT_FOUND, ERROR_INVALID for a bad reference,
+ * or ERROR_CORRUPT if a file is damaged or missing and the image must be reloaded. */
 int image_store_find(struct image_store *store, const char *reference, struct image **ret_image,
                      struct error *error);
 
 struct image_known {
     char id[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
-    char index_digest[IMAGE_DIGEST_BYTES_MAX]; /* that it was chosen from, with the same image for
-                                                * other processors; or "" */
-    bool is_pulled;                            /* as in struct image */
-    uint32_t pins_count;                       /* containers that run it */
+    /* The multi-platform index that the image was selected from, or "". */
+    char index_digest[IMAGE_DIGEST_BYTES_MAX];
+    bool is_pulled;      /* See `struct image`. */
+    uint32_t pins_count; /* Number of containers that use the image. */
 };
 
-/* Is there an image of that name or digest? Takes microseconds: reads no file. */
+/* Returns true if an image has this name or digest. Reads no files. */
 bool image_store_has(struct image_store *store, const struct image_reference *reference,
                      struct image_known *ret_known);
 
@@ -132,54 +122,50 @@ struct image_summary {
     char *id;
     char *manifest_digest;
     struct image_texts references;
-    uint64_t size_bytes;    /* unpacked */
-    uint64_t loaded_wall_s; /* seconds since the Unix epoch */
+    uint64_t size_bytes;    /* Unpacked size. */
+    uint64_t loaded_wall_s; /* Seconds since the Unix epoch. */
     uint32_t pins_count;
 };
 
 struct image_list {
-    struct image_summary *items; /* ordered by first reference, then id */
+    struct image_summary *items; /* Sorted by first reference, then by ID. */
     size_t count;
 };
 
 void image_store_list(struct image_store *store, struct image_list *ret_list);
 void image_list_fini(struct image_list *list);
 
-/* Forgets a reference, or, given a digest, the image with all its references; frees nothing until
- * image_store_gc(). SLOW. ERROR_NOT_FOUND; ERROR_INVALID. */
+/* Removes a reference or, given a digest, the image and all its references. Space is freed only by
+ * image_store_gc(). SLOW. Fails with ERROR_NOT_FOUND or ERROR_INVALID. */
 int image_store_remove(struct image_store *store, const char *reference, struct error *error);
 
-/*
- * Pins keep an image from image_store_gc(), whatever happens to its references. `name` says who
- * holds it (a pod's UID: [A-Za-z0-9._-]{1,128}, not starting with a dot); pinning again moves the
- * pin. They outlive the process and every crash that a pod outlives. ERROR_NOT_FOUND: no such image
- * id (find it again); ERROR_INVALID: bad name.
- */
+/* Protects an image from image_store_gc(), even if it loses its references. `name` identifies the
+ * holder, usually a pod's UID: [A-Za-z0-9._-]{1,128}, not starting with a dot. Pinning the same
+ * name again moves the pin. Pins survive every crash that a pod survives. Fails with
+ * ERROR_NOT_FOUND for an unknown image ID, or ERROR_INVALID for a bad name. */
 int image_store_pin(struct image_store *store, const char *name, const char *image_id,
                     struct error *error);
-/* Succeeds also if there is no such pin. */
+/* Succeeds even if the pin does not exist. */
 int image_store_unpin(struct image_store *store, const char *name, struct error *error);
-/* The image that the pin holds; false: no such pin. */
+/* Gets the pinned image's ID. Returns false if the pin does not exist. */
 bool image_store_pinned(struct image_store *store, const char *name,
                         char ret_image_id[static IMAGE_DIGEST_BYTES_MAX]);
-/* The names of all pins, sorted: after a restart the agent drops those whose pod is gone. */
+/* Lists all pin names in sorted order. After a restart, the agent removes those whose pod is
+ * gone. */
 void image_store_pins(struct image_store *store, struct image_texts *ret_names);
 
-/* Deletes images without reference and pin, and every blob and layer that no image needs.
+/* Deletes images that have neither a reference nor a pin, and all unused blobs and layers.
  * `ret_freed_bytes` may be NULL. SLOW. */
 int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct error *error);
 
-/*
- * Deletes the images that nothing holds and nobody names: not pinned, none of their names or
- * digests in `wanted` (canonical references and digests, sorted), and here since before
- * `before_wall_s`. Then as image_store_gc(). `ret_removed` (or NULL) gets their names, or ids.
- * SLOW.
- */
+/* Deletes the unpinned images that were added before `before_wall_s` and have no name or digest in
+ * `wanted` (canonical and sorted), then collects garbage like image_store_gc(). `ret_removed`, if
+ * not NULL, receives their names or IDs. SLOW. */
 int image_store_prune(struct image_store *store, const struct image_texts *wanted,
                       uint64_t before_wall_s, struct image_texts *ret_removed,
                       uint64_t *ret_freed_bytes, struct error *error);
 
-/* What all images together occupy, shared layers counted once: blobs and unpacked layers. */
+/* Returns the total size of all blobs and unpacked layers, counting shared layers once. */
 uint64_t image_store_size_bytes(struct image_store *store);
 
 #endif
