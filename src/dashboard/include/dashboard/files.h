@@ -1,11 +1,12 @@
-/* The files of the page that `shoal dashboard` shows, as gzip (RFC 1952) each. */
+/* The embedded files of the page that `shoal dashboard` serves, each compressed with gzip (RFC
+ * 1952). */
 #ifndef SHOAL_DASHBOARD_FILES_H
 #define SHOAL_DASHBOARD_FILES_H
 
 #include <stddef.h>
 
 struct dashboard_file {
-    const char *path; /* "/", "/app.js"; NULL ends the list */
+    const char *path; /* Such as "/" or "/app.js". NULL terminates the list. */
     const char *type; /* Content-Type */
     const unsigned char *data;
     size_t size_bytes;
