@@ -84,7 +84,8 @@ void store_put_archive_page(const struct store *store, const struct wire_archive
     wire_put_archive_page(stream, &page);
 }
 
-/* A known range is swept too: a peer may have sent it in response to an object of this node. */
+/* Sweeps even for a known range, because a peer may have sent it in response to one of this node's
+ * objects. */
 static void add_range(struct store *store, const struct wire_serial_range *range)
 {
     serials_add(store, (struct serial_range){range->epoch, range->first, range->last});

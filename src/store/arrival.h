@@ -1,4 +1,4 @@
-/* A T2 record on its way in, and what claims.c and statuses.c do with it. */
+/* The merge state of an incoming T2 record, shared by claims.c and statuses.c. */
 #ifndef SHOAL_STORE_ARRIVAL_H
 #define SHOAL_STORE_ARRIVAL_H
 
@@ -11,13 +11,14 @@ struct arrival {
     struct record_probe key;
     uint64_t generation, seq;
     bool ghost;
-    bool complete;         /* node status: claims_complete; claim: finished */
-    boot_ms_t due_boot_ms; /* BOOT_MS_NEVER: it does not expire */
-    uint32_t node;         /* number */
+    /* For a status, `assignments_complete`. For an assignment, the pod has finished. */
+    bool complete;
+    boot_ms_t due_boot_ms; /* Expiry time, or `BOOT_MS_NEVER`. */
+    uint32_t node;         /* Index in the node slab. */
 };
 
-/* Common to all T2 records: finds the node, lets `merge` decide. Encoded before, since the record
- * may consist of what this store handed out. */
+/* `incoming_put` looks up the record's node and calls `merge`. The record is encoded first because
+ * it may point into the store. */
 typedef enum store_verdict (*arrival_merge)(struct arrival *arrival, struct bytes encoded);
 enum store_verdict arrival_put(struct arrival *arrival, enum wire_message_type type,
                                const struct buf *encoded, arrival_merge merge);
@@ -29,14 +30,14 @@ int arrival_compare_to(const struct arrival *arrival, uint32_t id);
 bool arrival_is_forgotten(const struct arrival *arrival);
 bool arrival_is_own_from_others(const struct arrival *arrival);
 
-/* The sender is behind: it gets the record (as in change.record) in answer. Returns the verdict. */
+/* Marks the sender as behind, so that it receives `record` in response. Returns `verdict`. */
 enum store_verdict arrival_refer(struct arrival *arrival, uint64_t record,
                                  enum store_verdict verdict);
-/* Whatever this node publishes next must be newer than what is around. */
+/* Advances this node's sequence number past a record of its own that a peer holds. */
 enum store_verdict arrival_foreign_own(struct arrival *arrival);
-/* Keeps the record, which is newer than the one at `id` (INDEX_NONE: there is none). */
+/* Stores the record, replacing the older one at `id` unless that is `INDEX_NONE`. */
 enum store_verdict arrival_keep(struct arrival *arrival, uint32_t id, struct bytes encoded);
-/* The generation is complete: what older ones claimed or declined is over. */
+/* Drops the node's assignments and declines of older generations, once a generation is complete. */
 void arrival_drop_older(struct arrival *arrival);
 
 #endif

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* With malloc's header, a page. */
+/* One page, including malloc's header. */
 #define BLOCK_BYTES ((size_t)4080)
 
 static size_t class_of(size_t size_bytes)
@@ -21,7 +21,7 @@ void blobs_fini(struct blobs *blobs)
     *blobs = (struct blobs){.blocks = NULL};
 }
 
-/* What is left of the last block is given up: less than one run of the largest class. */
+/* Allocates from the last block, or abandons its remainder and starts a new one. */
 static uint8_t *carve(struct blobs *blobs, size_t size_bytes)
 {
     if (blobs->room_bytes < size_bytes) {

@@ -1,8 +1,6 @@
-/*
- * Many short runs of bytes that come and go: each takes its size rounded up to eight and nothing
- * else, where malloc would add a header and round up to sixteen. Runs above BLOBS_SHARE_BYTES_MAX
- * are malloc's. What is freed is used for the next run of that size; memory goes back when all do.
- */
+/* A size-class allocator for short byte strings. Each takes its size rounded up to 8, whereas
+ * malloc adds a header and rounds up to 16. Strings above `BLOBS_SHARE_BYTES_MAX` use malloc. Freed
+ * space is reused for the same size, and released only by `blobs_fini`. */
 #ifndef SHOAL_STORE_BLOBS_H
 #define SHOAL_STORE_BLOBS_H
 
@@ -16,19 +14,19 @@ struct blob_unused {
     struct blob_unused *next;
 };
 
-/* Invariant: no unused run is one that was handed out. Zeroed is empty. */
+/* A zeroed struct is empty. Invariant: no allocated blob is on a free list. */
 struct blobs {
-    struct blob_unused *unused[BLOBS_CLASSES]; /* each in the place of a run */
+    struct blob_unused *unused[BLOBS_CLASSES]; /* Free lists, stored in the freed blobs. */
     uint8_t **blocks;
     size_t blocks_count, blocks_capacity;
-    size_t room_bytes; /* unused at the end of the last block */
+    size_t room_bytes; /* Free space at the end of the last block. */
 };
 
-/* Every run must have been freed, or be shared with a block. */
+/* All blobs above `BLOBS_SHARE_BYTES_MAX` must have been removed. */
 void blobs_fini(struct blobs *blobs);
-/* A copy. */
+/* Returns a copy of `run`. */
 const uint8_t *blobs_add(struct blobs *blobs, struct bytes run);
-/* What blobs_add returned, with its size. Empty is fine. */
+/* Frees a result of `blobs_add`, given with its size. Accepts an empty value. */
 void blobs_remove(struct blobs *blobs, struct bytes run);
 
 #endif

@@ -1,7 +1,5 @@
-/*
- * What each namespace takes of the store's limits (proto/state.md 7). Budgets apply to the writes
- * of this node only: rejecting what peers send would make a merge depend on the order of arrival.
- */
+/* Per-namespace shares of the store's limits (proto/state.md 7). They apply only to local writes,
+ * because rejecting records from peers would make merges depend on arrival order. */
 #include "entries.h"
 
 #include <string.h>
@@ -51,7 +49,7 @@ void budgets_count(struct store *store, const char *key, enum share_kind kind, i
                 (--store->shares_count - at) * sizeof(struct share));
 }
 
-/* At the limit itself nothing fits, and the caller reports that instead. */
+/* Returns false at the global limit, which the caller reports instead. */
 static bool exceeds(int64_t own, size_t all, size_t limit, size_t factor)
 {
     return all < limit && (size_t)own > factor * (limit - all);

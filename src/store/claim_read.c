@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "wire/peek.h"
 
-/* A finished pod keeps its slot whatever becomes of the node (proto/placement.md 4). */
+/* A finished pod keeps its slot even if its node is lost (proto/placement.md 4). */
 static bool has_void_node(const struct store *store, const struct record *record)
 {
     if (record->kind == RECORD_CLAIM && record->complete)
@@ -23,7 +23,7 @@ static bool is_void(const struct store *store, const struct record *record)
     return has_void_node(store, record) && !is_awaited(store, record);
 }
 
-/* Returns the claim as readers see it. */
+/* Returns the assignment as readers see it. */
 static const struct wire_claim *shown(const struct store *store, uint32_t id,
                                       struct wire_claim *space)
 {
@@ -40,7 +40,7 @@ static const struct wire_claim *shown(const struct store *store, uint32_t id,
     return space;
 }
 
-/* Returns NULL if the claim is not held or was released. */
+/* Returns NULL if the assignment is unknown or released. */
 static struct record *find_claim(const struct store *store, uint64_t node,
                                  const uint8_t pod_uid[static 16])
 {
@@ -110,11 +110,11 @@ void store_each_claim_after(const struct store *store, const struct store_claim_
             return;
 }
 
-/* Goes through the claims of a workload, or of one slot of it, in order. */
+/* Iterates in order over the assignments of a workload or of one slot. */
 struct slot_walk {
     const uint8_t *workload_uid;
-    uint32_t last; /* ordinal */
-    bool voids;    /* only those that do not count, else only those that do */
+    uint32_t last; /* The last ordinal. */
+    bool voids;    /* Visit stale assignments instead of valid ones. */
     struct index_at at;
 };
 
@@ -127,7 +127,7 @@ static struct slot_walk slot_walk_begin(const struct store *store, const uint8_t
                               .at = index_lower(&store->claims_by_slot, &probe)};
 }
 
-/* The number of the next claim; INDEX_NONE: there is none. */
+/* Returns the next assignment's ID, or `INDEX_NONE`. */
 static uint32_t slot_walk_next(const struct store *store, struct slot_walk *walk)
 {
     uint32_t id;
@@ -150,7 +150,7 @@ static struct store_claim_brief brief_of(const struct store *store, const struct
                                       .ordinal = record->ordinal};
     struct wire_peek peek = wire_peek_map(record_tail(store, record));
     for (uint32_t key; (key = wire_peek_key(&peek)) != 0;) {
-        switch (key) { /* proto/gossip.toml, message.claim */
+        switch (key) { /* Keys of message.assignment in proto/gossip.toml. */
         case 6:
             brief.object_generation = wire_peek_unsigned(&peek);
             break;
@@ -222,7 +222,7 @@ void store_each_claim_brief_of_slot(const struct store *store, const struct wire
                visit, context);
 }
 
-/* False: the callback has seen enough. */
+/* Returns false if the callback stopped the iteration. */
 static bool each_claim(const struct store *store, struct slot_walk walk, store_claim_visit visit,
                        void *context)
 {
@@ -247,21 +247,22 @@ void store_each_claim_of_slot(const struct store *store, const struct wire_slot 
                      visit, context);
 }
 
-/* Pods are named after their workload, whose name is cut where it is long, but never so short. */
+/* A pod's name starts with at least this much of its workload's name, even if that was
+ * truncated. */
 #define PREFIX_BYTES_MAX 32
 
 static struct bytes workload_key_of(const struct store *store, const struct record *record)
 {
     struct wire_peek peek = wire_peek_map(record_tail(store, record));
     for (uint32_t key; (key = wire_peek_key(&peek)) != 0;) {
-        if (key == 13) /* proto/gossip.toml, message.claim */
+        if (key == 13) /* Keys of message.assignment in proto/gossip.toml. */
             return wire_peek_bytes(&peek);
         wire_peek_skip(&peek);
     }
     return (struct bytes){.data = NULL};
 }
 
-/* Whether a pod of that name may belong to the workload "plural/namespace/name". */
+/* Returns true if a pod with this name could belong to the workload "plural/namespace/name". */
 static bool may_name(struct bytes workload_key, const char *namespace_name, const char *pod_name)
 {
     size_t namespace_bytes = strlen(namespace_name);
@@ -294,8 +295,7 @@ void store_each_claim_like(const struct store *store, const char *namespace_name
     }
 }
 
-/* From `at` on, the number of the next claim of the node, void ones included; INDEX_NONE: there is
- * none. */
+/* Returns the ID of the node's next assignment from `at`, stale or not, or `INDEX_NONE`. */
 static uint32_t node_walk_next(const struct store *store, uint64_t node, struct index_at *at)
 {
     uint32_t id;
@@ -388,7 +388,7 @@ uint64_t store_node_seq(const struct store *store, uint64_t node, uint64_t gener
     return newest_generation == generation ? newest_seq : 0;
 }
 
-/* The number of the node if its status is known. */
+/* Returns the node's index if its status is known, otherwise `SLAB_NONE`. */
 static uint32_t node_with_status(const struct store *store, uint64_t node)
 {
     uint32_t number = record_node_find(store, node);

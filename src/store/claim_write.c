@@ -1,12 +1,12 @@
-/* What this node publishes about itself: the next (generation, seq), then merged like anybody's
+/* Writes this node's T2 records. Each gets the next (generation, seq) and is merged like any other
  * record. */
 #include "records.h"
 
 #include "base/assert.h"
 
-/* A value of the version clock, above all that this node has seen, so that claims and objects are
- * in one order. The clock itself stays where it is: it dates new objects, and a node whose wall
- * clock is ahead writes claims all the same. */
+/* Returns a version clock value above everything seen, so that assignments and objects share one
+ * order. The clock itself is not advanced: it dates new objects, and a node must be able to write
+ * assignments even if its wall clock is ahead. */
 static uint64_t next_seq(struct store *store, struct instant now)
 {
     struct hlc clock = store->hlc;

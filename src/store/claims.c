@@ -1,7 +1,5 @@
-/*
- * Taking T2 records (proto/state.md 5): one writer each, the newest (generation, seq) stands. What
- * is common to all, claims and declines; statuses of nodes are in statuses.c.
- */
+/* Merges assignments and declines, and holds the logic common to all T2 records (proto/state.md 5).
+ * The newest (generation, seq) wins. Node statuses are in statuses.c. */
 #include "arrival.h"
 
 #include <string.h>
@@ -16,8 +14,7 @@ int arrival_compare(const struct arrival *arrival, uint64_t generation, uint64_t
     return arrival->seq < seq ? -1 : arrival->seq > seq;
 }
 
-/* A node that gives two records one version is broken; still, everybody must end with the same of
- * the two. */
+/* Breaks ties deterministically, so that peers converge even if a faulty node reuses a version. */
 int arrival_compare_to(const struct arrival *arrival, uint32_t id)
 {
     const struct record *record = record_at(arrival->store, id);
@@ -37,7 +34,7 @@ enum store_verdict arrival_refer(struct arrival *arrival, uint64_t record,
     return verdict;
 }
 
-/* What an own claim looks like on disk now. */
+/* Queues the disk write for one of this node's assignments. */
 static void persist_claim(struct store *store, const struct record *record, bool held)
 {
     if (record->kind != RECORD_CLAIM ||
@@ -93,7 +90,8 @@ enum store_verdict arrival_foreign_own(struct arrival *arrival)
     return STORE_FOREIGN_OWN;
 }
 
-/* Records of an earlier life of the node; DEAD, or NEW for anything else. */
+/* Returns `STORE_DEAD` for a record from an earlier generation of its node, otherwise
+ * `STORE_NEW`. */
 static enum store_verdict check_life(struct arrival *arrival)
 {
     const struct node *node = record_node_at(arrival->store, arrival->node);
@@ -114,8 +112,9 @@ static bool is_full(const struct store *store, enum record_kind kind)
     return kind == RECORD_DECLINE && store->declines_count >= store->config.declines_max;
 }
 
-/* Statuses by nodes_max; own pods by what the node's ledger admits, and what runs must be
- * said. A claim of ours that only others know of (a new ghost) counts like anybody's. */
+/* Returns true if the store's limits do not apply. Statuses are bounded by `nodes_max`, and local
+ * assignments by the allocator. A running pod must always be published, but a new tombstone counts
+ * against the limits. */
 static bool is_bounded_elsewhere(const struct arrival *arrival, bool is_new)
 {
     if (arrival->key.kind == RECORD_CLAIM)
@@ -158,7 +157,7 @@ enum store_verdict arrival_keep(struct arrival *arrival, uint32_t id, struct byt
     persist_claim(store, record, true);
     arrival->change->record = RECORD_IS_T2 | id;
     arrival->change->visible |= was_shown || !record->ghost;
-    /* Declines are no part of the digest, but news all the same. */
+    /* Declines are broadcast even though they are not in the digest. */
     arrival->change->spread = true;
     if (arrival->origin == STORE_REMOTE && (was_counted || record_in_digest(record)))
         store->news_count++;
@@ -184,7 +183,7 @@ static enum store_verdict merge_claim(struct arrival *arrival, struct bytes enco
                                                : arrival_keep(arrival, id, encoded);
 }
 
-/* Declines are not answered: they spread by being made, again and again while they hold
+/* A stale decline gets no response, because its node republishes it while it applies
  * (proto/state.md 5.3). */
 static enum store_verdict merge_decline(struct arrival *arrival, struct bytes encoded)
 {

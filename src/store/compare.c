@@ -1,5 +1,5 @@
-/* Summaries in, records and wants out (proto/state.md 6.4): what each side has that the other
- * lacks. */
+/* Compares a peer's summaries with the store, sends the records that the peer lacks, and requests
+ * the missing ones (proto/state.md 6.4). */
 #include <stdlib.h>
 
 #include "base/memory.h"
@@ -19,10 +19,10 @@ static void want(struct comparison *comparison, const struct item *item)
     wanted->items[wanted->count++] = *item;
 }
 
-/* Items of one key hash, ascending by version. Each side has one at most, but for collisions of
- * hashes and lists that name a key twice; then the newest decide. */
+/* The items of one key hash, in ascending version order. There is more than one only if hashes
+ * collide or a list repeats a key. The newest is then compared. */
 struct span {
-    const struct item *items; /* NULL when empty */
+    const struct item *items; /* NULL if empty. */
     size_t count;
 };
 
@@ -38,7 +38,7 @@ static const struct item *newest(struct span span)
     return span.count > 0 ? &span.items[span.count - 1] : NULL;
 }
 
-/* What there is to say about one key hash. */
+/* Decides whether to send or request the records of one key hash. */
 static void compare_key(struct comparison *comparison, struct span ours, struct span theirs,
                         struct items *to_send)
 {
@@ -52,7 +52,7 @@ static void compare_key(struct comparison *comparison, struct span ours, struct 
         want(comparison, their_newest);
     if (order <= 0)
         return;
-    /* A ghost or an old tombstone matters only to who holds something older. */
+    /* A tombstone outside the digest is sent only to a peer that has an older version. */
     for (size_t i = 0; i < ours.count; i++) {
         if (their_newest == NULL && !ours.items[i].counted)
             continue;
@@ -61,7 +61,7 @@ static void compare_key(struct comparison *comparison, struct span ours, struct 
     }
 }
 
-/* Walks both lists, sorted by key hash, and sends what they lack, oldest first. */
+/* Merges both lists by key hash and sends what the peer lacks, oldest first. */
 static void compare_lists(struct comparison *comparison, struct items *ours,
                           const struct item *theirs, size_t theirs_count)
 {
@@ -119,14 +119,14 @@ static void put_wanted(struct comparison *comparison)
     mem_free(message.key_hashes);
 }
 
-/* What was listed to us, sorted; consumed from `at`. */
+/* The peer's sorted list, consumed from `at`. */
 struct listed {
     const struct item *items;
     size_t count, at;
 };
 
-/* Compares up to the key hash `last`: all that we hold from `first` on if `whole`, else what is
- * listed only. Once the answer is full the rest is left for the next one. */
+/* Compares key hashes up to `last`: all local records from `first` if `whole` is set, otherwise
+ * only the listed ones. Skips the range if the response is already full. */
 static void compare_range(struct comparison *comparison, struct listed *listed, uint64_t first,
                           uint64_t last, bool whole)
 {
@@ -173,11 +173,11 @@ void compare_leaf_summaries(struct store *store, const struct wire_leaf_summarie
     struct comparison comparison = {.answer = answer_begin(store, stream)};
     struct item *theirs = sorted_summaries(summaries->items, summaries->items_count);
     struct listed listed = {.items = theirs, .count = summaries->items_count};
-    uint64_t next = 0; /* the first key hash not compared yet */
+    uint64_t next = 0; /* The first key hash not yet compared. */
     for (size_t i = 0; i < summaries->leaves_count; i++) {
         uint64_t first = items_leaf_first(summaries->leaves[i]);
         if (i > 0 && summaries->leaves[i] <= summaries->leaves[i - 1])
-            break; /* not ascending: the rest says nothing */
+            break; /* Ignore the rest of an unsorted list. */
         if (first > next)
             compare_range(&comparison, &listed, next, first - 1, false);
         compare_range(&comparison, &listed, first, items_leaf_last(summaries->leaves[i]), true);

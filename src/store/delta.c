@@ -8,21 +8,21 @@
 #define COPY_MAX    63
 #define COPY        0x80
 #define COPY_MOVED  0xc0
-/* A copy in step costs one byte, one elsewhere three: shorter ones do not pay. */
+/* An aligned copy costs one byte and a moved copy three, so shorter matches save nothing. */
 #define MATCH_MIN       3
 #define MATCH_MOVED_MIN 6
 #define SLOTS_COUNT     512
-/* Two claims mostly differ in numbers and names of equal length: what is not in step within this
- * many bytes is worth being looked for elsewhere. */
+/* Assignments mostly differ in fields of equal length, so the encoder searches elsewhere only after
+ * this many unmatched bytes. */
 #define OUT_OF_STEP_MIN 12
 
 struct encoder {
     struct bytes reference, target;
     struct buf *out;
-    size_t place;         /* in the reference */
-    size_t literal_first; /* in the target: not written yet from here */
+    size_t place;         /* Position in the reference. */
+    size_t literal_first; /* The first target byte not yet encoded. */
     bool indexed;
-    uint16_t slots[SLOTS_COUNT]; /* by hash of four bytes: where in the reference + 1 */
+    uint16_t slots[SLOTS_COUNT]; /* Reference offset + 1, by hash of four bytes. */
 };
 
 static size_t slot_of(const uint8_t *data)
@@ -83,7 +83,7 @@ static void index_reference(struct encoder *encoder)
         encoder->slots[slot_of(encoder->reference.data + i)] = (uint16_t)(i + 1);
 }
 
-/* The best match for the target at `at`; 0 when none pays. */
+/* Returns the length of the best match for the target at `at`, or 0 if none is worthwhile. */
 static size_t find(struct encoder *encoder, size_t at, size_t *ret_place)
 {
     size_t in_step = encoder->place + (at - encoder->literal_first);
@@ -109,7 +109,7 @@ void delta_encode(struct bytes reference, struct bytes target, struct buf *out)
 {
     if (reference.size_bytes > DELTA_REFERENCE_BYTES_MAX)
         reference.size_bytes = DELTA_REFERENCE_BYTES_MAX;
-    struct encoder encoder; /* its slots are set when they are needed */
+    struct encoder encoder; /* `slots` is initialized on demand. */
     encoder.reference = reference;
     encoder.target = target;
     encoder.out = out;
@@ -119,8 +119,8 @@ void delta_encode(struct bytes reference, struct bytes target, struct buf *out)
     while (at < target.size_bytes) {
         size_t place = 0;
         size_t length = find(&encoder, at, &place);
-        /* A place further than two bytes can say is left to literals; references are too short for
-         * it. */
+        /* A move must fit in two bytes. Beyond that, no reference is long enough to match
+         * anyway. */
         if (length == 0 || encoder.place + (at - encoder.literal_first) > INT16_MAX) {
             at++;
             continue;

@@ -1,12 +1,10 @@
-/*
- * What differs between two similar runs of bytes. Claims of one workload are alike in all but a few
- * fields, so that each is kept as its difference to a reference: about 40 bytes instead of 300
- * (proto/state.md 8).
+/* Delta encoding. Assignments of one workload differ in few fields, so each is stored as a delta
+ * against a reference, in about 40 bytes instead of 300 (proto/state.md 8).
  *
- * Format: tokens. 0x01..0x7f n: n bytes follow as they are, the place in the reference moves on by
- * n. 0x80|n, n 1..63: n bytes from the reference at its place. 0xc0|n, a signed byte pair
- * (big-endian): the same after moving the place.
- */
+ * A delta is a sequence of tokens:
+ * - n (0x01..0x7f): n literal bytes follow, and the reference position advances by n.
+ * - 0x80|n (n is 1..63): copy n bytes from the reference position.
+ * - 0xc0|n: move the position by the following big-endian int16, then copy n bytes. */
 #ifndef SHOAL_STORE_DELTA_H
 #define SHOAL_STORE_DELTA_H
 
@@ -14,13 +12,12 @@
 
 #include "base/buf.h"
 
-/* References longer than this are not searched beyond it. */
+/* Only this much of a reference is searched. */
 #define DELTA_REFERENCE_BYTES_MAX 4096
 
-/* Appends the difference. */
+/* Appends the delta from `reference` to `target`. */
 void delta_encode(struct bytes reference, struct bytes target, struct buf *out);
-/* Appends the target; false (with an undefined part appended) for a difference that delta_encode
- * did not make. */
+/* Appends the target. Returns false for a malformed delta, after appending unspecified bytes. */
 bool delta_decode(struct bytes reference, struct bytes delta, struct buf *out);
 
 #endif

@@ -1,8 +1,5 @@
-/*
- * The digest: 64 sums of record hashes, by the top six bits of the record's key hash, kept up to
- * date with each change (proto/state.md 6). Sums, not exclusive-or: a record counted twice by
- * mistake must show.
- */
+/* Maintains the digest: 64 sums of record hashes, selected by the top six bits of the key hash
+ * (proto/state.md 6). Sums, unlike XOR, reveal a record that is counted twice. */
 #include "hints.h"
 
 #include <string.h>

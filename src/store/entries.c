@@ -128,7 +128,7 @@ void entries_fini(struct store *store)
     mem_free(store->shares);
 }
 
-/* Whether the struct says all that the record does. */
+/* Returns true if `struct version` can represent the whole record. */
 static bool is_plain(const struct wire_object *object)
 {
     const struct wire_version *parent = &object->parent;
@@ -153,7 +153,8 @@ static void set_view(struct version *version, const struct wire_object *object)
     }
 }
 
-/* Decoding what was just encoded makes the body point into our copy; an object has no lists. */
+/* Decodes the stored copy so that the body points into it. An object has no lists, so it needs no
+ * arena space. */
 static void set_whole(struct version *version, const struct wire_object *object)
 {
     struct wire_object own;
@@ -245,7 +246,7 @@ uint32_t entry_find(const struct store *store, const char *key, const uint8_t ui
     return index_find(&store->entries_by_hash, &probe);
 }
 
-/* The first entry of `key` among the live (then the deleted), or among the deleted only. */
+/* Returns the key's first entry, considering only tombstones if `deleted` is set. */
 static uint32_t first(const struct store *store, const char *key, bool deleted)
 {
     struct entry_probe probe = {

@@ -1,24 +1,24 @@
-/* The rooms of the anti-entropy exchange. */
+/* Internal interfaces of the anti-entropy exchange. */
 #ifndef SHOAL_STORE_EXCHANGE_H
 #define SHOAL_STORE_EXCHANGE_H
 
 #include "items.h"
 
-/* ---- sync.c: records on their way into a stream, as many as one answer may hold. */
+/* ---- sync.c: writes records to a stream, up to the size limit of a response */
 
 struct answer {
     struct store *store;
     struct buf *stream;
-    size_t end_bytes; /* the stream is full from here */
+    size_t end_bytes; /* The stream size at which the response is full. */
     bool cut_short;
 };
 
 struct answer answer_begin(struct store *store, struct buf *stream);
 void answer_put(struct answer *answer, const struct item *item);
-/* Says so if something had to be left for the next answer. */
+/* Appends a digest with `more` set if the response was truncated. */
 void answer_end(const struct answer *answer);
 
-/* ---- compare.c: sends what the peer lacks, and asks for what it has. */
+/* ---- compare.c: sends and requests missing records */
 
 void compare_summaries(struct store *store, const struct wire_summaries *summaries,
                        struct buf *stream);

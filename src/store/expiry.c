@@ -1,8 +1,6 @@
-/*
- * What passes with this peer's time, none of which is in the digest (proto/state.md 5.4): a decline
- * is shown for hold_ms and remembered for STORE_GHOST_KEEP_MS more, a released claim is remembered
- * that long from its arrival, the floor of a forgotten node as well.
- */
+/* Local expiry, which never affects the digest (proto/state.md 5.4). A decline is visible for
+ * `hold_ms` and then kept for `STORE_TOMBSTONE_KEEP_MS`. Released assignments and the generation
+ * floors of forgotten nodes are kept equally long. */
 #include "records.h"
 
 #include "base/assert.h"
@@ -17,7 +15,7 @@ boot_ms_t store_deadline(const struct store *store)
     return timer->due_boot_ms;
 }
 
-/* The decline is over; its version stays, so that a late copy of it is no news. */
+/* Keeps the expired decline's version, so that a late copy is recognized as a duplicate. */
 static void expire_decline(struct store *store, uint32_t id, boot_ms_t now_boot_ms)
 {
     struct record *record = record_at(store, id);
@@ -55,7 +53,7 @@ void store_tick(struct store *store, struct instant now)
     while (store_deadline(store) <= now.boot_ms) {
         uint32_t id = index_get(&store->timers_by_due, index_first());
         if (id == INDEX_NONE)
-            return; /* boot_ms can be BOOT_MS_NEVER */
+            return; /* `now.boot_ms` can be `BOOT_MS_NEVER`. */
         expire(store, slab_at(&store->timers, id), now.boot_ms);
     }
 }

@@ -1,23 +1,21 @@
-/*
- * Hints (proto/state.md 6.9): `summaries` of a few records, of no whole bucket, in a datagram.
- * Whoever lacks one of them, or holds an older one, asks for it. A member that is slow hears of the
- * same record from many before the first answer has come: it asks once and waits.
- */
+/* Hints are `summaries` of a few records, sent in a datagram (proto/state.md 6.9). A node that
+ * lacks a hinted version requests it. A slow node gets the same hint from many peers before the
+ * first response, so requests are rate limited. */
 #include "hints.h"
 
 #include "base/memory.h"
 #include "items.h"
 
-/* Two are asked, for an answer can be lost, and nobody else for so long: hints of a record come for
- * about 100 ms. */
+/* A record is requested from at most two peers per interval, in case one response is lost. Hints
+ * for a record keep arriving for about 100 ms. */
 #define ASKED_MS    20
 #define ASKED_TIMES 2
-/* One that falls on the same place takes it; asking twice does no harm. */
+/* A hash collision overwrites the entry, which only causes a harmless extra request. */
 #define PLACES_COUNT 256u
 #define RECENT_COUNT 4096u
 
 struct asked {
-    uint64_t item; /* of the digest: key and version */
+    uint64_t item; /* Digest item: the hash of key and version. */
     boot_ms_t since_boot_ms;
     uint32_t times;
 };
@@ -28,7 +26,7 @@ void hints_free(struct store *store)
     mem_free(store->recent);
 }
 
-/* Whether that version has been asked for enough of late; if not, it is now. */
+/* Counts a request for this version, and returns true if it exceeds the rate limit. */
 static bool was_asked(struct store *store, const struct wire_summary *summary,
                       boot_ms_t now_boot_ms)
 {
@@ -41,7 +39,7 @@ static bool was_asked(struct store *store, const struct wire_summary *summary,
     return ++place->times > ASKED_TIMES;
 }
 
-/* The newest under the key hash; false: nothing is held. */
+/* Finds the newest record with this key hash. Returns false if there is none. */
 static bool newest_of(const struct store *store, uint64_t key_hash, struct items *space,
                       struct item *ret_item)
 {
@@ -70,7 +68,7 @@ void hints_note(struct store *store, uint64_t item)
         store->recent[item % RECENT_COUNT] = item;
 }
 
-/* Nearly all that is hinted at came a moment ago: that is known without a search. */
+/* Avoids an index search, since most hints name a record that has just arrived. */
 static bool is_recent(struct store *store, const struct wire_summary *summary)
 {
     uint64_t item = store_digest_item(summary->key_hash, summary->high, summary->low);

@@ -57,8 +57,8 @@ uint64_t hlc_from_wall_ms(wall_ms_t wall_ms)
 uint64_t hlc_next(struct hlc *hlc, wall_ms_t wall_ms)
 {
     uint64_t wall = wall_ms <= HLC_WALL_MAX_MS ? hlc_from_wall_ms(wall_ms) : 0;
-    /* A full counter carries into the milliseconds, which keeps the order; 65,536 writes a
-     * millisecond cannot last. */
+    /* Counter overflow carries into the milliseconds, which preserves order. A rate of 65,536
+     * writes per millisecond cannot be sustained. */
     uint64_t next = wall > hlc->latest ? wall : hlc->latest + 1;
     ASSERT(next < UINT64_C(1) << 63);
     hlc->latest = next;

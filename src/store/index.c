@@ -5,11 +5,11 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* 128 numbers are 512 bytes: a search inside costs seven comparisons, a move eight cache lines. */
+/* 128 IDs take 512 bytes: seven comparisons to search, and eight cache lines to move. */
 #define RUN_MAX 128
-/* Runs grow by this: half of what they would have to spare on average if they doubled. */
+/* Growing by this step wastes half as much space, on average, as doubling. */
 #define RUN_STEP 16
-/* Of 128 hashes the one at an expected place is off by four on average. */
+/* In a run of 128 hashes, interpolation is off by four positions on average. */
 #define STRIDE_MIN 4u
 
 struct index_run {
@@ -43,14 +43,13 @@ static int compare(const struct index *index, const void *probe, uint32_t id)
     return index->compare(index->context, probe, id);
 }
 
-/* Narrows the runs to those that may begin before or with a probe of this hash and those that
- * certainly do. */
+/* Narrows the range of candidate runs by comparing only their first hashes. */
 static void narrow_runs(const struct index *index, uint64_t hash, size_t *low, size_t *high)
 {
     while (*high - *low > 1) {
         size_t middle = *low + (*high - *low) / 2;
         if (index->heads[middle] == hash)
-            return; /* as many hashes as that are hardly ever equal: the items decide */
+            return; /* On a tie, which is rare, the items must be compared. */
         if (index->heads[middle] < hash)
             *low = middle;
         else
@@ -58,7 +57,7 @@ static void narrow_runs(const struct index *index, uint64_t hash, size_t *low, s
     }
 }
 
-/* The last run whose first item is not greater than `probe`; 0 when there is none such. */
+/* Returns the last run whose first item is not greater than `probe`, or 0. */
 static size_t find_run(const struct index *index, const void *probe)
 {
     size_t low = 0, high = index->runs_count;
@@ -74,7 +73,7 @@ static size_t find_run(const struct index *index, const void *probe)
     return low;
 }
 
-/* Where in its run a probe should be, if hashes are spread evenly. */
+/* Returns the probe's expected offset in its run, assuming uniform hashes. */
 static uint32_t expected_offset(const struct index *index, size_t at, const void *probe)
 {
     uint64_t hash = index->hash->of_probe(probe);
@@ -103,7 +102,7 @@ struct index_at index_lower(const struct index *index, const void *probe)
             low = middle + 1;
         else
             high = middle;
-        /* From where it should be in strides that double, then by halves. */
+        /* Gallop from the expected offset, then bisect. */
         if (high - low <= stride)
             middle = low + (high - low) / 2;
         else
@@ -176,7 +175,7 @@ static struct index_run *run_new(const uint32_t *ids, uint16_t count)
     return run;
 }
 
-/* The first item of the run may be another. */
+/* Updates the cached hash after the run's first item may have changed. */
 static void set_head(struct index *index, size_t position)
 {
     if (index->hash != NULL)
@@ -209,8 +208,8 @@ static void runs_remove(struct index *index, size_t position)
                 moved * sizeof(index->heads[0]));
 }
 
-/* Cuts the full run at `at` in two and returns where the place is now. Items that arrive in order
- * leave full runs. */
+/* Splits the full run at `at` and returns the new position. Items that are appended in order leave
+ * full runs. */
 static struct index_at split(struct index *index, struct index_at at)
 {
     struct index_run *run = index->runs[at.run];
@@ -232,7 +231,7 @@ void index_insert(struct index *index, const void *item, uint32_t id)
     if (index->runs_count == 0)
         runs_add(index, 0, run_new(NULL, 0));
     if (at.offset == 0 && at.run > 0)
-        /* The end of the run before is the same place, and there may be room. */
+        /* The end of the previous run is the same position, and may have free space. */
         at = (struct index_at){.run = at.run - 1, .offset = index->runs[at.run - 1]->count};
     if (index->runs[at.run]->count == RUN_MAX)
         at = split(index, at);
@@ -251,7 +250,7 @@ void index_insert(struct index *index, const void *item, uint32_t id)
         set_head(index, at.run);
 }
 
-/* Joins the run at `position` with the next when both together are half full at most. */
+/* Merges the run at `position` with the next one if together they are at most half full. */
 static void join(struct index *index, size_t position)
 {
     if (position + 1 >= index->runs_count)

@@ -1,5 +1,5 @@
-/* The nodes that publish T2 records, and timers: of records that expire, of nodes that were
- * forgotten. */
+/* The table of nodes that publish T2 records, and the timers for expiring records and forgotten
+ * nodes. */
 #include "records.h"
 
 #include "base/assert.h"
@@ -132,7 +132,7 @@ static void drop_status(struct store *store, uint32_t id)
     node->status = NULL;
 }
 
-/* Takes the block. */
+/* Takes ownership of `status`. */
 static void take_status(struct store *store, struct node *node, const struct status *status)
 {
     node->status = status;

@@ -126,7 +126,7 @@ void store_each_version(const struct store *store, const char *key, store_object
     for (size_t i = 0; i < count; i++)
         next[i] = entry_at(store, ids[i])->head;
     if (count > 0)
-        next[0] = next[0]->next; /* the current one is no earlier version */
+        next[0] = next[0]->next; /* Skip the current version. */
     for (;;) {
         struct version **newest = NULL;
         for (size_t i = 0; i < count; i++)
@@ -142,7 +142,7 @@ void store_each_version(const struct store *store, const char *key, store_object
     }
 }
 
-_Static_assert(UIDS_MAX == STORE_LIVE_UIDS_MAX, "the public limit is the real one");
+_Static_assert(UIDS_MAX == STORE_LIVE_UIDS_MAX, "the public and private limits must match");
 
 size_t store_live_objects(const struct store *store, const char *key,
                           const struct store_object *ret_objects[static STORE_LIVE_UIDS_MAX])

@@ -1,5 +1,5 @@
-/* A write at this peer: checks what the client expects, builds the next version and merges it like
- * any other. */
+/* Local object writes: checks the request's preconditions, builds the next version, and merges
+ * it. */
 #include "entries.h"
 
 #include <string.h>
@@ -12,11 +12,11 @@ static int check_request(const struct store_request *request, struct error *erro
 {
     size_t key_bytes = strlen(request->key);
     if (key_bytes == 0 || key_bytes > WIRE_OBJECT_KEY_BYTES_MAX)
-        return error_set(error, ERROR_INVALID, "the name must have 1 to %d bytes",
+        return error_set(error, ERROR_INVALID, "the name must be 1 to %d bytes long",
                          WIRE_OBJECT_KEY_BYTES_MAX);
     if (request->body.size_bytes > WIRE_OBJECT_BODY_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "%s: %zu bytes, the limit is %d", request->key,
-                         request->body.size_bytes, WIRE_OBJECT_BODY_BYTES_MAX);
+        return error_set(error, ERROR_LIMIT, "%s is too large: %zu bytes, the limit is %d",
+                         request->key, request->body.size_bytes, WIRE_OBJECT_BODY_BYTES_MAX);
     return 0;
 }
 
@@ -28,8 +28,8 @@ static int check_clock(const struct store *store, struct instant now,
                          "this node is still comparing its clock with other nodes; try again");
     if (!request->no_client && store_is_too_far_ahead(store, now))
         return error_set(error, ERROR_UNAVAILABLE,
-                         "a wrong clock left versions from the future on this node, and nodes with "
-                         "an older release reject them; upgrade all nodes, or use another node");
+                         "this node has future-dated versions from a wrong clock, which older "
+                         "releases reject; upgrade all nodes, or use another node");
     return 0;
 }
 
@@ -67,7 +67,7 @@ static int check_preconditions(const struct store_request *request, const struct
         if (request->verb == STORE_REPLACE || request->verb == STORE_DELETE)
             return error_set(error, ERROR_NOT_FOUND, "%s not found", request->key);
         if (request->precondition_hlc != 0 || request->precondition_uid != NULL)
-            return error_set(error, ERROR_CONFLICT, "%s does not exist (any more)", request->key);
+            return error_set(error, ERROR_CONFLICT, "%s does not exist", request->key);
         return 0;
     }
     uint64_t hlc = current->view.version.hlc;
@@ -75,13 +75,13 @@ static int check_preconditions(const struct store_request *request, const struct
         return error_set(error, ERROR_EXISTS, "%s already exists", request->key);
     if (request->precondition_hlc != 0 && !revision_names(request->precondition_hlc, hlc))
         return error_set(error, ERROR_CONFLICT,
-                         "%s was changed: its resourceVersion is %llu, not %llu; read it again and "
-                         "repeat the change",
+                         "%s has been modified: its resourceVersion is %llu, not %llu; get the "
+                         "latest version and try again",
                          request->key, (unsigned long long)hlc,
                          (unsigned long long)request->precondition_hlc);
     if (request->precondition_uid != NULL &&
         memcmp(request->precondition_uid, current->view.uid, 16) != 0)
-        return error_set(error, ERROR_CONFLICT, "%s is another object now (its UID differs)",
+        return error_set(error, ERROR_CONFLICT, "%s has been re-created with a different UID",
                          request->key);
     return 0;
 }
@@ -93,10 +93,10 @@ static bool same_body(const struct store_request *request, const struct version 
             memcmp(request->body.data, current->view.body.data, request->body.size_bytes) == 0);
 }
 
-/* The version's time keeps creations in causal order despite skew. If it is far ahead, it comes
- * from a wrong clock and would delay everything that counts from the creation. A PVC keeps it even
- * then: whether its volume is kept depends on the order of its creation and deletions of its name.
- */
+/* Uses the version's time, which keeps creations in causal order despite skew. A time far in the
+ * future would delay everything that counts from the creation, so the wall clock is used instead. A
+ * PVC always uses the version's time, because volume retention depends on the order of its creation
+ * and deletions. */
 static wall_ms_t creation_wall_ms(const char *key, uint64_t hlc, struct instant now)
 {
     static const char claims[] = "persistentvolumeclaims/";
@@ -105,7 +105,7 @@ static wall_ms_t creation_wall_ms(const char *key, uint64_t hlc, struct instant 
                                                                      : hlc_wall_ms(hlc);
 }
 
-/* The version that follows `before`: the current one, the tombstone of the last, or NULL. */
+/* Builds the successor of `before`, which is the current version, the last tombstone, or NULL. */
 static struct wire_object next_version(struct store *store, struct instant now,
                                        const struct store_request *request,
                                        const struct version *before)
@@ -162,7 +162,7 @@ int store_write(struct store *store, struct instant now, const struct store_requ
         return -1;
     bool keeps_uid = current != NULL && request->reinstated_wall_ms == 0;
     if (!keeps_uid && store_is_deleted(store, request->key, request->new_uid))
-        return error_set(error, ERROR_INVALID, "%s: a deleted UID cannot be used again",
+        return error_set(error, ERROR_INVALID, "%s: cannot reuse the UID of a deleted object",
                          request->key);
     bool no_op = keeps_uid && request->verb != STORE_DELETE && same_body(request, current);
     if (request->dry_run || no_op) {
@@ -184,11 +184,11 @@ int store_write(struct store *store, struct instant now, const struct store_requ
         return 0;
     case STORE_LIMIT:
         return error_set(error, ERROR_LIMIT,
-                         "%s: this cluster's limit of %zu objects or %zu bytes is reached",
+                         "%s: the cluster has reached its limit of %zu objects or %zu bytes",
                          request->key, store->config.objects_max, store->config.total_bytes_max);
     case STORE_NONSENSE:
         return error_set(error, ERROR_INVALID, "%s: not a valid object", request->key);
     default:
-        UNREACHABLE(); /* the version is newer than everything seen */
+        UNREACHABLE(); /* The version is newer than all others. */
     }
 }

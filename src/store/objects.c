@@ -1,9 +1,7 @@
-/*
- * Merging versions of objects (proto/state.md 3). State of a key: for each UID a register, ordered
- * deleted above live, then (hlc, node). What is shown is derived: the largest live version above
- * every deletion of the key. A product of registers is a join, so order, repetition and grouping do
- * not matter.
- */
+/* Merges object versions (proto/state.md 3). Each UID of a key is a last-writer-wins register,
+ * ordered by deletion and then by (hlc, node). Readers see the largest live version above every
+ * deletion of the key. The result does not depend on the order, repetition or grouping of
+ * merges. */
 #include "entries.h"
 
 #include <string.h>
@@ -11,7 +9,7 @@
 #include "base/assert.h"
 #include "serials.h"
 
-/* A version on its way in, and what it does. */
+/* The state of merging one version. */
 struct merge {
     struct store *store;
     struct version *version;
@@ -37,7 +35,7 @@ static bool is_sane(const struct wire_object *object)
                                                         object->parent.node < object->version.node);
 }
 
-/* Whether the writer of `newer` had not seen `version`: then they are concurrent, else a chain. */
+/* Returns true if the writer of `newer` had not seen `version`, so that the two are concurrent. */
 static bool unseen_by(const struct version *newer, const struct version *version)
 {
     if (newer->parent_hlc != version->view.version.hlc)
@@ -73,7 +71,7 @@ static enum store_verdict take(struct merge *merge, uint32_t id, enum store_verd
     return verdict;
 }
 
-/* Versions of a key that a deletion is newer than are gone, whatever their UID. */
+/* Drops the key's versions that are older than `tombstone`, whatever their UID. */
 static void prune(struct merge *merge, const struct version *tombstone)
 {
     struct store *store = merge->store;
@@ -94,7 +92,7 @@ static void prune(struct merge *merge, const struct version *tombstone)
     }
 }
 
-/* The UID is deleted already: only a newer deletion changes anything. */
+/* Merges into a deleted UID, which only a newer deletion can change. */
 static enum store_verdict merge_into_tombstone(struct merge *merge, uint32_t id)
 {
     struct store *store = merge->store;
@@ -138,8 +136,8 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
     return take(merge, id, verdict);
 }
 
-/* Keeps the newest history_max earlier versions that fit into HISTORY_BYTES_MAX: of any set the
- * same ones. */
+/* Keeps the newest `history_max` earlier versions that fit in `HISTORY_BYTES_MAX`, regardless of
+ * arrival order. */
 static void trim(struct store *store, uint32_t id)
 {
     size_t count = 0, bytes = 0;
@@ -153,8 +151,7 @@ static void trim(struct store *store, uint32_t id)
     }
 }
 
-/* A further UID of a name. More than UIDS_MAX at once means as many creations unaware of each
- * other: the oldest go. */
+/* Adds a UID to a key. After more than `UIDS_MAX` concurrent creations, the oldest is dropped. */
 static enum store_verdict merge_new_uid(struct merge *merge)
 {
     struct store *store = merge->store;
@@ -183,7 +180,7 @@ static enum store_verdict merge_new_uid(struct merge *merge)
     return take(merge, id, STORE_REPLACED);
 }
 
-/* Newer than all of its UID. */
+/* Merges a version that is the newest of its UID. */
 static enum store_verdict merge_head(struct merge *merge, uint32_t id)
 {
     struct store *store = merge->store;
@@ -205,7 +202,7 @@ static enum store_verdict merge_head(struct merge *merge, uint32_t id)
     return take(merge, id, STORE_REPLACED);
 }
 
-/* Older than the newest of its UID: history at most. */
+/* Merges an older version of a UID into its history. */
 static enum store_verdict merge_history(struct merge *merge, uint32_t id,
                                         const struct version *newer)
 {
@@ -217,7 +214,7 @@ static enum store_verdict merge_history(struct merge *merge, uint32_t id,
     if (store_bytes_fit(store, version->encoded_bytes)) {
         entry_link(store, id, version);
         trim(store, id);
-        merge->kept = true; /* or buried by trim */
+        merge->kept = true; /* `trim` may already have retired it. */
     }
     return refer_to(merge, id, verdict);
 }
@@ -261,8 +258,8 @@ static enum store_verdict merge_version(struct merge *merge)
     return merge->version->deleted ? merge_tombstone(merge, id) : merge_live(merge, id);
 }
 
-/* Whether the clock of its writer is one that we follow. What is on our own disk was accepted
- * before. */
+/* Advances the version clock, or returns false if `hlc` is too far ahead. Versions from disk are
+ * always accepted. */
 static bool observe(struct store *store, struct instant now, uint64_t hlc, enum store_origin origin,
                     struct store_change *change)
 {
@@ -283,7 +280,7 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
                                     const struct wire_object *object, enum store_origin origin,
                                     struct store_change *ret_change)
 {
-    /* Copied first: it may consist of what this store handed out before. */
+    /* Copy first, because `object` may point into the store. */
     struct version *version = is_sane(object) ? object_version_new(object) : NULL;
     store_begin(store);
     *ret_change = store_change_of(WIRE_MESSAGE_OBJECT);
@@ -303,7 +300,7 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
         object_version_bury(store, version);
     tombstones_settle(store);
     if (merge.kept && version->deleted && version->buried)
-        ret_change->record = 0; /* the oldest of too many tombstones */
+        ret_change->record = 0; /* It was the oldest tombstone and exceeded the limit. */
     else if (merge.kept && !ret_change->answer)
         ret_change->spread = !entry_at(store, (uint32_t)ret_change->record)->settled;
     if (origin == STORE_REMOTE)

@@ -1,9 +1,7 @@
-/*
- * How T2 records are kept: as they came while there are few; above PACK_ABOVE_BYTES, claims without
- * what the table of records knows anyway (node, version, pod, slot: their head), and of the rest
- * the difference to that of another claim of the same workload. Encoding is canonical
- * (proto/README.md), so what is rebuilt is what came, unknown fields included.
- */
+/* Compresses T2 records. They are stored verbatim until they total `PACK_ABOVE_BYTES`. After that,
+ * an assignment is stored without its head (node, version, pod and slot, which `struct record`
+ * already has), as a delta against another assignment of its workload. The encoding is canonical
+ * (proto/README.md), so unpacking restores the exact bytes, including unknown fields. */
 #include "records.h"
 
 #include <string.h>
@@ -13,11 +11,10 @@
 #include "delta.h"
 #include "reader.h"
 
-/* A reference that saves less than half is not worth its place. */
+/* A delta must save at least half of the size. */
 #define WORTH(size_bytes) ((size_bytes) / 2)
 
-/* ---- The head: keys 1 to 5 of a claim (proto/gossip.toml), as every claim without unknown fields
- * among them begins. */
+/* ---- The head: keys 1 to 5 of an assignment (proto/gossip.toml) */
 
 #define HEAD_BYTES_MAX 80
 
@@ -70,13 +67,14 @@ static void head_of(const struct store *store, const struct record *record, stru
     ASSERT(ret_head->size_bytes <= HEAD_BYTES_MAX);
 }
 
-/* The size of a map's first bytes, which say how many pairs there are. */
+/* Returns the size of a MessagePack map header. */
 static size_t map_bytes(const uint8_t *encoded)
 {
     return encoded[0] == 0xde ? 3 : 1;
 }
 
-/* The claim without its head, in the reader's buffer; false: it does not begin like that. */
+/* Copies the assignment without its head to the reader's buffer. Returns false if it does not start
+ * with the expected head. */
 static bool cut(const struct store *store, const struct record *record, struct bytes encoded,
                 struct bytes *ret_tail)
 {
@@ -137,7 +135,7 @@ static struct reference *reference_new(struct store *store, struct bytes tail)
     return reference;
 }
 
-/* The difference, in the reader's buffer; false: it is not worth it. */
+/* Writes the delta to the reader's buffer. Returns false if it saves too little. */
 static bool differ(const struct store *store, const struct record *record, struct bytes tail,
                    uint8_t number, struct bytes *ret_blob)
 {
@@ -158,7 +156,7 @@ static bool pack_with(struct store *store, struct record *record, struct bytes t
     return true;
 }
 
-/* While there are few records only where others of the workload are packed already. */
+/* While the store is small, packs only assignments of workloads that already have a reference. */
 static bool is_worth_packing(const struct store *store, const struct record *record)
 {
     if (record->kind != RECORD_CLAIM)
@@ -175,7 +173,7 @@ static bool may_pack(struct bytes encoded)
     return encoded.size_bytes <= DELTA_REFERENCE_BYTES_MAX;
 }
 
-/* Claims that came when there was nothing like them, as the first one of each workload does. */
+/* Packs the workload's assignments that arrived before this reference existed. */
 static void pack_others(struct store *store, uint32_t workload, uint8_t number)
 {
     struct record_probe probe = {.workload_uid = workload_at(store, workload)->uid};
@@ -189,13 +187,13 @@ static void pack_others(struct store *store, uint32_t workload, uint8_t number)
         if (record->reference != REFERENCE_NONE || !may_pack(encoded) ||
             !cut(store, record, encoded, &tail) || !differ(store, record, tail, number, &blob))
             continue;
-        record_reader_forget(store->reader, id); /* its texts are in the old bytes */
+        record_reader_forget(store->reader, id); /* The cached strings point into the old blob. */
         record_free_blob(store, record);
         keep(store, record, blob, number);
     }
 }
 
-/* False: no reference of the workload is like it, and there is no place for one more. */
+/* Returns false if no reference is similar enough and none can be added. */
 static bool pack(struct store *store, struct record *record, struct bytes tail)
 {
     struct workload *workload = workload_at(store, record->workload);
@@ -206,7 +204,7 @@ static bool pack(struct store *store, struct record *record, struct bytes tail)
         else if (pack_with(store, record, tail, i))
             return true;
     }
-    /* The only claim of its workload would pay for a reference that nobody shares. */
+    /* A reference that only one assignment uses saves nothing. */
     if (unused == REFERENCE_NONE || workload->users_count == 1)
         return false;
     workload->references[unused] = reference_new(store, tail);

@@ -1,5 +1,4 @@
-/* What of the objects is on disk, kept equal to what is in memory by a list of writes for each
- * change. */
+/* Produces the disk writes that keep the persisted objects equal to those in memory. */
 #include "entries.h"
 
 #include <string.h>

@@ -14,21 +14,21 @@ struct decoded {
     } as;
 };
 
-/* A place of the table; one that was used stays so, with NULL once it is forgotten, until there is
- * another table. */
+/* A cache slot. It stays `used` after invalidation, with `decoded` NULL, until the table is
+ * rebuilt. */
 struct kept {
     struct decoded *decoded;
     uint32_t record;
     bool used;
 };
 
-#define KEPT_CAPACITY_MIN 64 /* a power of two */
+#define KEPT_CAPACITY_MIN 64 /* Must be a power of two. */
 #define BUFFER_KEEP_BYTES ((size_t)64 << 10)
 
 struct reader *record_reader_new(void)
 {
     struct reader *reader = MEM_NEW(struct reader);
-    /* The claims that one step reads are bounded by the store's limits, not here. */
+    /* The store's limits bound how much one step can read. */
     wire_arena_init(&reader->arena, SIZE_MAX / 2);
     wire_arena_init(&reader->former, SIZE_MAX / 2);
     wire_arena_init(&reader->scratch, 0);
@@ -57,7 +57,7 @@ static void forget_all(struct reader *reader)
     reader->kept_count = reader->kept_capacity = 0;
 }
 
-/* One large record shall not make the buffers large for ever. */
+/* Releases a buffer that one large record has grown. */
 static void trim_buffer(struct buf *buf)
 {
     if (buf->capacity_bytes > BUFFER_KEEP_BYTES)
@@ -80,7 +80,7 @@ void record_reader_trim(struct reader *reader)
     forget_all(reader);
 }
 
-/* Where the record is or would be, among places of which some are empty. */
+/* Returns the record's slot, or the empty slot for it. The table must not be full. */
 static struct kept *find(struct kept *kept, size_t capacity, uint32_t record)
 {
     size_t at = (record * UINT64_C(0x9E3779B97F4A7C15) >> 32) & (capacity - 1);
@@ -95,7 +95,7 @@ void record_reader_forget(struct reader *reader, uint32_t record)
         find(reader->kept, reader->kept_capacity, record)->decoded = NULL;
 }
 
-/* A new table with room for twice as many as are remembered; forgotten ones stay behind. */
+/* Rebuilds the table without invalidated slots, at most a quarter full. */
 static void make_room(struct reader *reader)
 {
     size_t count = 0, capacity = KEPT_CAPACITY_MIN;
@@ -125,7 +125,7 @@ static struct decoded **place_of(struct reader *reader, uint32_t record)
     return &kept->decoded;
 }
 
-/* The bytes to decode: the record's own, or a copy in the arena of what was rebuilt. */
+/* Returns the bytes to decode: the record's blob, or an arena copy of the unpacked record. */
 static struct bytes lasting_bytes(const struct store *store, const struct record *record)
 {
     struct bytes bytes = record_unpack(store, record);

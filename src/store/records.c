@@ -201,7 +201,7 @@ bool record_in_digest(const struct record *record)
 
 uint32_t record_find(const struct store *store, const struct record_probe *probe)
 {
-    if (probe->kind == RECORD_DECLINE) /* which have no place in the other */
+    if (probe->kind == RECORD_DECLINE) /* Declines are not in `records_by_hash`. */
         return index_find(&store->records_by_node, probe);
     struct record_probe hashed = *probe;
     hashed.key_hash = record_probe_hash(&hashed);

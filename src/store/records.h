@@ -1,10 +1,10 @@
-/* The tables of T2 records, of the nodes that publish them and the workloads they are about. */
+/* The tables of T2 records, the nodes that publish them, and their workloads. */
 #ifndef SHOAL_STORE_RECORDS_H
 #define SHOAL_STORE_RECORDS_H
 
 #include "state.h"
 
-/* What the indexes of records are searched with; a NULL uid is before all. */
+/* A search key for the record indexes. A NULL UID sorts first. */
 struct record_probe {
     enum record_kind kind;
     uint64_t node;
@@ -35,20 +35,22 @@ static inline uint64_t record_key_hash(const struct store *store, const struct r
 {
     return record_probe_of(store, record).key_hash;
 }
-/* As digests and summaries know it (proto/state.md 6.1), from kind, node and slot or pod uid. */
+/* Returns the key hash used in digests and summaries (proto/state.md 6.1), from the kind, node, and
+ * slot or pod UID. */
 uint64_t record_probe_hash(const struct record_probe *probe);
-/* All but declines and ghosts. */
+/* Returns false for declines and tombstones. */
 bool record_in_digest(const struct record *record);
-/* By (node, kind, slot or pod uid), or INDEX_NONE. */
+/* Finds a record by node, kind, and slot or pod UID. Returns `INDEX_NONE` if there is none. */
 uint32_t record_find(const struct store *store, const struct record_probe *probe);
 
-/* Changing a record: detach (leaves indexes, counts and digest), change, attach again or drop. */
+/* To change a record, detach it from the indexes, counts and digest, change it, and then attach or
+ * drop it. */
 uint32_t record_add(struct store *store, const struct record_probe *probe, uint32_t node);
-/* For a detached record without a blob. */
+/* The record must be detached and have no blob. */
 void record_set_workload(struct store *store, struct record *record, const uint8_t uid[static 16]);
 void record_detach(struct store *store, uint32_t id);
 void record_attach(struct store *store, uint32_t id);
-/* Frees a detached record. The node may go with it: record_node_release. */
+/* Frees a detached record. Call `record_node_release` afterward. */
 void record_drop(struct store *store, uint32_t id);
 
 /* ---- nodes.c */
@@ -61,7 +63,7 @@ static inline uint64_t node_key_hash(const struct node *node)
 {
     return node->status != NULL ? node->status->key_hash : node->more->key_hash;
 }
-/* The newest generation known to be complete; 0: none. */
+/* Returns the newest generation that is known to be complete, or 0. */
 uint64_t node_floor(const struct store *store, const struct node *node);
 static inline uint64_t node_void_generation(const struct node *node)
 {
@@ -76,44 +78,46 @@ static inline bool node_has_records(const struct node *node)
 {
     return node->status != NULL || node->more->records_count > 0;
 }
-/* With `more`: its status says as much. */
+/* Returns true if `more`, which must exist, adds nothing to the status. */
 bool node_is_plain(const struct node *node);
-/* Makes it if there is none. */
+/* Returns the node's `more`, creating it if needed. */
 struct node_more *node_more(struct node *node);
-/* A record of it has come. */
+/* Notes the version of an incoming record. */
 void node_note_newest(struct node *node, uint64_t generation, uint64_t seq);
 
 uint32_t record_node_find(const struct store *store, uint64_t id);
-/* Known or made; SLAB_NONE at the limit (when `limited`). */
+/* Finds or creates a node. If `limited` is set, returns `SLAB_NONE` at the limit. */
 uint32_t record_node_get(struct store *store, uint64_t id, bool limited);
-/* Ends every change: lets go what is not needed any more, all of it when nothing is known. */
+/* Call after every change. Frees the node's `more` if it is redundant, and the node if it is
+ * empty. */
 void record_node_release(struct store *store, uint32_t id);
-/* For nodes_by_hash. */
+/* A search key for `nodes_by_hash`. */
 struct node_probe {
     uint64_t key_hash, id;
 };
 struct node_probe record_node_probe(uint64_t id);
-/* Takes `encoded`, of which `status` says generation, seq and complete, as the newest status; NULL:
- * there is none any more. Keeps the digest. */
+/* Sets the node's status to `encoded` and updates the digest. `status` supplies its generation, seq
+ * and complete fields, or is NULL to remove it. */
 void record_node_set_status(struct store *store, uint32_t id, const struct status *status,
                             struct bytes encoded);
-/* Of a store that goes. */
+/* Frees a node while the store is being destroyed. */
 void record_node_fini(const struct store *store, struct node *node);
-/* The records of a node (of a kind), for changing them: *ret_ids is mem_free'd by the caller. */
+/* Returns the IDs of a node's records, so that they can be changed. The caller frees `*ret_ids`. */
 size_t record_node_records(const struct store *store, uint64_t node, uint32_t **ret_ids);
 
 void record_timer_set(struct store *store, uint32_t *timer, uint32_t record, uint32_t node,
                       boot_ms_t due_boot_ms);
 void record_timer_clear(struct store *store, uint32_t *timer);
 
-/* ---- pack.c: how a record is kept. */
+/* ---- pack.c */
 void record_pack(struct store *store, struct record *record, struct bytes encoded);
 void record_free_blob(struct store *store, struct record *record);
-/* What record_free_blob has put into old_blobs. */
+/* Frees a blob that `record_free_blob` moved to `old_blobs`. */
 void record_blob_free(struct store *store, struct bytes blob);
-/* The encoded record: the blob itself, or rebuilt in the reader's buffer. */
+/* Returns the encoded record: the blob itself, or a copy rebuilt in the reader's buffer. */
 struct bytes record_unpack(const struct store *store, const struct record *record);
-/* A claim, with or without its keys 1 to 5: what costs least. Valid like record_unpack's. */
+/* Returns an assignment with or without keys 1 to 5, whichever is cheaper. Valid as for
+ * `record_unpack`. */
 struct bytes record_tail(const struct store *store, const struct record *record);
 
 #endif

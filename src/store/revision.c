@@ -3,8 +3,8 @@
 #include "base/hash.h"
 #include "store/hlc.h"
 
-/* The low bits of a joined revision are in this range. Counters of versions stay below: no node
- * writes 4,096 times in a millisecond. Bit 15 is left to positions in a peer's journal. */
+/* The range of a joined revision's low bits. Version counters stay below it, because no node writes
+ * 4,096 times per millisecond. Bit 15 is reserved for journal positions. */
 #define JOINED_MIN   0x1000u
 #define JOINED_COUNT 0x7000u
 #define LOW_MASK     ((UINT64_C(1) << HLC_COUNTER_BITS) - 1)
@@ -21,7 +21,7 @@ uint64_t revision_join(uint64_t version_hlc, uint64_t changed_hlc)
     return hlc_from_wall_ms(hlc_wall_ms(changed_hlc)) | low_bits(version_hlc);
 }
 
-/* A plain one is the version itself. */
+/* A revision that is not joined is the version itself. */
 static uint64_t low_bits_of(uint64_t revision)
 {
     uint64_t low = revision & LOW_MASK;

@@ -1,8 +1,6 @@
-/*
- * Each start of an agent numbers the objects that it creates consecutively. When a tombstone is
- * dropped, its object's serial joins a set that only grows. The set is kept as ranges, so a million
- * Jobs that came and went take the space of one. See docs/adr/0066.
- */
+/* Each run of an agent numbers the objects that it creates consecutively. When a tombstone is
+ * dropped, its object's serial joins a grow-only set. The set is stored as ranges, so a million
+ * deleted Jobs take the space of one. See docs/adr/0066. */
 #include "serials.h"
 
 #include <string.h>
@@ -13,15 +11,15 @@
 
 /* ---- Assigning serials */
 
-/* Nodes that start in the same second share an epoch. Numbers start at a random one of 2^63 values,
- * so their sequences do not meet. */
+/* Nodes that start in the same second share an epoch. Each starts at a random one of 2^63 numbers,
+ * so their sequences do not overlap. */
 static void start_sequence(struct store *store, uint64_t seed)
 {
     store->next_serial = (struct serial){.epoch = store->config.generation,
                                          .number = hash64_pair(store->config.node, seed) >> 1};
 }
 
-/* The serial of an object that an older agent wrote, which has none in its record. */
+/* Derives a serial for an object that an older agent wrote without one. */
 static struct serial implied_serial(const struct version *version)
 {
     const struct store_object *view = &version->view;
@@ -71,7 +69,7 @@ void serials_stamp(const struct store *store, const struct version *current,
     object->serial_number = serial.number;
     if (current == NULL || !object->deleted)
         return;
-    /* A deletion also ends the creations of the name that lost to the current one. */
+    /* A deletion also covers the creations of the name that lost to the current one. */
     uint32_t ids[UIDS_MAX];
     size_t count = entry_live(store, current->view.key, ids), size_bytes = 0;
     for (size_t i = 0; i < count; i++)
@@ -133,7 +131,7 @@ struct wire_serial_range serials_range(const struct store *store, uint32_t id)
         .epoch = range->epoch, .first = range->first, .last = range->last};
 }
 
-/* Returns the first range that has a number from `first` to `last` of the epoch, or INDEX_NONE. */
+/* Returns the first range of `epoch` that overlaps [first, last], or `INDEX_NONE`. */
 static uint32_t find_overlap(const struct store *store, uint64_t epoch, uint64_t first,
                              uint64_t last)
 {
@@ -203,13 +201,12 @@ void serials_add(struct store *store, struct serial_range range)
         remove_range(store, id);
     }
     insert_range(store, &range);
-    /* Forgetting can bring a deleted object back; joining two ranges could lose a live one. */
+    /* Dropping a range can bring a deleted object back, but merging two could delete a live one. */
     if (store->deleted.by_end.count > store->config.serial_ranges_max)
         remove_range(store, index_get(&store->deleted.by_end, index_first()));
 }
 
-/* A creation that the tombstone only outlived is current again after a later edit (proto/state.md
- * 3.2), and is then not deleted. */
+/* Skips a creation that a later edit made current again (proto/state.md 3.2). */
 static void remember_unless_live(struct store *store, const char *key, struct serial serial)
 {
     uint32_t ids[UIDS_MAX];

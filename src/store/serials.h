@@ -4,7 +4,7 @@
 
 #include "state.h"
 
-/* One serial in the field other_serials. */
+/* The size of one serial in `other_serials`. */
 #define SERIAL_BYTES 16
 
 struct serial_range {
@@ -14,7 +14,7 @@ struct serial_range {
 void serials_init(struct store *store);
 void serials_fini(struct store *store);
 
-/* Sets the serials of the version that follows `current` (NULL: it is a creation). A tombstone may
+/* Sets the serials of the successor of `current`, which is NULL for a creation. A tombstone may
  * point into `space` afterward. */
 void serials_stamp(const struct store *store, const struct version *current,
                    struct wire_object *object,
@@ -22,15 +22,15 @@ void serials_stamp(const struct store *store, const struct version *current,
 /* Notes a version from a peer, so that this node does not assign its serial again. */
 void serials_observe(struct store *store, const struct version *version);
 
-/* Adds the serials that a tombstone ends to the deleted ones, before it is dropped. */
+/* Marks a tombstone's serials as deleted before it is dropped. */
 void serials_remember(struct store *store, const struct version *tombstone);
 /* Adds a range to the deleted serials, and persists the change. Ignores an empty range. */
 void serials_add(struct store *store, struct serial_range range);
-/* Returns the number of the range that says the version's object was deleted, or INDEX_NONE. */
+/* Returns the ID of the deleted range that contains the version's serial, or `INDEX_NONE`. */
 uint32_t serials_find(const struct store *store, const struct version *version);
-/* Appends that range as a deleted_serials message. */
+/* Appends range `id` as a `deleted_serials` message. */
 void serials_put_range(const struct store *store, uint32_t id, struct buf *out);
-/* Returns the place of the first range that ends at or after `serial`. */
+/* Returns the position of the first range that ends at or after `serial`. */
 struct index_at serials_lower(const struct store *store, struct serial serial);
 struct wire_serial_range serials_range(const struct store *store, uint32_t id);
 void serials_validate(const struct store *store);

@@ -46,7 +46,7 @@ static void remove_at(struct store *store, size_t index)
     object_version_bury(store, copy);
 }
 
-/* Of two objects with one key, the newer one is kept. */
+/* If two objects have the same key, keeps the newer one. */
 static void keep(struct store *store, const struct wire_object *object, struct bytes encoded)
 {
     struct set_aside *list = &store->set_aside;

@@ -1,4 +1,4 @@
-/* The inside of a store: its tables and what its rooms offer each other. */
+/* The store's internal data structures, shared by the files of this module. */
 #ifndef SHOAL_STORE_STATE_H
 #define SHOAL_STORE_STATE_H
 
@@ -16,93 +16,96 @@
 
 /* How long, by version time, a tombstone takes part in the digest (proto/state.md 4). */
 #define TOMBSTONE_YOUNG_MS ((uint64_t)24 * 3600 * 1000)
-/* UIDs that compete for one name: each a creation that had not seen the others. */
+/* The maximum number of concurrent creations kept under one key. */
 #define UIDS_MAX 4
-/* Earlier versions of one UID are kept while they take no more than this together. */
+/* The maximum total size of one UID's earlier versions. */
 #define HISTORY_BYTES_MAX ((size_t)256 << 10)
-/* T2 records are kept as they came until they take this much; then as differences (delta.h). */
+/* Above this total size, T2 records are stored as deltas (delta.h). */
 #define PACK_ABOVE_BYTES ((size_t)1 << 20)
 
 /* ---- Objects */
 
 enum on_disk { ON_DISK_NOT, ON_DISK_OBJECT, ON_DISK_HISTORY };
 
-/* Names one creation of an object (proto/state.md 4.1). */
+/* Identifies one creation of an object (proto/state.md 4.1). */
 struct serial {
     uint64_t epoch, number;
 };
 
-/* One version, in one allocation: the struct, the body, the key with its NUL. All else that its
- * record says is in the struct; a record with fields of a newer peer is kept as it came instead. */
+/* One version in a single allocation: the struct, the body, and the NUL-terminated key. A record
+ * with fields that the struct cannot represent is stored verbatim in place of the body. */
 struct version {
-    struct version *next; /* the next older of the entry */
+    struct version *next; /* The next older version. */
     struct store_object view;
-    uint64_t parent_hlc, parent_node; /* 0: a creation */
-    struct serial serial;             /* epoch 0: its record has none */
-    uint32_t encoded_bytes;           /* of the record */
+    uint64_t parent_hlc, parent_node; /* 0 for a creation. */
+    struct serial serial;             /* The epoch is 0 if the record has no serial. */
+    uint32_t encoded_bytes;           /* Size of the encoded record. */
     bool deleted;
     bool buried;
-    bool whole;      /* `data` begins with the encoded record, which the view points into */
+    bool whole;      /* `data` starts with the encoded record, which `view` points into. */
     uint8_t on_disk; /* enum on_disk */
     uint8_t data[];
 };
 
-/* All versions of one UID under one key. Invariant: versions descend strictly; a deleted head is
- * the only one. */
+/* All versions of one UID under one key. Invariant: versions are strictly descending, and a
+ * tombstone is the only version. */
 struct entry {
     struct version *head;
     uint64_t key_hash;
     uint16_t versions_count;
-    bool settled; /* an old tombstone: outside of the digest */
+    bool settled; /* An old tombstone, which is not in the digest. */
 };
 
 /* ---- T2 records */
 
-/* A node's newest status is no record: it is part of the node. */
+/* A node's newest status is stored in `struct node`, not as a record. */
 enum record_kind { RECORD_STATUS, RECORD_COMPLETE, RECORD_CLAIM, RECORD_DECLINE };
 
 #define REFERENCE_NONE UINT8_MAX
 
-/* 64 bytes: at 100,000 claims each byte here is a hundred kilobytes. So the hash of its key is made
- * anew for each look. */
+/* 64 bytes. Each byte costs 100 kB at 100,000 assignments, so the key hash is recomputed instead of
+ * stored. */
 struct record {
     uint64_t generation, seq;
-    uint8_t pod_uid[16]; /* claims */
-    const uint8_t *blob; /* encoded, or its difference to a reference; NULL: an expired decline */
+    uint8_t pod_uid[16]; /* Assignments only. */
+    const uint8_t *blob; /* The encoded record or its delta; NULL for an expired decline. */
     uint32_t blob_bytes;
-    uint32_t node, workload; /* numbers in their tables; workload of claims and declines */
+    uint32_t node, workload; /* Slab IDs. Only assignments and declines have a workload. */
     uint32_t ordinal;
-    uint32_t timer;    /* SLAB_NONE: none */
-    uint8_t kind;      /* enum record_kind */
-    bool complete : 1; /* of a status: always; of a claim: succeeded or failed */
-    bool ghost : 1;    /* released or expired: remembered, not shown, outside of the digest */
-    bool awaited : 1;  /* of a claim: it still counts if its node is void (store_await_claim) */
-    uint8_t reference; /* of the workload; REFERENCE_NONE: blob is the record itself */
+    uint32_t timer; /* `SLAB_NONE` if there is none. */
+    uint8_t kind;   /* enum record_kind */
+    /* Always set for a status. For an assignment, the pod succeeded or failed. */
+    bool complete : 1;
+    bool ghost : 1; /* Released or expired: hidden and not in the digest. */
+    /* The assignment counts even if its node is stale (`store_await_assignment`). */
+    bool awaited : 1;
+    /* Index of the workload's reference, or `REFERENCE_NONE` if `blob` is verbatim. */
+    uint8_t reference;
 };
 
-/* The newest status of a node. Immutable, and one block for all stores that share; what was decoded
- * is its key there (base/intern.h). */
+/* A node's newest status. It is immutable and shared between stores, and its intern key is the
+ * encoded record (base/intern.h). */
 struct status {
     uint64_t node;
     uint64_t generation, seq;
-    uint64_t key_hash; /* as node_key_hash */
-    bool complete;     /* claims_complete */
+    uint64_t key_hash; /* See `node_key_hash`. */
+    bool complete;     /* `assignments_complete` */
 };
 
-/* What is known of few nodes. Always there without a status. */
+/* Node state that few nodes need. Always present if the node has no status. */
 struct node_more {
     uint64_t id, key_hash;
-    uint64_t void_generation;               /* dead or left in it */
-    uint64_t refused_generation;            /* forgotten up to it, until the timer */
-    uint64_t newest_generation, newest_seq; /* of all records of it that came */
-    uint32_t complete; /* record: the newest complete status when it is not the newest one */
+    uint64_t void_generation; /* The generation in which the node died or left. */
+    /* Records up to this generation are rejected until the timer expires. */
+    uint64_t refused_generation;
+    uint64_t newest_generation, newest_seq; /* The newest version among all its records. */
+    uint32_t complete; /* Record ID of the newest complete status, if a newer status exists. */
     uint32_t records_count;
     uint32_t timer;
 };
 
-/* 16 bytes: every member has one for every other. Invariant: no claim or decline of a generation
- * below node_floor is held; without `more` there are no records of it, and its newest one is the
- * status. */
+/* Only 16 bytes, because every node stores one per peer. Invariants: no assignment or decline is
+ * older than `node_floor`, and a node without `more` has only a status. */
 struct node {
     const struct status *status;
     struct node_more *more;
@@ -117,18 +120,18 @@ struct reference {
 
 struct workload {
     uint8_t uid[16];
-    uint64_t newest_seq; /* of its claims, released ones included */
+    uint64_t newest_seq; /* The newest seq of its assignments, including released ones. */
     uint32_t users_count;
     struct reference *references[REFERENCES_MAX];
 };
 
 struct timer {
     boot_ms_t due_boot_ms;
-    uint32_t record; /* SLAB_NONE: of the node */
+    uint32_t record; /* `SLAB_NONE` for a node's timer. */
     uint32_t node;
 };
 
-/* What readers leave behind, although the store is const to them. */
+/* State that readers update through a const store. */
 struct reads {
     struct trail trail;
     uint64_t hidden_count;
@@ -136,7 +139,7 @@ struct reads {
 
 enum share_kind { SHARE_OBJECTS, SHARE_BYTES, SHARE_KINDS_COUNT };
 
-/* What one namespace holds; never all zero. */
+/* The usage of one namespace. Removed when it reaches zero. */
 struct share {
     uint64_t namespace_hash;
     int64_t held[SHARE_KINDS_COUNT];
@@ -147,83 +150,84 @@ struct share {
 struct deleted_serials {
     struct slab ranges;
     struct index by_end;
-    uint64_t hash; /* sum over the ranges */
+    uint64_t hash; /* Sum of the range hashes. */
 };
 
 /* Objects that were removed because their serial is deleted. */
 struct set_aside {
-    struct version **objects; /* sorted by key */
+    struct version **objects; /* Sorted by key. */
     size_t count, capacity, size_bytes;
-    uint64_t sweep_key_hash; /* where the search for more of them continues */
-    uint32_t sweeps_count;   /* passes over all entries that are still to end */
+    uint64_t sweep_key_hash; /* Where the sweep resumes. */
+    uint32_t sweeps_count;   /* Remaining passes over all entries. */
 };
 
 struct store {
     struct store_config config;
-    size_t cluster_objects_max, cluster_body_bytes_max; /* store_limit_writes */
+    size_t cluster_objects_max, cluster_body_bytes_max; /* Set by `store_limit_writes`. */
     struct hlc hlc;
     struct store_clock clock;
-    uint64_t seq; /* last one of this node's T2 records */
+    uint64_t seq; /* The seq of this node's last T2 record. */
 
     struct slab entries;
-    struct index entries_by_key;     /* key, live before deleted, newest first, uid */
-    struct index entries_by_uid;     /* live: uid, key */
-    struct index entries_by_hash;    /* key_hash, key, uid */
-    struct index entries_by_version; /* all: version, key, uid */
-    struct index tombstones;         /* deleted: version, key, uid */
-    uint32_t settled_count;          /* the first ones of `tombstones` */
-    uint64_t settled_hash;           /* sum over them */
+    struct index entries_by_key;     /* By key, live before deleted, newest first, UID. */
+    struct index entries_by_uid;     /* Live entries by UID, key. */
+    struct index entries_by_hash;    /* By key hash, key, UID. */
+    struct index entries_by_version; /* By version, key, UID. */
+    struct index tombstones;         /* Deleted entries by version, key, UID. */
+    uint32_t settled_count;          /* Old tombstones, which come first in `tombstones`. */
+    uint64_t settled_hash;           /* Sum of the old tombstones' hashes. */
     struct serial next_serial;
     struct deleted_serials deleted;
     struct set_aside set_aside;
     uint64_t versions_count;
-    struct share *shares; /* sorted by namespace_hash */
+    struct share *shares; /* Sorted by `namespace_hash`. */
     size_t shares_count, shares_capacity;
-    struct wire_version *quarantined; /* sorted */
+    struct wire_version *quarantined; /* Sorted. */
     size_t quarantined_count;
     struct reads *reads;
 
     struct slab records, nodes, workloads, timers;
-    struct blobs blobs;           /* of records, unless they are shared with other stores */
-    struct index records_by_node; /* node, kind, workload and ordinal of declines, pod uid */
-    struct index records_by_hash; /* all but declines: key hash, kind, node, pod uid */
-    struct index claims_by_slot;  /* shown claims: workload uid, ordinal, node, pod uid */
+    struct blobs blobs;           /* Record blobs, unless `config.shared` is set. */
+    struct index records_by_node; /* By node, kind, then slot (declines) or pod UID. */
+    struct index records_by_hash; /* All but declines, by key hash, node, kind, pod UID. */
+    /* Unreleased assignments by workload UID, ordinal, node, pod UID. */
+    struct index claims_by_slot;
     struct index declines_by_slot;
-    struct index nodes_by_hash; /* key hash of the status, whether there is one or not; id */
+    struct index nodes_by_hash; /* By the key hash of the node's status, then ID. */
     struct index workloads_by_uid, timers_by_due;
     uint32_t statuses_count;
     uint32_t claims_count, claims_released_count,
-        declines_count; /* claims: released ones included */
+        declines_count; /* `assignments_count` includes released ones. */
 
     size_t versions_bytes, records_bytes;
     /* Sums of record hashes; a bucket is the sum of its leaves. */
     uint64_t buckets[STORE_BUCKETS_COUNT];
     uint64_t leaves[STORE_LEAVES_COUNT];
 
-    /* Exchanges: how often a record from elsewhere changed the digest, and how often it had when
-     * the last continuation was answered; where the next list of summaries begins. */
+    /* How many peer records have changed the digest, now and when a truncated exchange was last
+     * continued. `summaries_bucket` is where the next list of summaries starts. */
     uint64_t news_count, news_answered;
     uint32_t summaries_bucket;
-    struct asked *asked; /* what hints led to lately; NULL: nothing */
-    uint64_t *recent;    /* items of the digest, once there have been hints; else NULL */
+    struct asked *asked; /* Recent requests caused by hints; allocated on demand. */
+    uint64_t *recent;    /* Recent digest items; allocated at the first hint. */
     struct store_stats stats;
 
-    /* Let go by this call, freed by the next: readers may write what they were handed. */
+    /* Freed by the next change, because callers may write a record that they have just read. */
     struct version *graveyard;
     struct bytes *old_blobs;
     size_t old_blobs_count, old_blobs_capacity;
     const struct status **old_statuses;
     size_t old_statuses_count, old_statuses_capacity;
-    struct arena scratch; /* what a change hands out */
+    struct arena scratch; /* Backs the results of the current change. */
     struct store_persist *persists;
     size_t persists_count, persists_capacity;
     struct reader *reader;
 };
 
-/* Begins every public function that changes the store: what was handed out is over. */
+/* Invalidates earlier results. Every public function that changes the store calls this first. */
 void store_begin(struct store *store);
 struct store_change store_change_of(enum wire_message_type type);
-/* Says why a record is not kept, and counts. Returns the verdict. */
+/* Records `verdict` in `change` and in the statistics, and returns it. */
 enum store_verdict store_count(struct store *store, struct store_change *change,
                                enum store_verdict verdict);
 bool store_bytes_fit(const struct store *store, size_t more_bytes);
@@ -241,11 +245,11 @@ static inline uint32_t digest_leaf(uint64_t key_hash)
     return (uint32_t)(key_hash >> 52);
 }
 
-/* A record's place in change.record. */
+/* Tags that say which table the ID in `store_change.record` refers to. */
 #define RECORD_IS_ENTRY   (UINT64_C(1) << 32)
 #define RECORD_IS_T2      (UINT64_C(2) << 32)
-#define RECORD_IS_SERIALS (UINT64_C(4) << 32) /* a range of deleted ones; only as an answer */
-/* With the number of a node: its status. Also a number for the reader. */
+#define RECORD_IS_SERIALS (UINT64_C(4) << 32) /* A range of deleted serials; only in responses. */
+/* Combined with a node index, identifies that node's status. The reader cache uses it too. */
 #define NUMBER_OF_STATUS (UINT32_C(1) << 31)
 #define RECORD_IS_STATUS (RECORD_IS_T2 | NUMBER_OF_STATUS)
 

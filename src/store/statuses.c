@@ -1,19 +1,16 @@
-/*
- * Taking the statuses of nodes (proto/state.md 5): the newest stands, and beside it, as a record of
- * its own, the newest that says "my claims are complete", while that is an older one. What a node's
- * newest complete generation is decides which of its claims and declines still mean something.
- */
+/* Merges node statuses (proto/state.md 5). The newest status wins. The newest one with
+ * `assignments_complete` is kept as a separate record if it is older, because its generation
+ * decides which assignments and declines are still valid. */
 #include "arrival.h"
 
-/* A node that gives two statuses one version is broken; still, everybody must end with the same of
- * the two. */
+/* Breaks ties deterministically, so that peers converge even if a faulty node reuses a version. */
 static int compare_to_newest(const struct arrival *arrival, const struct status *status)
 {
     int order = arrival_compare(arrival, status->generation, status->seq);
     return order != 0 ? order : (int)arrival->complete - (int)status->complete;
 }
 
-/* The newest complete status is about to be replaced: it stays, as a record. */
+/* Keeps the newest complete status as a record before it is replaced. */
 static void keep_as_complete(struct store *store, uint32_t number)
 {
     struct node *node = record_node_at(store, number);
@@ -58,7 +55,7 @@ static enum store_verdict keep_newest(struct arrival *arrival, struct bytes enco
     return is_new ? STORE_NEW : STORE_REPLACED;
 }
 
-/* Not the newest, but perhaps the newest complete one, which the floor comes from. */
+/* Keeps an older status if it is the newest complete one, which sets the floor. */
 static enum store_verdict keep_older(struct arrival *arrival, struct bytes encoded)
 {
     struct node *node = record_node_at(arrival->store, arrival->node);
@@ -84,8 +81,7 @@ static enum store_verdict merge(struct arrival *arrival, struct bytes encoded)
     int order = node->status == NULL ? 1 : compare_to_newest(arrival, node->status);
     if (order == 0)
         return STORE_DUPLICATE;
-    /* One of an earlier start of this node is like anybody's; of this start, only this node knows.
-     */
+    /* Accept this node's statuses from earlier runs, but not from this run. */
     if (order > 0 && arrival->generation >= store->config.generation &&
         arrival_is_own_from_others(arrival))
         return arrival_foreign_own(arrival);
@@ -101,7 +97,7 @@ enum store_verdict store_put_node_status(struct store *store, struct instant now
                                          const struct wire_node_status *status,
                                          enum store_origin origin, struct store_change *ret_change)
 {
-    (void)now; /* statuses do not expire */
+    (void)now; /* Statuses do not expire. */
     if (wire_node_status_validate(status) != WIRE_OK)
         return arrival_nonsense(store, WIRE_MESSAGE_NODE_STATUS, ret_change);
     struct arrival arrival = {.store = store,

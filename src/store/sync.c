@@ -1,7 +1,5 @@
-/*
- * The anti-entropy exchange (proto/state.md 6). Every answer is bounded; who had to cut one short
- * says so with its digest (`more`), and the other goes on from there as long as it gets somewhere.
- */
+/* The anti-entropy exchange (proto/state.md 6). Responses are bounded. A truncated response ends
+ * with a digest that has `more` set, and the peer continues as long as it makes progress. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -54,7 +52,7 @@ void answer_end(const struct answer *answer)
         put_reply(answer->store, true, answer->stream);
 }
 
-/* ---- Digest in, digest or summaries out */
+/* ---- Handling digests */
 
 static void put_root(const struct store *store, bool reply, bool asks, struct buf *datagram)
 {
@@ -72,8 +70,8 @@ void store_put_digest(const struct store *store, bool asks, struct buf *datagram
     put_root(store, false, asks, datagram);
 }
 
-/* Appends what the digest counts of a range of key hashes. False, and nothing appended, when it
- * would be more than fits a list; of a range that never fits, a part is taken. */
+/* Appends the digest's items in a range of key hashes. Returns false if they do not fit, and then
+ * appends nothing, unless the list was empty, in which case it takes as many as fit. */
 static bool list_range(const struct store *store, uint64_t first, uint64_t last,
                        struct items *items)
 {
@@ -89,7 +87,7 @@ static bool list_range(const struct store *store, uint64_t first, uint64_t last,
     return false;
 }
 
-/* Freed by the caller. */
+/* The caller frees the result. */
 static struct wire_summary *summaries_of(const struct items *items)
 {
     struct wire_summary *summaries = MEM_NEW_ARRAY(struct wire_summary, items->count + 1);
@@ -100,8 +98,7 @@ static struct wire_summary *summaries_of(const struct items *items)
     return summaries;
 }
 
-/* Lists whole dirty buckets while they fit, beginning elsewhere each time so that none is always
- * last. */
+/* Lists whole dirty buckets while they fit. The first bucket rotates so that none is starved. */
 static void put_summaries(struct store *store, uint64_t dirty, struct buf *stream)
 {
     struct wire_summaries summaries;
@@ -123,14 +120,14 @@ static void put_summaries(struct store *store, uint64_t dirty, struct buf *strea
     mem_free(items.items);
 }
 
-/* ---- The second level (proto/state.md 6.6) */
+/* ---- Leaves (proto/state.md 6.6) */
 
 static size_t held_count(const struct store *store)
 {
     return (size_t)store->entries.used_count + store->records.used_count + store->statuses_count;
 }
 
-/* Those of one bucket fit a datagram. */
+/* The leaves of one bucket fit in a datagram. More go to the stream. */
 static void put_leaves(const struct store *store, uint64_t buckets, bool reply,
                        struct buf *datagram, struct buf *stream)
 {
@@ -142,7 +139,7 @@ static void put_leaves(const struct store *store, uint64_t buckets, bool reply,
     for (uint32_t leaf = 0; leaf < STORE_LEAVES_COUNT; leaf++)
         if ((buckets >> leaf / STORE_BUCKETS_COUNT & 1) != 0)
             sums[leaves.sums_count++] = store->leaves[leaf];
-    /* An estimate will do: keys are hashed. */
+    /* An estimate is enough, because keys are hashed uniformly. */
     leaves.items_count = (uint32_t)(held_count(store) * leaves.sums_count / STORE_LEAVES_COUNT);
     leaves.reply = reply;
     wire_put_leaves(leaves.sums_count > STORE_BUCKETS_COUNT ? stream : datagram, &leaves);
@@ -173,7 +170,7 @@ static void put_leaf_summaries(const struct store *store, const struct wire_leav
     mem_free(items.items);
 }
 
-/* Whoever holds less makes the list. */
+/* The side with fewer records sends the list. */
 static void take_leaves(const struct store *store, const struct wire_leaves *leaves,
                         struct buf *datagram, struct buf *stream)
 {
@@ -215,8 +212,7 @@ static void take_digest(struct store *store, const struct wire_digest *digest, s
     if (digest->buckets_count != STORE_BUCKETS_COUNT)
         return;
     if (digest->more) {
-        /* Going on makes sense only if what came so far was of use: a full or refusing peer must
-         * not loop. */
+        /* Continue only after progress, so that a node that rejects records does not loop. */
         if (store->news_count == store->news_answered)
             return;
         store->news_answered = store->news_count;
@@ -230,7 +226,7 @@ static void take_digest(struct store *store, const struct wire_digest *digest, s
     }
 }
 
-/* ---- Wants in, records out */
+/* ---- Handling wants */
 
 static void take_want(struct store *store, const struct wire_want *message, struct buf *stream)
 {

@@ -68,8 +68,9 @@ static bool is_old(const struct store *store, uint32_t id, size_t newer_count)
                hlc_wall_ms(newest->head->view.version.hlc);
 }
 
-/* Moves the boundary between old and young by one tombstone. Returns false if it is right. It also
- * moves backward, because the newest version no longer counts once its UID is deleted. */
+/* Moves the boundary between old and young tombstones by one. Returns false if it is already
+ * correct. It can move backward, because the newest version no longer counts once its UID is
+ * deleted. */
 static bool move_boundary(struct store *store)
 {
     const struct entry_probe probe = {.first_young = true};

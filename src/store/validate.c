@@ -1,4 +1,4 @@
-/* Every invariant of the store, recomputed from its records. */
+/* Checks the store's invariants by recomputing its counts, indexes and digest. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -6,7 +6,7 @@
 #include "records.h"
 #include "serials.h"
 
-/* What a recount finds. */
+/* The recomputed totals. */
 struct recount {
     uint64_t buckets[STORE_BUCKETS_COUNT], leaves[STORE_LEAVES_COUNT];
     uint64_t versions;
@@ -43,7 +43,7 @@ static void check_versions(const struct store *store, const struct entry *entry,
     recount->versions += count;
 }
 
-/* The newest version of a key stands in the OBJECT table, all others in HISTORY. */
+/* Checks that a key's primary version is in the OBJECT table, and all others in HISTORY. */
 static void check_disk(const struct entry *entry, bool first_of_key)
 {
     for (const struct version *version = entry->head; version != NULL; version = version->next) {
@@ -183,14 +183,14 @@ static void check_workloads(const struct store *store, struct recount *recount)
 static const void *entry_item(const void *context, uint32_t id, union index_space *space)
 {
     struct entry_probe probe = entry_probe_of(entry_at(context, id));
-    _Static_assert(sizeof(probe) <= sizeof(*space), "a probe fits");
+    _Static_assert(sizeof(probe) <= sizeof(*space), "a probe must fit in index_space");
     return memcpy(space, &probe, sizeof(probe));
 }
 
 static const void *record_item(const void *context, uint32_t id, union index_space *space)
 {
     struct record_probe probe = record_probe_of(context, record_at(context, id));
-    _Static_assert(sizeof(probe) <= sizeof(*space), "a probe fits");
+    _Static_assert(sizeof(probe) <= sizeof(*space), "a probe must fit in index_space");
     return memcpy(space, &probe, sizeof(probe));
 }
 

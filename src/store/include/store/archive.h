@@ -1,27 +1,27 @@
-/*
- * What a node remembers of deletions outside the digest (proto/state.md 4). The archive consists of
- * the old tombstones and of the serials of objects whose tombstones were dropped. An object that
- * this node still holds although its serial is deleted is set aside.
- */
+/* The archive of deletions that are no longer in the digest (proto/state.md 4): old tombstones, and
+ * the serials of objects whose tombstones were dropped. If this node still holds an object whose
+ * serial is deleted, it sets the object aside. */
 #ifndef SHOAL_STORE_ARCHIVE_H
 #define SHOAL_STORE_ARCHIVE_H
 
 #include "store/objects.h"
 
-/* Equal on nodes with the same archive; 0 for an empty one. O(1). */
+/* Returns a hash that is equal on nodes with the same archive, or 0 if it is empty. O(1). */
 uint64_t store_archive_hash(const struct store *store);
-/* Appends a request for the page of a peer's archive that begins at `from`; zeroed: the first. */
+/* Appends a request for the archive page that starts at `from`. A zeroed cursor requests the first
+ * page. */
 void store_put_archive_query(const struct store *store, const struct wire_archive_cursor *from,
                              struct buf *out);
-/* Appends the response. Its tombstones go to the peer's store_apply, its deleted_serials to
- * store_take_deleted_serials. */
+/* Appends the response to `query`. The peer passes its tombstones to `store_apply` and its serials
+ * to `store_take_deleted_serials`. */
 void store_put_archive_page(const struct store *store, const struct wire_archive_query *query,
                             struct buf *stream);
-/* Only the persists of *ret_change are set. Call store_sweep_deleted afterward. */
+/* Merges deleted serials from a peer. Sets only the `persists` of `ret_change`. Call
+ * `store_sweep_deleted` afterward. */
 void store_take_deleted_serials(struct store *store, const struct wire_deleted_serials *serials,
                                 struct store_change *ret_change);
-/* Takes a record of EFFECT_TABLE_META from the disk, and ignores the keys of other modules. Returns
- * false if it does not decode. */
+/* Loads a record of `EFFECT_TABLE_META`, ignoring the keys of other modules. Returns false if it
+ * does not decode. */
 bool store_restore_meta(struct store *store, struct bytes key, struct bytes payload);
 
 size_t store_serial_ranges_count(const struct store *store);
@@ -34,16 +34,17 @@ size_t store_serial_ranges_count(const struct store *store);
 
 /* Returns true while store_sweep_deleted has work. */
 bool store_sweep_is_due(const struct store *store);
-/* Searches at most *budget entries for an object whose serial is deleted, and subtracts from
- * *budget. Returns true if it set one aside; *ret_change then reports that like a deletion. */
+/* Scans at most `*budget` entries for an object whose serial is deleted, and reduces `*budget`.
+ * Returns true if it set one aside, which `ret_change` reports like a deletion. */
 bool store_sweep_deleted(struct store *store, size_t *budget, struct store_change *ret_change);
 
 size_t store_set_aside_count(const struct store *store);
-/* In key order; `index` is below the count. */
+/* Returns the object at `index` in key order. `index` must be below the count. */
 const struct store_object *store_set_aside_at(const struct store *store, size_t index);
 /* Returns NULL if no object with this key was set aside. */
 const struct store_object *store_set_aside_find(const struct store *store, const char *key);
-/* Discards the copy, if there is one; "" discards all. Only the persists of *ret_change are set. */
+/* Discards the copy of `key`, or all copies if `key` is "". Sets only the `persists` of
+ * `ret_change`. */
 void store_set_aside_discard(struct store *store, const char *key, struct store_change *ret_change);
 
 #endif

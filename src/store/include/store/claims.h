@@ -1,22 +1,20 @@
-/*
- * T2 records: what a node publishes about itself. Written only by that node, ordered by
- * (generation, seq), so there is nothing to merge: the newest stands (proto/state.md 5).
+/* The records that a node publishes about itself (T2): assignments, declines and node status. Only
+ * that node writes them, so the newest (generation, seq) wins (proto/state.md 5).
  *
- * void    the node is dead or left (the composer says so), or it has completed a later generation:
- * not shown. released  the tombstone of a claim: not shown, not in the digest, kept 120 s to stop
- * older copies.
- */
+ * A record is stale if its node is dead, has left, or has completed a later generation. A released
+ * assignment is a tombstone: it is not in the digest, and is kept for 120 s to block older copies.
+ * Readers see neither. */
 #ifndef SHOAL_STORE_CLAIMS_H
 #define SHOAL_STORE_CLAIMS_H
 
 #include "store/store.h"
 
-/* How long released claims and expired declines are remembered: many times what an update needs to
- * reach every member (about 14 anti-entropy rounds of <= 5 s at 10,000 nodes). */
+/* How long released assignments and expired declines are kept. This is much longer than an update
+ * needs to reach every member (about 14 anti-entropy rounds of at most 5 s at 10,000 nodes). */
 #define STORE_GHOST_KEEP_MS 120000
 
-/* ---- Writing what this node publishes. node, generation and seq are filled in (also in *record).
- */
+/* ---- Writing this node's records. These functions fill in the record's node, generation and
+ * seq. */
 enum store_verdict store_write_claim(struct store *store, struct instant now,
                                      struct wire_claim *claim, struct store_change *ret_change);
 enum store_verdict store_write_decline(struct store *store, struct instant now,
@@ -25,14 +23,13 @@ enum store_verdict store_write_decline(struct store *store, struct instant now,
 enum store_verdict store_write_node_status(struct store *store, struct instant now,
                                            struct wire_node_status *status,
                                            struct store_change *ret_change);
-/* The answer to STORE_FOREIGN_OWN of a claim: publishes it as released, newer than `claim`.
- * *ret_released is the record written; it points into what `claim` points into. */
+/* Handles `STORE_FOREIGN_OWN` by publishing a newer, released version of `assignment`.
+ * `*ret_released` is the written record and borrows from `assignment`. */
 enum store_verdict store_release_foreign(struct store *store, struct instant now,
                                          const struct wire_claim *claim,
                                          struct wire_claim *ret_released,
                                          struct store_change *ret_change);
-/* store_apply for records that the caller holds as structs; change.claim and the like are `claim`
- * itself. */
+/* Like `store_apply`, but for decoded records. `ret_change` points to the caller's record. */
 enum store_verdict store_put_claim(struct store *store, struct instant now,
                                    const struct wire_claim *claim, enum store_origin origin,
                                    struct store_change *ret_change);
@@ -43,44 +40,42 @@ enum store_verdict store_put_node_status(struct store *store, struct instant now
                                          const struct wire_node_status *status,
                                          enum store_origin origin, struct store_change *ret_change);
 
-/* For simulations that begin in the middle. The status of this node, until it changes; NULL:
- * none... */
+/* Returns this node's status, valid until it changes, or NULL. For simulations that start with a
+ * converged cluster. */
 struct status;
 const struct status *store_own_status(const struct store *store);
-/* ... and a store with the same `shared` that takes that very block. Nothing when something is
- * known of its node. */
+/* Adds a status from a store with the same `shared` table, without copying. Does nothing if the
+ * node is already known. */
 void store_introduce(struct store *store, const struct status *status);
 
-/* ---- Whose records count. */
+/* ---- Node liveness */
 
-/* Dead or left in `generation`: its records up to that generation are void. 0: alive (again). Not
- * remembered over a restart; does not touch the digest. */
+/* Marks the node's records up to `generation` as stale because it is dead or has left. 0 marks it
+ * alive. The mark is not persisted and does not affect the digest. */
 void store_set_node_void(struct store *store, uint64_t node, uint64_t generation);
-/* Sets whether the claim keeps its slot while its node is void. Readers then see it as not ready,
- * with the reason STORE_REASON_NODE_LOST. Local, like store_set_node_void. Returns true if this
- * shows or hides the claim. */
+/* Sets whether the assignment keeps its slot while its node is stale. Readers then see it as not
+ * ready, with the reason `STORE_REASON_NODE_LOST`. The setting is local. Returns true if this shows
+ * or hides the assignment. */
 #define STORE_REASON_NODE_LOST "NodeLost"
 bool store_await_claim(struct store *store, uint64_t node, const uint8_t pod_uid[static 16],
                        bool awaited);
-/* Returns true if the claim is shown only because of store_await_claim. */
+/* Returns true if the assignment is visible only because of `store_await_assignment`. */
 bool store_claim_is_awaited(const struct store *store, uint64_t node,
                             const uint8_t pod_uid[static 16]);
-/* The member is forgotten (dead for a day): drops all its records, and refuses those of known
- * generations for STORE_GHOST_KEEP_MS so that peers that forget a little later do not bring them
- * back. */
+/* Drops all records of a node that has been dead for a day. Its known generations are rejected for
+ * `STORE_TOMBSTONE_KEEP_MS`, so that peers that forget it later do not bring them back. */
 void store_forget_node(struct store *store, struct instant now, uint64_t node);
 
-/* ---- Reading. Void and released claims, void and expired declines are left out unless said
- * otherwise. */
+/* ---- Reading. Unless noted, stale, released and expired records are skipped. */
 
 typedef bool (*store_claim_visit)(void *context, const struct wire_claim *claim);
 typedef bool (*store_decline_visit)(void *context, const struct wire_decline *decline,
                                     boot_ms_t until_boot_ms);
 
-/* In (workload uid, ordinal, node, pod uid) order. What it visits is valid until the callback
- * returns. */
+/* Visits assignments in (workload UID, ordinal, node, pod UID) order. Each is valid until the
+ * callback returns. */
 void store_each_claim(const struct store *store, store_claim_visit visit, void *context);
-/* The same from behind a place on, which outlives every change; zeroed: from the beginning. */
+/* A position in that order, which stays valid across changes. A zeroed cursor is the start. */
 struct store_claim_place {
     uint8_t workload_uid[16];
     uint32_t ordinal;
@@ -91,69 +86,69 @@ void store_each_claim_after(const struct store *store, const struct store_claim_
                             store_claim_visit visit, void *context);
 void store_each_claim_of(const struct store *store, const uint8_t workload_uid[static 16],
                          store_claim_visit visit, void *context);
-/* Those of one slot; the others cost nothing. */
+/* Visits only one slot, without scanning the others. */
 void store_each_claim_of_slot(const struct store *store, const struct wire_slot *slot,
                               store_claim_visit visit, void *context);
-/* Those of the workloads of a namespace with whose name the pod's begins. O(workloads). */
+/* Visits the assignments of the namespace's workloads whose name is a prefix of `pod_name`.
+ * O(workloads). */
 void store_each_claim_like(const struct store *store, const char *namespace_name,
                            const char *pod_name, store_claim_visit visit, void *context);
-/* What placement wants to know of a claim. */
+/* The fields of an assignment that placement needs. */
 struct store_claim_brief {
-    const uint8_t *pod_uid; /* 16 bytes; valid until the callback returns */
+    const uint8_t *pod_uid; /* 16 bytes; valid until the callback returns. */
     uint64_t node;
     uint32_t ordinal;
     enum wire_claim_state state;
     bool ready;
     bool instead;
     bool moves;
-    bool awaited; /* its node is void; see store_await_claim */
+    bool awaited; /* The node is stale; see `store_await_assignment`. */
     uint32_t rank;
     uint32_t deaths;
     uint64_t object_generation, template_hash;
     wall_ms_t created_wall_ms, ready_wall_ms;
 };
 typedef bool (*store_claim_brief_visit)(void *context, const struct store_claim_brief *claim);
-/* As store_each_claim_of, some ten times as fast: nothing else is decoded. */
+/* Like `store_each_assignment_of`, but about 10x faster because it decodes fewer fields. */
 void store_each_claim_brief_of(const struct store *store, const uint8_t workload_uid[static 16],
                                store_claim_brief_visit visit, void *context);
-/* Those that it leaves out because their nodes are dead. */
+/* Visits the assignments that are hidden because their nodes are dead. */
 void store_each_void_claim_brief_of(const struct store *store,
                                     const uint8_t workload_uid[static 16],
                                     store_claim_brief_visit visit, void *context);
-/* Those of one slot; the others cost nothing. */
+/* Visits only one slot, without scanning the others. */
 void store_each_claim_brief_of_slot(const struct store *store, const struct wire_slot *slot,
                                     store_claim_brief_visit visit, void *context);
-/* In pod uid order; void ones included. */
+/* Visits a node's assignments in pod UID order, including stale ones. */
 void store_each_claim_of_node(const struct store *store, uint64_t node, store_claim_visit visit,
                               void *context);
-/* UIDs of the workloads of its claims, void ones included: once for each claim. */
+/* Visits the workload UID of each of a node's assignments, including stale ones. */
 typedef void (*store_workload_visit)(void *context, const uint8_t workload_uid[static 16]);
 void store_each_workload_of_node(const struct store *store, uint64_t node,
                                  store_workload_visit visit, void *context);
-/* O(nodes log claims). NULL when there is none. Where two nodes claim one pod uid: the larger node
- * id (it never should be). */
+/* Returns the pod's assignment, or NULL. If two nodes have one, which should not happen, the larger
+ * node ID wins. O(nodes * log assignments). */
 const struct wire_claim *store_claim_of_pod(const struct store *store,
                                             const uint8_t pod_uid[static 16]);
-/* Void ones included; NULL when not held or released. */
+/* Returns the assignment even if it is stale, or NULL if it is unknown or released. */
 const struct wire_claim *store_claim(const struct store *store, uint64_t node,
                                      const uint8_t pod_uid[static 16]);
-/* Every node that records are held of, in an order of its own, and the generation of its status (0:
- * none is held); the callback returns false to stop. */
+/* Visits each node that has records, in unspecified order, with the generation of its status (0 if
+ * there is none). The callback returns false to stop. */
 typedef bool (*store_node_visit)(void *context, uint64_t node, uint64_t generation);
 void store_each_node(const struct store *store, store_node_visit visit, void *context);
 bool store_claim_is_void(const struct store *store, uint64_t node, uint64_t generation);
 
-/* Those that stand; `until_boot_ms` says how long. */
+/* Visits the slot's unexpired declines. `until_boot_ms` is the expiry time. */
 void store_each_decline_of_slot(const struct store *store, struct instant now,
                                 const struct wire_slot *slot, store_decline_visit visit,
                                 void *context);
-/* The newest sequence number of the node's records that came in its generation; 0: none. O(log n).
- */
+/* Returns the node's newest sequence number in `generation`, or 0 if there is none. O(log n). */
 uint64_t store_node_seq(const struct store *store, uint64_t node, uint64_t generation);
-/* NULL when none is known. */
+/* Returns NULL if the node's status is unknown. */
 const struct wire_node_status *store_node_status(const struct store *store, uint64_t node);
-/* The same in `space`, for going through all nodes: nothing is kept decoded. Valid until the next
- * call of any reader. */
+/* Like `store_node_status`, but decodes into `space` without caching, for scans of all nodes. Valid
+ * until the next read. */
 const struct wire_node_status *store_node_status_passing(const struct store *store, uint64_t node,
                                                          struct wire_node_status *space);
 

@@ -1,10 +1,8 @@
-/*
- * Hybrid logical clock (Kulkarni et al. 2014): wall milliseconds << 16 | counter. Orders writes so
- * that what a writer had seen is always older than what it writes, and stays close to wall time.
- * Normative: proto/state.md 2.
+/* A hybrid logical clock (Kulkarni et al. 2014; proto/state.md 2): wall milliseconds << 16 |
+ * counter. A write is always newer than everything that its writer has seen, and stays close to
+ * wall time.
  *
- * Invariant: `latest` never falls, whatever the wall clock does.
- */
+ * Invariant: `latest` never decreases, whatever the wall clock does. */
 #ifndef SHOAL_STORE_HLC_H
 #define SHOAL_STORE_HLC_H
 
@@ -14,8 +12,8 @@
 #include "base/time.h"
 
 #define HLC_COUNTER_BITS 16
-/* Times outside these are of a clock that was never set: 2024-01-01 and 2200-01-01. No version may
- * be later than the second, which leaves room for every counter and the top bit free for summaries
+/* 2024-01-01 and 2200-01-01. A time outside this range comes from a clock that was never set. The
+ * upper bound on versions leaves space for the counter and keeps the top bit free for summaries
  * (proto/state.md 6). */
 #define HLC_WALL_MIN_MS UINT64_C(1704067200000)
 #define HLC_WALL_MAX_MS UINT64_C(7258118400000)
@@ -23,12 +21,12 @@
 #define HLC_AHEAD_REPORT_MS 500
 /* Agents before schema 10 reject a version that is further ahead than this. */
 #define HLC_AHEAD_MAX_MS ((uint64_t)24 * 3600 * 1000)
-/* No clock that shows a later time is believed, and no later version is accepted: 2150-01-01. That
- * leaves the version clock 50 years below HLC_WALL_MAX_MS. */
+/* 2150-01-01. Later clocks and versions are rejected, which keeps the version clock 50 years below
+ * `HLC_WALL_MAX_MS`. */
 #define HLC_WALL_PLAUSIBLE_MAX_MS UINT64_C(5680281600000)
 
 struct hlc {
-    uint64_t latest; /* newest made or observed; 0: none yet */
+    uint64_t latest; /* The newest value issued or observed, or 0. */
     /* Version time was `anchor_ms` at `anchor_boot_ms`; see hlc_time_ms. */
     wall_ms_t anchor_ms;
     boot_ms_t anchor_boot_ms;
@@ -36,32 +34,30 @@ struct hlc {
 
 /* Returns false for a time that no correct clock shows. */
 bool hlc_is_plausible(wall_ms_t wall_ms);
-/* Returns true if a stored time is too far ahead for skew to explain: a wrong clock wrote it. */
+/* Returns true if a stored time is too far ahead to be skew, which means that a wrong clock wrote
+ * it. */
 bool hlc_is_future(wall_ms_t stored_ms, wall_ms_t now_wall_ms);
 /* Returns version time, the time to pass to hlc_next. It is the wall clock, unless a wrong clock
  * has left versions in the future. Then it continues from the newest of them, at 15/16 of the speed
  * of the boot clock, until the wall clock catches up. So versions keep ordering writes by real
  * time, and tombstones keep aging. */
 wall_ms_t hlc_time_ms(const struct hlc *hlc, struct instant now);
-/* Ties version time to `latest`. Call it after `latest` may have risen. */
+/* Anchors version time to `latest`. Call this whenever `latest` may have increased. */
 void hlc_anchor(struct hlc *hlc, boot_ms_t now_boot_ms);
 
 wall_ms_t hlc_wall_ms(uint64_t hlc);
-/* The smallest value of a millisecond; of HLC_WALL_MAX_MS for later ones. */
+/* Returns the smallest clock value in `wall_ms`, which is clamped to `HLC_WALL_MAX_MS`. */
 uint64_t hlc_from_wall_ms(wall_ms_t wall_ms);
-/* A new value, larger than every one made or observed before. */
+/* Returns a value larger than all values issued or observed before. */
 uint64_t hlc_next(struct hlc *hlc, wall_ms_t wall_ms);
-/* Takes note of a version that was on the disk at the start of the run `generation`. Earlier runs
- * may have made versions after it and told them to others that did not get to the disk: each run
- * makes its first in a millisecond of its own, 1 to 128 after what was stored, for with a wall
- * clock that was set back since, the same value would be made twice. Fewer than 65,536 are made so.
- */
+/* Observes a version that was on disk when `generation` started. Earlier runs may have sent later
+ * versions without persisting them, and a wall clock that was set back would issue those values
+ * again. Each run therefore starts in its own millisecond, 1 to 128 after the stored one. This
+ * assumes that fewer than 65,536 versions were lost. */
 void hlc_resume(struct hlc *hlc, uint64_t stored, uint64_t generation);
-/*
- * Takes note of a version that came from elsewhere. `*ret_ahead_ms` says how far it is ahead of
- * both our wall clock and everything seen before (0: it is not). False, and nothing noted, when
- * that is above HLC_AHEAD_MAX_MS, or the value is 0 or after HLC_WALL_MAX_MS.
- */
+/* Observes a peer's version. `*ret_ahead_ms` is how far it is ahead of both the wall clock and all
+ * earlier values, or 0. Returns false and ignores the version if that exceeds `HLC_AHEAD_MAX_MS`,
+ * or if it is 0 or after `HLC_WALL_MAX_MS`. */
 bool hlc_observe(struct hlc *hlc, uint64_t remote, wall_ms_t wall_ms, uint64_t *ret_ahead_ms);
 
 #endif

@@ -1,4 +1,4 @@
-/* How much of the store's limits is in use (proto/state.md 7). */
+/* Reports usage of the store's limits (proto/state.md 7). */
 #ifndef SHOAL_STORE_LIMITS_H
 #define SHOAL_STORE_LIMITS_H
 

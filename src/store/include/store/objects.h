@@ -1,114 +1,111 @@
-/*
- * Objects (T1): what users submitted. A name (key) holds versions of one or more UIDs; the largest
- * version whose UID is not deleted and that is newer than every deletion of the name is current
- * (proto/state.md 3).
- */
+/* API objects (T1). A key holds versions of one or more UIDs. The current version is the largest
+ * one whose UID is not deleted and that is newer than every deletion of the key (proto/state.md
+ * 3). */
 #ifndef SHOAL_STORE_OBJECTS_H
 #define SHOAL_STORE_OBJECTS_H
 
 #include "store/store.h"
 
-/* One version. Same members in the same order as struct brain_object. */
+/* One version of an object. The layout must match `struct core_object`. */
 struct store_object {
     const char *key;
     uint8_t uid[16];
-    struct wire_version version; /* hlc is the resourceVersion */
+    struct wire_version version; /* `hlc` is the resourceVersion. */
     uint64_t generation;
     wall_ms_t created_wall_ms;
-    struct bytes body; /* canonical JSON; empty for a tombstone */
+    struct bytes body; /* Canonical JSON; empty for a tombstone. */
 };
 
-/* ---- Writing at this peer. */
+/* ---- Local writes */
 
 enum store_verb {
-    STORE_CREATE,  /* ERROR_EXISTS when there */
-    STORE_REPLACE, /* ERROR_NOT_FOUND when not there */
-    STORE_APPLY,   /* create or replace */
-    STORE_DELETE,  /* ERROR_NOT_FOUND when not there */
+    STORE_CREATE,  /* Fails with `ERROR_EXISTS` if present. */
+    STORE_REPLACE, /* Fails with `ERROR_NOT_FOUND` if absent. */
+    STORE_APPLY,   /* Creates or replaces. */
+    STORE_DELETE,  /* Fails with `ERROR_NOT_FOUND` if absent. */
 };
 
 struct store_request {
     enum store_verb verb;
     const char *key;
-    struct bytes body;   /* empty for delete */
-    bool spec_changed;   /* with replace: the generation rises */
-    uint8_t new_uid[16]; /* fresh and unique; used when this creates */
-    /* 0: none; else ERROR_CONFLICT unless it is a revision of the current version */
+    struct bytes body;   /* Empty for a deletion. */
+    bool spec_changed;   /* A replacement increments the generation. */
+    uint8_t new_uid[16]; /* A unique UID, used if the object is created. */
+    /* If nonzero, the write fails with `ERROR_CONFLICT` unless this is a revision of the current
+     * version. */
     uint64_t precondition_hlc;
-    const uint8_t *precondition_uid; /* 16 bytes or NULL */
-    bool dry_run;                    /* checks everything, writes nothing */
-    bool no_client;                  /* no client ever writes this object: any clock will do */
-    /* Not 0: the version is one of `new_uid`, which was created at that time and has lost the key
-     * to a concurrent creation. It becomes current again (proto/state.md 3.7). */
+    const uint8_t *precondition_uid; /* 16 bytes, or NULL. */
+    bool dry_run;                    /* Validates without writing. */
+    bool no_client; /* Clients never write this object, so an unverified clock is acceptable. */
+    /* If nonzero, the creation time of `new_uid`, which lost the key to a concurrent creation and
+     * now becomes current again (proto/state.md 3.7). */
     wall_ms_t reinstated_wall_ms;
 };
 
-/*
- * Builds and takes the next version. A body equal to the current one keeps the version
- * (STORE_DUPLICATE). On success *ret_change->object is the result (after a deletion, ->before is
- * what was deleted); after a dry run it is the current object. ERROR_LIMIT, ERROR_UNAVAILABLE (this
- * clock is ahead), ERROR_INVALID as named above.
- */
+/* Writes the next version of an object. An unchanged body keeps the version (`STORE_DUPLICATE`). On
+ * success, `ret_change->object` is the result, or the current object after a dry run. After a
+ * deletion, `ret_change->before` is the deleted object. Also fails with `ERROR_LIMIT`,
+ * `ERROR_INVALID`, or `ERROR_UNAVAILABLE` if this node's clock is ahead. */
 int store_write(struct store *store, struct instant now, const struct store_request *request,
                 struct store_change *ret_change, struct error *error);
-/* Keeps store_write within what every peer can hold. Until it is called, this peer's own limits
- * apply; they always do for what peers send. */
+/* Limits `store_write` to what every peer can hold. This node's own limits apply until then, and
+ * always apply to records from peers. */
 void store_limit_writes(struct store *store, size_t objects_max, size_t body_bytes_max);
-size_t store_objects_count(const struct store *store); /* as the limit counts them. O(1) */
-/* store_apply for an object that the caller holds as a struct. */
+size_t store_objects_count(const struct store *store); /* Counted as for the limit. O(1). */
+/* Like `store_apply`, but for a decoded object. */
 enum store_verdict store_put_object(struct store *store, struct instant now,
                                     const struct wire_object *object, enum store_origin origin,
                                     struct store_change *ret_change);
 
 /* ---- Reading. */
 
-/* NULL when there is none, or only a tombstone. O(log n). */
+/* Returns the current object, or NULL if it is unknown or deleted. O(log n). */
 const struct store_object *store_object(const struct store *store, const char *key);
-/* The same by UID: the object whose current version has it. O(log n). */
+/* Returns the object whose current version has this UID, or NULL. O(log n). */
 const struct store_object *store_object_by_uid(const struct store *store,
                                                const uint8_t uid[static 16]);
-/* The key of the current object with that UID, else that of a tombstone or losing version whose key
- * begins with `prefix`; NULL: there is none. O(log n) for a current object, else O(those keys). */
+/* Returns the key of the current object with `uid`, in O(log n). Otherwise scans the keys that
+ * start with `prefix` for a tombstone or losing version. Returns NULL if there is none. */
 const char *store_key_of_uid(const struct store *store, const char *prefix,
                              const uint8_t uid[static 16]);
-/* In key order, those that begin with `prefix` ("" for all). The callback returns false to stop. */
+/* Visits the objects whose key starts with `prefix`, in key order. The callback returns false to
+ * stop. */
 typedef bool (*store_object_visit)(void *context, const struct store_object *object);
 void store_each_object(const struct store *store, const char *prefix, store_object_visit visit,
                        void *context);
-/* The same from the first key after `after` on; "": from the beginning. */
+/* Like `store_each_object`, but starts after the key `after`, which may be "". */
 void store_each_object_after(const struct store *store, const char *prefix, const char *after,
                              store_object_visit visit, void *context);
-/* What clients see as its resourceVersion: rises with the object and with its claims. O(log n). */
+/* Returns the resourceVersion that clients see. It increases when the object or its assignments
+ * change. O(log n). */
 uint64_t store_revision(const struct store *store, const struct store_object *object);
-/* Earlier and losing versions of a name, newest first, the current one left out. */
+/* Visits the earlier and losing versions of `key`, newest first. */
 void store_each_version(const struct store *store, const char *key, store_object_visit visit,
                         void *context);
-/* The most UIDs that are live under one key (proto/state.md 3.2). */
+/* The maximum number of live UIDs under one key (proto/state.md 3.2). */
 #define STORE_LIVE_UIDS_MAX 4
-/* Returns how many UIDs of the key are neither deleted nor outlived: more than one after concurrent
- * creations. `ret_objects` gets the newest version of each, the current one first, or NULL for one
- * that is quarantined. O(log n). */
+/* Returns the number of live UIDs of `key`, which exceeds one after concurrent creations.
+ * `ret_objects` receives the newest version of each, the current one first, or NULL for a
+ * quarantined version. O(log n). */
 size_t store_live_objects(const struct store *store, const char *key,
                           const struct store_object *ret_objects[static STORE_LIVE_UIDS_MAX]);
-/* Whether this version, one that a reader was handed, lost against a concurrent write: whoever
- * wrote the next newer one, or the current one, had not seen it (proto/state.md 3.4), and wrote
- * something else: nodes whose controllers act at once write the same. */
+/* Returns true if `object`, which a read returned, lost to a concurrent write: the writer of the
+ * next or current version had not seen it (proto/state.md 3.4). Identical bodies, which concurrent
+ * controllers produce, are not a conflict. */
 bool store_has_lost(const struct store *store, const struct store_object *object);
-/* Names the object in digests, hints and `want` (proto/state.md 6.1). */
+/* Returns the hash that identifies the object in digests, hints and `want` (proto/state.md 6.1). */
 uint64_t store_key_hash(const struct store_object *object);
-/* Appends the name's current version as a record for peers; nothing when there is none. */
+/* Appends the current version of `key`, if any, as a wire record. */
 void store_put_current(const struct store *store, const char *key, struct buf *out);
-/* When an object of that name was last deleted, by the clock of versions; 0: not as far as is
- * remembered. */
+/* Returns the version clock of the last known deletion of `key`, or 0. */
 uint64_t store_last_deletion(const struct store *store, const char *key);
-/* False only when nothing at all is held under this name: no version, no tombstone, and no object
- * that was set aside. */
+/* Returns true if `key` has a version, a tombstone, or an object that was set aside. */
 bool store_name_known(const struct store *store, const char *key);
-/* Whether this version, or one that takes its place here (newer, or a deletion that ends it), is
- * held. */
+/* Returns true if the store holds this version, or a newer version or deletion that supersedes
+ * it. */
 bool store_covers(const struct store *store, const char *key, const uint8_t uid[static 16],
                   const struct wire_version *version, bool deleted);
-/* True when the UID was deleted under this key and that is still remembered. */
+/* Returns true if the store still has the deletion of `uid` under `key`. */
 bool store_is_deleted(const struct store *store, const char *key, const uint8_t uid[static 16]);
 
 #endif

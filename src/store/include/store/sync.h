@@ -1,46 +1,42 @@
-/*
- * Anti-entropy (proto/state.md 6): two peers compare digests and send each other what the other
- * lacks.
+/* Anti-entropy (proto/state.md 6): two peers compare digests and exchange missing records.
  *
- *     A -> B  digest(root)                    datagram, every period, to a random member
- *     B -> A  digest(root, buckets, reply)    only when the roots differ
- *     A -> B  summaries(dirty buckets)        stream from here on; when A holds much, instead:
- *         A -> B  leaves_query(dirty buckets)
- *         B -> A  leaves(sums)
- *         A -> B  leaf_summaries(dirty leaves)
- *     B -> A  records that are newer at B, want(what is newer at A)
- *     A -> B  the wanted records
- */
+ *  A -> B digest(root): a periodic datagram to a random member
+ *  B -> A digest(root, buckets, reply): only if the roots differ
+ *  A -> B summaries(dirty buckets): a stream from here on. If A is large, instead:
+ *  A -> B leaves_query(dirty buckets)
+ *  B -> A leaves(sums)
+ *  A -> B leaf_summaries(dirty leaves)
+ *  B -> A records that are newer at B, want(records that are newer at A)
+ *  A -> B the wanted records */
 #ifndef SHOAL_STORE_SYNC_H
 #define SHOAL_STORE_SYNC_H
 
 #include "store/store.h"
 
 #define STORE_BUCKETS_COUNT 64
-/* Each bucket consists of 64 leaves, by the next six bits of the key hash. */
+/* Each bucket has 64 leaves, selected by the next six bits of the key hash. */
 #define STORE_LEAVES_COUNT 4096
-/* Records in one answer end after this many bytes; the rest follows in the next round. */
+/* A response is truncated after this many bytes. The rest follows in the next round. */
 #define STORE_ANSWER_BYTES_MAX ((size_t)1 << 20)
 
-/* The hash of all that two peers must agree on. `ret_buckets` may be NULL. */
+/* Returns the hash of all state that peers must agree on. `ret_buckets` may be NULL. */
 uint64_t store_digest(const struct store *store, uint64_t ret_buckets[STORE_BUCKETS_COUNT]);
-/* Begins an exchange: appends a digest message. `asks`: equals answer, too. */
+/* Appends the digest that starts an exchange. With `wants_reply`, the peer replies even if the
+ * roots are equal. */
 void store_put_digest(const struct store *store, bool asks, struct buf *datagram);
-/* What a hint says of a change (proto/state.md 6.9): at most STORE_HINTS_MAX of these in one
- * `summaries` without buckets. False: it cannot be asked for by its key hash. */
+/* A hint is a `summaries` message without buckets and with at most this many items (proto/state.md
+ * 6.9). `store_summary_of` returns false if the change cannot be requested by key hash. */
 #define STORE_HINTS_MAX 32
 bool store_summary_of(const struct store *store, const struct store_change *change,
                       struct wire_summary *ret_summary);
-/* What a `want` that is `hinted` names, STORE_ASKED_MAX at most, is the caller's to answer, by
- * datagrams: appends the newest record under the key hash, or nothing. */
+/* The caller responds to a hinted `want`, of at most this many keys, with datagrams.
+ * `store_put_newest` appends the newest record for a key hash, if any. */
 #define STORE_ASKED_MAX 8
 void store_put_newest(struct store *store, uint64_t key_hash, struct buf *out);
-/*
- * Takes a message of an exchange (false: any other type) and appends the answer: what goes back
- * as a datagram, what as one stream message; either may stay empty. Records of the answer come to
- * the other's store_apply. Work and output are bounded by the message's size and
- * STORE_ANSWER_BYTES_MAX plus one record.
- */
+/* Handles an anti-entropy message, or returns false for any other type. Appends the response to
+ * `ret_datagram` and `ret_stream`, either of which may stay empty. The peer passes the records in
+ * it to `store_apply`. Work and output are bounded by the message size and
+ * `STORE_RESPONSE_BYTES_MAX` plus one record. */
 bool store_anti_entropy(struct store *store, struct instant now, const struct wire_message *message,
                         struct buf *ret_datagram, struct buf *ret_stream);
 
