@@ -1,9 +1,9 @@
-/* Accusations that arrive: proto/gossip.md 4.4, 4.5. They say nothing against a newer (generation,
- * incarnation). */
+/* Handles and encodes accusations (proto/gossip.md 4.4, 4.5). An accusation has no effect on a
+ * newer generation or incarnation. */
 #include "base/assert.h"
 #include "table.h"
 
-/* Only who lives can accuse; whoever just sent the message evidently does. */
+/* Only live members may accuse, and the message's sender is evidently alive. */
 static bool may_accuse(struct member_table *table, uint64_t from_node, uint64_t accuser,
                        uint64_t subject)
 {
@@ -12,7 +12,7 @@ static bool may_accuse(struct member_table *table, uint64_t from_node, uint64_t 
     return accuser == from_node || member_is_live(table, accuser);
 }
 
-/* Adds the accuser and those it names; says how many of them are new. */
+/* Adds the accuser and the confirmers that it lists. Returns how many are new. */
 static uint32_t add_accusers(struct member_table *table, struct inquiry *inquiry,
                              uint64_t from_node, const struct wire_accuse *accuse,
                              struct member_output *output)
@@ -66,7 +66,7 @@ static enum member_verdict against_unknown(struct member_table *table, uint32_t 
                                            struct member_output *output)
 {
     if (accuse->status != WIRE_MEMBER_STATUS_DEAD)
-        return MEMBER_DUPLICATE; /* we are asking it already */
+        return MEMBER_DUPLICATE; /* It is already being contacted. */
     struct entry *entry = roster_at(&table->roster, slot);
     (void)add_accusers(table, entry_inquiry(entry), from_node, accuse, output);
     change_dead(table, slot, MEMBER_CHANGE_TOLD, output);
@@ -81,8 +81,8 @@ static int compare_age(const struct wire_accuse *accuse, const struct wire_membe
     return record_compare_age(&cited, value);
 }
 
-/* The accuser itself says it: then it is behind, and is told so. From others it is an old rumour,
- * which dies here. */
+/* Sends the newer record if the accuser itself sent the stale accusation. A relayed one is
+ * dropped. */
 static enum member_verdict stale(struct member_table *table, uint32_t slot, uint64_t from_node,
                                  const struct address *from_address,
                                  const struct wire_accuse *accuse, struct member_output *output)
@@ -133,7 +133,7 @@ enum member_verdict accuse_receive(struct member_table *table, uint64_t from_nod
     UNREACHABLE();
 }
 
-/* ---- what we say */
+/* ---- Outgoing accusations */
 
 static bool is_accused(const struct entry *entry)
 {
@@ -160,7 +160,7 @@ bool accuse_put(struct member_table *table, uint32_t slot, struct buf *buf)
     };
     uint64_t age_s = (table->now_ms - entry->settled_ms) / 1000;
     if (entry->status == MEMBER_ALIVE) {
-        accuse.accuser = inquiry->accusers[0]; /* we only pass it on to the subject */
+        accuse.accuser = inquiry->accusers[0]; /* Only relay the accusation to its subject. */
     } else if (entry->status != MEMBER_SUSPECT) {
         bool dead = entry->status == MEMBER_DEAD;
         accuse.status = dead ? WIRE_MEMBER_STATUS_DEAD : WIRE_MEMBER_STATUS_LEFT;

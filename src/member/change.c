@@ -1,5 +1,4 @@
-/* Every change of status: the only place that moves an entry from one status to another and says
- * so. */
+/* Status transitions. Only this file changes a member's status and reports the change. */
 #include "base/assert.h"
 #include "table.h"
 
@@ -20,14 +19,14 @@ static void persist(const struct entry *entry, struct member_output *output)
     output_payload(output, item, entry->record->encoded);
 }
 
-/* A refutation only raises the incarnation, which the disk need not know. */
+/* A refutation only raises the incarnation, which is not persisted. */
 static bool is_news_for_disk(enum member_change change)
 {
     return change == MEMBER_CHANGE_JOINED || change == MEMBER_CHANGE_RESTARTED ||
            change == MEMBER_CHANGE_UPDATED;
 }
 
-/* Names are labels for people: two may bear the same, and it is only said (design 3). */
+/* Names are only for display, so a duplicate is reported but allowed. */
 static void report_same_name(struct member_table *table, uint32_t slot,
                              struct member_output *output)
 {
@@ -37,16 +36,16 @@ static void report_same_name(struct member_table *table, uint32_t slot,
     if (other == SLOT_NONE)
         return;
     table->stats.conflicts++;
-    output_trace(
-        output, MEMBER_TRACE, entry_node(entry),
-        "name conflict: %016llx and %016llx are both called '%.*s'; names are only labels, "
-        "but give one of the two another --name",
-        (unsigned long long)entry_node(entry),
-        (unsigned long long)entry_node(roster_at(&table->roster, other)), (int)name.size_bytes,
-        (const char *)name.data);
+    output_trace(output, MEMBER_TRACE, entry_node(entry),
+                 "name conflict: nodes %016llx and %016llx are both named '%.*s'; restart one of "
+                 "them with a different --name",
+                 (unsigned long long)entry_node(entry),
+                 (unsigned long long)entry_node(roster_at(&table->roster, other)),
+                 (int)name.size_bytes, (const char *)name.data);
 }
 
-/* Somebody else answers at an address: whoever was there before is looked after at once (4.9). */
+/* Verifies the previous members at an address as soon as a new member responds from it
+ * (proto/gossip.md 4.9). */
 static void verify_displaced(struct member_table *table, uint32_t slot,
                              struct member_output *output)
 {
@@ -113,7 +112,7 @@ void change_suspect(struct member_table *table, uint32_t slot, enum member_chang
     say_changed(table, entry, MEMBER_ALIVE, change, output);
 }
 
-/* One rumour for all that is known of the death; it replaces the accusations that led to it. */
+/* Broadcasts the death in one update, which replaces the accusations that led to it. */
 static void spread_death(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     const struct entry *entry = roster_at(&table->roster, slot);
@@ -125,8 +124,7 @@ static void spread_death(struct member_table *table, uint32_t slot, struct membe
     output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
 }
 
-/* From suspect (the window, refusal) it becomes evictable later; from unknown it was never counted
- * on. */
+/* Marks a suspect or unknown member dead. It becomes evictable later. */
 void change_dead(struct member_table *table, uint32_t slot, enum member_change change,
                  struct member_output *output)
 {
@@ -140,7 +138,7 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
     say_changed(table, entry, status_old, change, output);
     table->stats.deaths++;
     if (status_old == MEMBER_UNKNOWN && change == MEMBER_CHANGE_TOLD)
-        return; /* the contact under way is our verification */
+        return; /* The contact in progress serves as the verification. */
     uint32_t hold_ms =
         inquiry->refused ? table->timing.refused_hold_ms : table->timing.evict_hold_ms;
     protocol_ms_t due_ms = inquiry->evidence_ms + hold_ms;
@@ -167,7 +165,7 @@ void change_left(struct member_table *table, uint32_t slot, enum member_change c
         spread_record(table, slot, output);
 }
 
-/* One that had left is said to be back: not before it answers. */
+/* Handles a report that a departed member is back. It stays unknown until it responds. */
 void change_unknown(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, slot);

@@ -1,10 +1,7 @@
-/*
- * Protocol time (proto/gossip.md 4.8). A process that was stopped, starved or suspended must not
- * conclude from its own silence that others are silent: answers may lie unread in its socket while
- * its timers are overdue. So the clock of the protocol does not advance while we are late; it
- * resumes a little before the overdue timer, and the unread answers come first. After a gap of more
- * than two periods nobody is accused until a ping of ours has been answered.
- */
+/* Protocol time (proto/gossip.md 4.8). A process that was stopped, starved or suspended must not
+ * blame its peers, whose responses may be unread in its socket. The protocol clock therefore skips
+ * the time by which this process is late, and resumes shortly before the overdue timer. After a gap
+ * of more than two periods, this node accuses nobody until one of its pings is acknowledged. */
 #include "base/assert.h"
 #include "table.h"
 
@@ -13,13 +10,14 @@ protocol_ms_t clock_earlier(protocol_ms_t a, protocol_ms_t b)
     return a < b ? a : b;
 }
 
-/* Lateness up to an eighth of a period is what a busy event loop looks like. */
+/* A busy event loop is normally late by up to an eighth of a period. */
 static uint32_t slack_ms(const struct member_table *table)
 {
     return table->timing.period_ms / 8;
 }
 
-/* How long before the overdue timer the clock resumes: time to read what has arrived. */
+/* Returns how long before the overdue timer the clock resumes, to allow time for reading the
+ * socket. */
 static uint32_t grace_ms(const struct member_table *table)
 {
     return table->timing.period_ms / 5;

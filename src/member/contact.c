@@ -1,8 +1,6 @@
-/*
- * Reaching for members that we do not count as alive: those we only heard of (from others, or from
- * the disk), and the dead, who may only have been cut off. proto/gossip.md 5. A member heard of
- * indirectly counts as alive when it has answered us, not before: no ghosts (tarantool's lesson).
- */
+/* Contacts members that do not count as alive (proto/gossip.md 5): those known only from peers or
+ * from disk, and dead ones, which may only be partitioned. A member counts as alive only after it
+ * has responded to this node, which prevents phantom members (as in Tarantool). */
 #include <string.h>
 
 #include "base/assert.h"
@@ -11,10 +9,10 @@
 #define RETRY_MS        1000u
 #define RETRY_MAX_MS    5000u
 #define HEAL_DEAD_COUNT 2
-/* Retry once a second at first, then no more often than the dead. */
+/* Seeds are retried every second at first, and then only as often as dead members. */
 #define SEED_EAGER_TRIES 10u
-/* So many of the dead are remembered for ever, so that a partition longer than dead_memory_ms heals
- * without seeds. */
+/* This many dead members are never forgotten, so that a partition longer than `dead_memory_ms`
+ * heals without seeds. */
 #define DEAD_KEPT_COUNT  32u
 #define REAP_EVERY_HEALS 12u
 
@@ -25,8 +23,8 @@ enum contact_step {
     CONTACT_VERDICT,
 };
 
-/* When many are to be contacted (a join, a cold start of thousands), half a millisecond apart on
- * average: 2,000 packets a second to answer for whoever is new. */
+/* Spreads contacts 0.5 ms apart on average, so that a join or a cold start of thousands of nodes
+ * causes at most 2,000 packets per second. */
 void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher)
 {
     struct inquiry *inquiry = inquiry_open(table, slot, INQUIRY_CONTACT);
@@ -55,8 +53,8 @@ static void contact_failed(struct member_table *table, struct inquiry *inquiry,
     inquiry->own_failed = true;
     entry->renewed = false;
     if (entry->status == MEMBER_DEAD && entry->evictable) {
-        /* Said again, since it may be about a later life than before: one that came and went while
-         * we were away. */
+        /* Report it again, because the member may have restarted and died again while this node was
+         * away. */
         (void)output_add(output, MEMBER_EVICTABLE, entry_node(entry));
         inquiry_close(table, inquiry->slot);
         return;
@@ -118,10 +116,10 @@ void contact_step(struct member_table *table, struct inquiry *inquiry, struct me
     UNREACHABLE();
 }
 
-/* ---- seeds */
+/* ---- Seeds */
 
-/* Streams, because a joiner wants everything, and to whoever is there: a seed's node id may have
- * changed. */
+/* Uses streams because a joining node needs the full list, and node ID 0 because a seed's ID may
+ * have changed. */
 static void try_seeds(struct member_table *table, struct member_output *output)
 {
     struct address own = record_address(roster_at(&table->roster, table->roster.self)->record);
@@ -137,12 +135,12 @@ static void try_seeds(struct member_table *table, struct member_output *output)
     }
 }
 
-/* While alone, for ever. */
+/* Retries the seeds for as long as this node is alone. */
 void seeds_run(struct member_table *table, struct member_output *output)
 {
     if (roster_live_count(&table->roster) > 1) {
         table->seed_tries_count = 0;
-        table->seed_due_ms = PROTOCOL_MS_NEVER; /* heal_run goes on with the missing ones */
+        table->seed_due_ms = PROTOCOL_MS_NEVER; /* `heal_run` keeps trying the missing seeds. */
         return;
     }
     table->seed_tries_count++;
@@ -152,7 +150,7 @@ void seeds_run(struct member_table *table, struct member_output *output)
     try_seeds(table, output);
 }
 
-/* ---- the dead */
+/* ---- Dead members */
 
 static void try_dead(struct member_table *table)
 {
@@ -182,7 +180,7 @@ protocol_ms_t heal_deadline(const struct member_table *table)
     bool alone = roster_live_count(&table->roster) <= 1;
     if (!alone && table->roster.lost.count == 0)
         return PROTOCOL_MS_NEVER;
-    /* What waited to ride when the first was lost is not late: clock_enter() would see a gap. */
+    /* Never return a past time, which `clock_enter` would mistake for a stall. */
     return table->heal_due_ms > table->now_ms ? table->heal_due_ms : table->now_ms;
 }
 
@@ -198,7 +196,7 @@ void heal_run(struct member_table *table, struct member_output *output)
         reap(table, output);
 }
 
-/* ---- banned */
+/* ---- Banned members */
 
 void member_expel(struct member_table *table, struct instant now, uint64_t node,
                   struct member_output *output)

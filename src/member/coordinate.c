@@ -2,9 +2,9 @@
 
 #include "base/assert.h"
 
-#define ONE 65536 /* of errors and weights */
-/* Gravity: a point at distance d is drawn to the origin by (d / 150 s)^2 seconds (serf's rho), so
- * that the whole does not drift away. In units: d * d / this. */
+#define ONE 65536 /* Fixed-point 1.0 for errors and weights. */
+/* Gravity prevents drift by pulling a point at distance d toward the origin by (d / 150 s)^2
+ * seconds (Serf's rho), which is d * d / `GRAVITY_UNITS`. */
 #define GRAVITY_UNITS ((int64_t)150 * 150 * 1000000 * COORDINATE_UNITS_US)
 
 static int64_t clamp(int64_t value, int64_t low, int64_t high)
@@ -17,7 +17,7 @@ static int64_t magnitude_of(int64_t value)
     return value < 0 ? -value : value;
 }
 
-/* floor(sqrt(n)), digit by digit in base 4. */
+/* Returns floor(sqrt(n)), computed digit by digit in base 4. */
 static int64_t square_root(uint64_t n)
 {
     uint64_t root = 0, bit = UINT64_C(1) << 62;
@@ -69,8 +69,8 @@ void coordinate_state_init(struct coordinate_state *state)
         .own = {.height = COORDINATE_HEIGHT_MIN, .error = COORDINATE_ERROR_MAX}};
 }
 
-/* Pushes us away from `peer` by `force` (towards it when negative); to a random side when we are at
- * the same point. */
+/* Moves `own` away from `peer` by `force`, or toward it if negative. The direction is random if
+ * they coincide. */
 static void apply_force(struct coordinate *own, const struct coordinate *peer, int64_t force,
                         struct prng *prng)
 {
@@ -78,7 +78,7 @@ static void apply_force(struct coordinate *own, const struct coordinate *peer, i
     int64_t span = span_between(own, peer, direction);
     bool apart = span >= COORDINATE_UNITS_US;
     if (apart) {
-        /* Near each other the quotient explodes; the height never moves by more than the force. */
+        /* The quotient is huge for nearby points, so clamp the change in height to the force. */
         int64_t rise = ((int64_t)own->height + peer->height) * force / span;
         rise = clamp(rise, -magnitude_of(force), magnitude_of(force));
         own->height = (int32_t)clamp(own->height + rise, COORDINATE_HEIGHT_MIN, COORDINATE_MAX);
@@ -92,7 +92,7 @@ static void apply_force(struct coordinate *own, const struct coordinate *peer, i
                                           -COORDINATE_MAX, COORDINATE_MAX);
 }
 
-/* Dabek et al. 3: each moves by its own uncertainty's share of both. */
+/* Moves in proportion to this node's share of the combined error (Dabek et al. 3). */
 static void move(struct coordinate *own, const struct coordinate *peer, int64_t rtt,
                  struct prng *prng)
 {
@@ -145,7 +145,7 @@ uint32_t coordinate_distance_us(const struct coordinate *a, const struct coordin
 uint32_t coordinate_median_us(uint32_t a, uint32_t b, uint32_t c)
 {
     uint32_t low = a < b ? a : b, high = a < b ? b : a;
-    if (low == 0) /* fewer than three: the smallest is the least disturbed */
+    if (low == 0) /* With fewer than three samples, the smallest is the least noisy. */
         return c != 0 && (high == 0 || c < high) ? c : high;
     return c < low ? low : c > high ? high : c;
 }

@@ -1,20 +1,15 @@
-/*
- * The whole view, both ways, over a stream (push_pull): when joining, when a partition has healed,
- * and when the hashes of two views stay different. proto/gossip.md 6. Nothing is exchanged by
- * schedule: pings and acks carry the hash, so members that agree never exchange, and a lost rumour
- * is noticed within about two periods.
- */
+/* The full membership exchange (push_pull) over a stream (proto/gossip.md 6). It runs at a join,
+ * after a partition, and when two view hashes stay different. There is no periodic exchange: pings
+ * and acks carry the hash, so a lost update is noticed within about two periods. */
 #include "base/assert.h"
 #include "table.h"
 
 #include <string.h>
 
-/* Below the largest stream message with room to spare; more members than this holds are told in
- * turns. */
+/* Safely below the largest stream message. A larger list takes several exchanges. */
 #define EXCHANGE_BYTES_MAX ((size_t)3 << 20)
 
-/* Who goes into a push_pull: those who answered us, the dead and those who left. Not those we only
- * heard of (no ghosts). */
+/* A push_pull omits unknown members, so that phantom members do not spread. */
 static bool is_told(const struct entry *entry)
 {
     return entry->status != MEMBER_UNKNOWN;
@@ -25,8 +20,8 @@ static size_t count_told(const struct member_table *table)
     return table->roster.by_id.count - table->roster.count_of[MEMBER_UNKNOWN];
 }
 
-/* From `first` on, in node id order and around, until the message is full. Our own record comes
- * first, always. */
+/* Appends this node's record, and then members in node ID order from `first`, wrapping around,
+ * until the message is full. */
 static void put_members(struct member_table *table, size_t first, struct buf *buf)
 {
     size_t count = table->roster.by_id.count;
@@ -53,7 +48,7 @@ static void send_push_pull(struct member_table *table, uint64_t node, const stru
     wire_put_push_pull(buf, &push_pull);
     put_members(table, prng_below(&table->prng, table->roster.by_id.count), buf);
     send_message(table, node, address, MEMBER_VIA_STREAM, buf, false, output);
-    /* Among thousands this was a megabyte, and the next message is a ping. */
+    /* The buffer can reach a megabyte in a large cluster, so release it. */
     buf_fini(buf);
     table->stats.push_pulls++;
 }
@@ -83,7 +78,7 @@ enum member_verdict exchange_receive(struct member_table *table, uint64_t from_n
     if (push_pull->reply)
         return MEMBER_OK;
     if (roster_find(&table->roster, from_node) == SLOT_NONE)
-        table->reply_to = from_node; /* its record, and with it its address, comes next */
+        table->reply_to = from_node; /* Its record, which has its address, comes next. */
     else
         send_push_pull(table, from_node, from_address, true, output);
     return MEMBER_OK;
@@ -99,9 +94,9 @@ void exchange_met(struct member_table *table, uint64_t node, struct member_outpu
     send_push_pull(table, node, &address, true, output);
 }
 
-/* Rumours under way make views differ for a moment; only a difference that lasts a period is worth
- * a stream. The gap between exchanges doubles while they do not help, and grows with the cost of
- * one. */
+/* Starts an exchange if views differ for a whole period, since updates in flight cause brief
+ * differences. The interval between exchanges doubles while they do not help, and its limit grows
+ * with the cluster size. */
 void exchange_compare(struct member_table *table, uint32_t slot, uint64_t view,
                       struct member_output *output)
 {

@@ -1,9 +1,7 @@
-/*
- * The isolation guard (design 6, proto/gossip.md 7.2): when most of the members vanish at once it
- * is we who are cut off, more likely than that they all died (Borg limits re-placement because it
- * cannot tell the two apart). Then nobody becomes evictable for a while; afterwards we heal all the
- * same, because one survivor of three must.
- */
+/* The isolation guard (proto/gossip.md 7.2). If most members vanish at once, this node is more
+ * likely partitioned than the only survivor. Borg limits rescheduling for the same reason. No
+ * member becomes evictable for a while. Healing then resumes, because a real sole survivor must
+ * take over. */
 #include "table.h"
 
 #define MASS_LOSS_PERCENT 55u
@@ -14,7 +12,7 @@ static uint32_t bucket_ms(const struct member_table *table)
     return table->timing.guard_window_ms / GUARD_BUCKETS;
 }
 
-/* Forgets what is older than the window. */
+/* Drops losses that are older than the window. */
 static void advance(struct member_table *table)
 {
     struct guard *guard = &table->guard;
@@ -74,7 +72,7 @@ void guard_run(struct member_table *table, struct member_output *output)
     }
 }
 
-/* The first of many deaths must not be acted on while the others are still suspects. */
+/* Delays eviction while the remaining suspects could still add up to a mass loss. */
 protocol_ms_t guard_blocks_until(const struct member_table *table)
 {
     const struct guard *guard = &table->guard;

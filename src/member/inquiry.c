@@ -63,7 +63,8 @@ bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused)
         i++;
     bool news = i == inquiry->accusers_count;
     if (i == MEMBER_ACCUSERS_MAX) {
-        /* Full of confirmations, of which no more are needed; of refusals three are (4.6). */
+        /* The list has enough confirmations, but three refusals are still needed (proto/gossip.md
+         * 4.6). */
         i = 0;
         while (i < MEMBER_ACCUSERS_MAX && (inquiry->refused_mask >> i & 1) != 0)
             i++;

@@ -1,9 +1,6 @@
-/*
- * One member, the next in the circle of ids, is watched by a connection that carries nothing
- * (proto/gossip.md 4.11). A process that ends takes its connections along, and its host says so at
- * once; a probe finds out when its turn comes. What is lost proves nothing: the host, a firewall or
- * a restart may have broken it, so it only makes us look.
- */
+/* Watches the next member in the ID ring through an idle connection (proto/gossip.md 4.11). When a
+ * process exits, its host closes the connection at once, well before a probe would notice. A
+ * firewall or a restart can also break the connection, so a loss only triggers a verification. */
 #include "table.h"
 
 #define WATCH_AGAIN_MS     ((protocol_ms_t)5000)
@@ -37,8 +34,8 @@ void watch_run(struct member_table *table, struct member_output *output)
     output_add(output, MEMBER_WATCH, watch->node)->address = record_address(record);
 }
 
-/* One that lasts no longer than the pause before it, as where a firewall lets no connection
- * through, is tried less and less often. */
+/* Doubles the pause if the connection lasted no longer than the previous pause, as when a firewall
+ * blocks it. */
 static protocol_ms_t next_pause_ms(const struct member_table *table)
 {
     const struct watch *watch = &table->watch;

@@ -1,29 +1,24 @@
-/*
- * The round: each period one member. In a small cluster the one that has been silent longest; in a
- * larger one so chosen that all who agree on the view and on the time probe a different one each,
- * so that whoever dies is probed within a period (proto/gossip.md 4.1). proto/gossip.md 4.2:
+/* Probes one member per period (proto/gossip.md 4.1). A small cluster probes the member that has
+ * been silent longest. In a larger one, members that agree on the view and the time each probe a
+ * different target, so a failure is probed within one period.
  *
- *     0  ping,  40% of the period  ping again,  50%  ask three others and try a stream,  80 to 100%
- * verdict
- *
- * with the direct timeout shortening the first two steps: what is known to answer in a millisecond
- * need not be waited for. A packet of any kind from the target meanwhile is a sign of life: then
- * the verdict is none.
- */
+ * A probe pings, pings again at 40% of the period, tries three relays and a stream at 50%, and
+ * fails at 80 to 100% (proto/gossip.md 4.2). A short measured round trip shortens the first two
+ * steps. Any packet from the target in the meantime prevents a suspicion. */
 #include "base/assert.h"
 #include "table.h"
 
 #define LOOK_AROUND_COUNT 8
-/* Up to so many others the one that has been silent longest is probed: whoever exchanges packets
- * with us anyway needs no probe, and with five members that finds a dead one soonest. */
+/* With up to this many peers, the one that has been silent longest is probed. Peers that send
+ * packets anyway need no probe, and in a five-member cluster this finds a failure soonest. */
 #define FEW_COUNT 8u
-/* One in whose turn an inquiry is under way gives it to one of the next. */
+/* How many members to try when the target already has an open inquiry. */
 #define TURNS_MAX 16u
-/* Up to so many those who are missing beside one are looked for by their silence. */
+/* With up to this many peers, `probe_silent_members` chooses them by silence. */
 #define LOOK_AT_ALL_MAX 128u
 #define REST_EVERY_MANY 4u
 #define REST_EVERY_FEW  8u
-/* A flap is forgotten after this; at most this many count (4.7). */
+/* A flap is forgotten after this time, and at most `FLAPS_MAX` count (proto/gossip.md 4.7). */
 #define FLAP_MEMORY_MS ((protocol_ms_t)30000)
 #define FLAPS_MAX      3u
 
@@ -57,7 +52,7 @@ static uint32_t indirect_ms(const struct inquiry *inquiry)
     return min_ms(3 * inquiry->timeout_ms, inquiry->period_ms / 2);
 }
 
-/* Two timeouts for the relays to fail and say so, but the whole within the period. */
+/* Allows two timeouts for the relays to report failure, but stays within the period. */
 static uint32_t verdict_ms(const struct inquiry *inquiry)
 {
     uint32_t relayed_ms = indirect_ms(inquiry) + 2 * inquiry->timeout_ms;
@@ -65,8 +60,8 @@ static uint32_t verdict_ms(const struct inquiry *inquiry)
     return min_ms(relayed_ms > least_ms ? relayed_ms : least_ms, inquiry->period_ms);
 }
 
-/* How badly we should like to hear from it. One that is heard often still gets its turn, so that
- * its round trip stays known. */
+/* Returns the member's probe priority. A member that sends often is still probed occasionally, to
+ * keep its RTT current. */
 static uint64_t silence_ms(const struct member_table *table, const struct entry *entry)
 {
     struct peer peer = entry_peer_known(entry);
@@ -75,8 +70,8 @@ static uint64_t silence_ms(const struct member_table *table, const struct entry 
     return unheard_ms > unanswered_ms ? unheard_ms : unanswered_ms;
 }
 
-/* Up to twice as long by chance: those who joined together have been heard together, and by the
- * order of those milliseconds everybody would probe the same one first and the same one last. */
+/* Adds up to 100% jitter. Otherwise, members that joined together would all probe in the same
+ * order. */
 static uint32_t longest_silent(struct member_table *table)
 {
     uint32_t best = SLOT_NONE;
@@ -96,9 +91,9 @@ static uint32_t longest_silent(struct member_table *table)
     return best;
 }
 
-/* Rounds are counted by the wall clock, which members agree on well enough: who is off by a round
- * probes one that another probes, too. A clock that stands still or is set leaves us counting by
- * ourselves, so that everybody gets a turn whatever it does. */
+/* Numbers rounds by the wall clock, on which members roughly agree. Being off by a round only
+ * duplicates a probe. If the clock stops or is set back, rounds are counted locally so that every
+ * member is still probed. */
 static void next_round(struct member_table *table)
 {
     uint64_t by_wall = table->now_wall_ms / table->timing.period_ms;
@@ -108,7 +103,7 @@ static void next_round(struct member_table *table)
     table->round = runs && (next < by_wall || next > by_wall + 1) ? by_wall : next;
 }
 
-/* The first of those whose turn it is that nobody is at. */
+/* Returns the first target from `round` on that has no open inquiry. */
 static uint32_t by_turn(const struct member_table *table, uint64_t round)
 {
     for (uint64_t i = 0; i < TURNS_MAX; i++) {
@@ -127,8 +122,7 @@ static uint32_t choose(struct member_table *table)
     return by_turn(table, table->round);
 }
 
-/* Whom to probe now: the one whose probe failed without a verdict, else the next that nobody is at.
- */
+/* Returns the member whose failed probe must be retried, or else the next regular target. */
 static uint32_t next_target(struct member_table *table)
 {
     uint32_t retry = table->retry_slot;
@@ -142,9 +136,9 @@ static uint32_t next_target(struct member_table *table)
     return choose(table);
 }
 
-/* Where one is missing, more may be: a rack, or our own link. Known soon, it keeps the first death
- * from being acted on before the others are seen (7.2), and it is what lets one survivor of many
- * find all the dead in seconds. */
+/* One failure often means more, such as a rack or this node's link. Finding them early lets the
+ * isolation guard act before the first eviction (proto/gossip.md 7.2), and lets a sole survivor
+ * detect all deaths in seconds. */
 void probe_look_around(struct member_table *table, struct member_output *output)
 {
     bool all = table->roster.live.count <= LOOK_AT_ALL_MAX;
@@ -159,7 +153,8 @@ void probe_look_around(struct member_table *table, struct member_output *output)
     }
 }
 
-/* It will not have been silent for longer than usual: a turn of the circle. */
+/* Returns true if skipping a round keeps the member's silence below about one pass over the
+ * ring. */
 static bool is_heard(struct member_table *table, uint32_t slot)
 {
     uint64_t others_count = table->roster.live.count;
@@ -168,8 +163,8 @@ static bool is_heard(struct member_table *table, uint32_t slot)
     return silence_ms(table, roster_at(&table->roster, slot)) + table->timing.period_ms < usual_ms;
 }
 
-/* One round in four (of few, eight), the same for all who agree on the time, is left out while
- * nobody is missed. */
+/* Skips one round in four (eight in a small cluster) while no member is overdue. Members that agree
+ * on the time skip the same round. */
 static bool may_leave_out_next(struct member_table *table)
 {
     const struct slots *live = &table->roster.live;
@@ -188,8 +183,8 @@ static bool may_leave_out_next(struct member_table *table)
     return true;
 }
 
-/* A round has a period of time. To wake up is most of what a probe costs whoever is at rest, so
- * what wakes us meanwhile, such as another's probe, wakes us for ours. */
+/* Runs a round that is due within a period now, while this node is awake anyway. Wakeups are the
+ * main cost of probing on an idle node. */
 void probe_woken(struct member_table *table)
 {
     if (table->round_end_ms <= table->now_ms + clock_period_ms(table))
@@ -217,8 +212,7 @@ void probe_round(struct member_table *table, struct member_output *output)
     probe_step(table, inquiry, output);
 }
 
-/* Lifeguard 4.1: an answer makes us healthier; silence that our relays did not even excuse makes us
- * doubt ourselves. */
+/* Lowers local health for each relay that did not even send a nack (Lifeguard 4.1). */
 static void judge_ourselves(struct member_table *table, const struct inquiry *inquiry)
 {
     if (inquiry->relays_count == 0)
@@ -242,7 +236,7 @@ static void verdict(struct member_table *table, struct inquiry *inquiry,
         table->retry_node = entry_node(entry);
         protocol_ms_t next_ms = inquiry->started_ms + inquiry->period_ms;
         if (next_ms <= table->now_ms)
-            next_ms = table->now_ms + 1; /* this millisecond's round may have been */
+            next_ms = table->now_ms + 1; /* This millisecond's round may already have run. */
         table->round_end_ms = clock_earlier(table->round_end_ms, next_ms);
         table->round_due_ms = clock_earlier(table->round_due_ms, table->round_end_ms);
         inquiry_close(table, inquiry->slot);

@@ -1,13 +1,14 @@
-/* What comes in: signs of life, and the messages of SWIM. proto/gossip.md 4. */
+/* Handles incoming SWIM messages and liveness evidence (proto/gossip.md 4). */
 #include "base/assert.h"
 #include "table.h"
 
 #include <string.h>
 
-/* ---- signs of life */
+/* ---- Liveness evidence */
 
-/* It is dead to us and sends: it does not know. Told so, it refutes (4.7). Rarely, so that two who
- * hold each other dead do not answer each other for ever (foca's reply loops). */
+/* Notifies a member that is marked dead but still sending, so that it can refute (proto/gossip.md
+ * 4.7). This is rate limited to prevent a reply loop between two members that consider each other
+ * dead (as seen in foca). */
 static void echo_death(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     struct peer *peer = entry_peer(roster_at(&table->roster, slot));
@@ -24,7 +25,7 @@ static void echo_death(struct member_table *table, uint32_t slot, struct member_
     send_to(table, slot, MEMBER_VIA_DATAGRAM, buf, true, output);
 }
 
-/* answered: to a ping of ours, so both directions work. */
+/* `responded` means that the member acknowledged a ping, so both directions work. */
 static void alive_sign(struct member_table *table, uint32_t slot, bool answered,
                        struct member_output *output)
 {
@@ -40,7 +41,7 @@ static void alive_sign(struct member_table *table, uint32_t slot, bool answered,
             entry->peer->answered_boot_ms = table->now_boot_ms;
         }
         if (inquiry != NULL && inquiry->kind == INQUIRY_PROBE && !answered)
-            inquiry->heard = true; /* no suspicion; but the answer may still come, and its time */
+            inquiry->heard = true; /* Prevents a suspicion, but keeps waiting for the RTT sample. */
         else
             inquiry_close(table, slot);
         return;
@@ -67,8 +68,7 @@ void member_heard(struct member_table *table, struct instant now, uint64_t node,
         return;
     uint32_t slot = roster_find(&table->roster, node);
     if (slot == SLOT_NONE) {
-        /* Its record usually comes in the same packet, or behind a push_pull; else it is asked for.
-         */
+        /* The record usually follows in the same packet or push_pull. Otherwise, request it. */
         if (via == MEMBER_VIA_DATAGRAM)
             stranger_note(table, node, node, address, NULL, table->timing.timeout_min_ms / 5);
         return;
@@ -81,7 +81,7 @@ void member_heard(struct member_table *table, struct instant now, uint64_t node,
 
 /* ---- ping, ack, nack */
 
-/* Whoever knows another generation or incarnation of a member than we do. */
+/* Requests the member's record if a peer knows a newer generation or incarnation. */
 static void compare_record(struct member_table *table, uint32_t slot, uint64_t generation,
                            const uint32_t *incarnation, uint64_t ask_node,
                            const struct address *ask_address)
@@ -94,7 +94,7 @@ static void compare_record(struct member_table *table, uint32_t slot, uint64_t g
         stranger_note(table, value->node, ask_node, ask_address, NULL, 0);
 }
 
-/* The sender is not who asks: whoever asks shall not have to believe it. */
+/* Signs the ack, so that the requester of an indirect probe need not trust the relay. */
 static void prove_answer(const struct member_table *table, uint64_t challenge,
                          uint8_t proof[static SIGNER_SIGNATURE_BYTES], struct wire_ack *ack)
 {
@@ -116,7 +116,7 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
     uint32_t slot = roster_find(&table->roster, from_node);
     struct wire_ack ack = {.seq = ping->seq};
     ack.agrees = ping->view != 0 && ping->view == table->roster.view_hash;
-    if (!ack.agrees) { /* else it knows all three */
+    if (!ack.agrees) { /* Otherwise the sender already knows these fields. */
         ack.generation = own->generation;
         ack.incarnation = own->incarnation;
         ack.view = table->roster.view_hash;
@@ -132,8 +132,8 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
         send_put_self(table, buf);
     if (slot != SLOT_NONE && ping->generation != 0 &&
         ping->generation < roster_at(&table->roster, slot)->record->value.generation)
-        /* An older process under the same key (4.9), or one whose past was younger (3.4): shows it
-         * what we hold. */
+        /* Send the newer record to a duplicate process (proto/gossip.md 4.9) or to a node whose
+         * generation went backward (3.4). */
         wire_put_member(buf, &roster_at(&table->roster, slot)->record->value);
     if (slot != SLOT_NONE)
         (void)accuse_put(table, slot, buf);
@@ -153,7 +153,7 @@ static bool is_our_ping(const struct inquiry *inquiry, uint32_t seq)
            seq - inquiry->seq_first <= inquiry->seq_last - inquiry->seq_first;
 }
 
-/* How long it took, and where it says that it is. */
+/* Records the round-trip time and the peer's coordinate. */
 static void take_round_trip(struct member_table *table, struct peer *peer,
                             const struct inquiry *inquiry, const struct wire_ack *ack)
 {
@@ -170,7 +170,7 @@ static void take_round_trip(struct member_table *table, struct peer *peer,
     coordinate_update(&table->coordinate, &peer->coordinate, median_us, &table->prng);
 }
 
-/* The subject itself answered. */
+/* Handles a direct ack. */
 static void take_answer(struct member_table *table, uint32_t slot, const struct wire_ack *ack,
                         enum member_via via, struct member_output *output)
 {
@@ -200,7 +200,7 @@ static bool is_proven(const struct member_table *table, const struct entry *entr
                                 (struct bytes){statement, sizeof(statement)}, ack->proof);
 }
 
-/* Somebody we asked says that it answered. */
+/* Handles an ack that a relay forwarded. */
 static enum member_verdict take_relayed(struct member_table *table, const struct wire_ack *ack,
                                         struct member_output *output)
 {
@@ -308,8 +308,7 @@ enum member_verdict member_receive(struct member_table *table, struct instant no
         return self_twin(table, from_address, message, output);
     if (table->left && message->type != WIRE_MESSAGE_MEMBER_QUERY)
         return MEMBER_NOT_FOR_US;
-    /* A stream comes from a port of the moment: what has to be answered by datagram goes to the
-     * record's address. */
+    /* A stream comes from an ephemeral port, so datagram responses use the record's address. */
     struct address address = *from_address;
     uint32_t slot = roster_find(&table->roster, from_node);
     if (via == MEMBER_VIA_STREAM && slot != SLOT_NONE)
@@ -317,7 +316,7 @@ enum member_verdict member_receive(struct member_table *table, struct instant no
     return dispatch(table, from_node, &address, via, message, output);
 }
 
-/* ---- what could not be sent */
+/* ---- Send failures */
 
 void member_unreachable(struct member_table *table, struct instant now,
                         const struct address *address, bool refused, struct member_output *output)
@@ -339,7 +338,7 @@ void member_unreachable(struct member_table *table, struct instant now,
         else if (!refused && entry_inquiry(entry) != NULL &&
                  entry_inquiry(entry)->kind == INQUIRY_PROBE && entry_inquiry(entry)->step < 3)
             inquiry_due(table, entry_inquiry(entry),
-                        table->now_ms); /* no use in waiting: next step */
+                        table->now_ms); /* Skip to the next step instead of waiting. */
     }
 }
 
@@ -351,7 +350,7 @@ void member_stream_failed(struct member_table *table, struct instant now, uint64
     (void)output;
     if (table->reply_to == node)
         table->reply_to = 0;
-    /* An exchange that failed did not count. */
+    /* Retry a failed exchange without backoff. */
     if (node != 0 && table->differs_since_ms != PROTOCOL_MS_NEVER &&
         table->exchange_due_ms > table->now_ms + table->timing.push_pull_min_ms)
         table->exchange_due_ms = table->now_ms + table->timing.push_pull_min_ms;

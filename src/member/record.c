@@ -4,7 +4,8 @@
 
 #include <string.h>
 
-/* Lists are copied out of the arena behind the struct; texts point into the encoded form. */
+/* Copies a list from the arena into the record's block. Strings keep pointing into the encoded
+ * form. */
 static void *take_list(uint8_t **cursor, const void *items, size_t count, size_t size_bytes)
 {
     if (count == 0)
@@ -21,7 +22,7 @@ static void decode(struct bytes in, struct wire_arena *arena, struct wire_member
     ASSERT(verdict == WIRE_OK);
 }
 
-/* The record and its lists, behind which the table keeps the encoded form. */
+/* Returns the size of the record and its lists. The intern table appends the encoded form. */
 static size_t block_bytes(const struct wire_member *value)
 {
     return sizeof(struct record) + value->labels_count * sizeof(*value->labels) +

@@ -1,8 +1,5 @@
-/*
- * One member record: the decoded form with everything it points at in a single block. Immutable,
- * and shared by all who keep their records in one `struct intern` (NULL: nobody shares). Invariant:
- * what record->value encodes to is record->encoded.
- */
+/* An immutable decoded member record, allocated in one block. Tables with the same non-NULL `struct
+ * intern` share it. Invariant: `value` encodes to `encoded`. */
 #ifndef SHOAL_MEMBER_RECORD_H
 #define SHOAL_MEMBER_RECORD_H
 
@@ -13,25 +10,25 @@
 
 struct record {
     struct wire_member value;
-    struct bytes encoded; /* map form */
+    struct bytes encoded; /* Map form. */
 };
 
-/* Copies, or finds the same; asserts that the value is valid. */
+/* Returns a copy of `value`, or an identical shared record. Asserts that it is valid. */
 const struct record *record_new(struct intern *shared, const struct wire_member *value);
-void record_free(struct intern *shared, const struct record *record); /* NULL record is fine */
+void record_free(struct intern *shared, const struct record *record); /* Accepts a NULL record. */
 struct address record_address(const struct record *record);
 
-/* What is signed: the record's map form without the signature (proto/gossip.md 3.5). */
+/* Signs the record's map form without the signature field (proto/gossip.md 3.5). */
 const struct record *record_new_signed(struct intern *shared, const struct wire_member *value,
                                        const struct signer *signer);
-/* True without a signer, or if the subject signed it. */
+/* Returns true if the subject signed the record, or if there is no signer. */
 bool record_is_authentic(const struct wire_member *value, const struct signer *signer);
 
-/* By (generation, incarnation): < 0, 0, > 0. */
+/* Compares by (generation, incarnation), like `strcmp`. */
 int record_compare_age(const struct wire_member *a, const struct wire_member *b);
-/* Equal apart from generation, incarnation, status and signature: what people and placement see. */
+/* Returns true if the records differ only in generation, incarnation, status and signature. */
 bool record_same_content(const struct wire_member *a, const struct wire_member *b);
-/* A record that a member can have: a status of its own, a name, an address that can be sent to. */
+/* Returns true if the record is alive or left, and has a name and a usable address. */
 bool record_makes_sense(const struct wire_member *value);
 
 struct wire_address address_to_wire(const struct address *address);

@@ -1,14 +1,14 @@
-/* Member records that arrive: proto/gossip.md 3. */
+/* Merges incoming member records (proto/gossip.md 3). */
 #include "base/assert.h"
 #include "table.h"
 
 #include <string.h>
 
-/* Beyond this, what a push_pull brings is not passed on: whoever misses it finds out by the hash of
- * its view. */
+/* In a larger cluster, records from a push_pull are not rebroadcast. The view hash reveals missed
+ * ones. */
 #define SPREAD_PUSHED_MAX 256u
 
-/* Room for one more: the oldest of those who are gone makes place. */
+/* Forgets the oldest evictable member if the table is full. Returns false if there is none. */
 static bool make_room(struct member_table *table, struct member_output *output)
 {
     if (table->roster.by_id.count < table->members_max)
@@ -28,14 +28,15 @@ static bool make_room(struct member_table *table, struct member_output *output)
     return true;
 }
 
-/* A node we had no record of. */
+/* Adds a previously unknown node. */
 static enum member_verdict take_new(struct member_table *table, const struct wire_member *value,
                                     bool direct, uint64_t from_node, bool spread,
                                     struct member_output *output)
 {
     if (!make_room(table, output)) {
         output_trace(output, MEMBER_TRACE, value->node,
-                     "refused: the limit of %zu members is reached", table->members_max);
+                     "member rejected: the cluster has reached its limit of %zu members",
+                     table->members_max);
         return MEMBER_FULL;
     }
     uint32_t slot = roster_add(&table->roster, record_new(table->roster.shared, value));
@@ -72,8 +73,8 @@ void member_introduce(struct member_table *table, struct instant now, const stru
     roster_set_status(&table->roster, slot, MEMBER_ALIVE);
 }
 
-/* Others say that it lives: ask it now rather than at the next attempt. What was asked before the
- * news does not count: a partition may have ended since. */
+/* With `is_new`, restarts a contact in progress, because a partition may have healed since its
+ * pings were sent. */
 void hasten_contact(struct member_table *table, uint32_t slot, uint64_t voucher, bool news)
 {
     struct entry *entry = roster_at(&table->roster, slot);
@@ -84,7 +85,7 @@ void hasten_contact(struct member_table *table, uint32_t slot, uint64_t voucher,
         return;
     }
     inquiry->voucher = voucher;
-    if (inquiry->kind == INQUIRY_DEAD) /* eviction waits until it has been asked */
+    if (inquiry->kind == INQUIRY_DEAD) /* Delay eviction until the contact has finished. */
         inquiry->started_ms = table->now_ms;
     else if (inquiry->step != 0 && !news)
         return;
@@ -97,7 +98,7 @@ void hasten_contact(struct member_table *table, uint32_t slot, uint64_t voucher,
                 table->now_ms + prng_below(&table->prng, table->contacts_count / 2 + 1));
 }
 
-/* It lives in our view, and says something newer: a refutation, an update, a restart. */
+/* Applies a newer record of a live member: a refutation, an update or a restart. */
 static void renew_live(struct member_table *table, uint32_t slot, bool direct, bool restarted,
                        bool changed, struct member_output *output)
 {
@@ -118,7 +119,7 @@ static void renew_live(struct member_table *table, uint32_t slot, bool direct, b
             spread_record(table, slot, output);
     }
     if (restarted && !direct)
-        verify_open(table, slot, output); /* said by others: see for ourselves */
+        verify_open(table, slot, output); /* Verify a restart that a peer reported. */
 }
 
 static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
@@ -158,20 +159,20 @@ static enum member_verdict take_newer(struct member_table *table, uint32_t slot,
     return MEMBER_OK;
 }
 
-/* The same generation and incarnation. */
+/* Handles a record with the same generation and incarnation. */
 static enum member_verdict take_equal(struct member_table *table, uint32_t slot,
                                       const struct wire_member *value, bool direct,
                                       uint64_t from_node, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, slot);
     const struct wire_member *known = &entry->record->value;
-    if (value->status != known->status) { /* left is the larger status (SWIM 4.2's order) */
+    if (value->status != known->status) { /* Left overrides alive (SWIM 4.2). */
         if (value->status == WIRE_MEMBER_STATUS_LEFT)
             return take_newer(table, slot, value, direct, from_node, true, output);
         return MEMBER_STALE;
     }
     if (!wire_member_equal(value, known)) {
-        /* Nobody may say two things in one incarnation. Everybody keeps the same one of them. */
+        /* One incarnation must have only one record. Break the tie the same way on all members. */
         struct buf *buf = send_begin(table);
         wire_member_encode(value, buf);
         struct bytes old = entry->record->encoded;
@@ -190,9 +191,8 @@ static enum member_verdict take_equal(struct member_table *table, uint32_t slot,
     return MEMBER_DUPLICATE;
 }
 
-/* Older than what we hold. From the subject itself it means that the subject does not know what it
- * once was: a restart with a clock or a disk set back. It gets what we hold, and rises above it
- * (self.c). */
+/* Handles an older record. If the subject sent it, the subject restarted with its clock or disk set
+ * back. It receives the newer record and moves to a higher generation (self.c). */
 static enum member_verdict take_older(struct member_table *table, uint32_t slot, bool direct,
                                       const struct address *from_address, enum member_via via,
                                       struct member_output *output)
@@ -204,8 +204,8 @@ static enum member_verdict take_older(struct member_table *table, uint32_t slot,
     return MEMBER_STALE;
 }
 
-/* What is known already, or older, is not verified: it changes nothing. So each record is verified
- * once, and the table is the memory of what was. */
+/* Returns true if the record would change the table. Only such records are verified, so each
+ * signature is checked once. */
 static bool is_news(struct member_table *table, uint32_t slot, const struct wire_member *value)
 {
     if (slot == SLOT_NONE)

@@ -1,11 +1,10 @@
-/* Pings that we carry out for others (SWIM 3.1), with a nack when there is no answer in time
- * (Lifeguard 4.1), so that the requester can tell a silent target from its own bad connection.
- * proto/gossip.md 4.3. */
+/* Relays indirect probes for other members (SWIM 3.1; proto/gossip.md 4.3). If the target does not
+ * respond in time, a nack lets the requester rule out its own connection (Lifeguard 4.1). */
 #include <string.h>
 
 #include "table.h"
 
-#define KEPT_TIMEOUTS 3u /* a late answer is still good news */
+#define KEPT_TIMEOUTS 3u /* A late ack is still forwarded. */
 
 void answer_statement(uint64_t subject, uint64_t challenge,
                       uint8_t ret_statement[static ANSWER_BYTES])

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-/* ---- sorted arrays of slots */
+/* ---- Sorted arrays of slots */
 
 static int compare_bytes(struct bytes a, struct bytes b)
 {
@@ -30,7 +30,7 @@ static int compare_address(const struct wire_address *a, const struct wire_addre
     return a->port < b->port ? -1 : a->port > b->port;
 }
 
-/* What an index is sorted by, then by node, so that the order is total. */
+/* An index's sort key. The node ID breaks ties. */
 enum sorting {
     BY_ID,
     BY_ADDRESS,
@@ -47,15 +47,14 @@ static int compare(enum sorting sorting, const struct wire_member *a, const stru
     return order != 0 ? order : compare_nodes(a->node, b->node);
 }
 
-/* Ids are hashes, so where one stands among many can be guessed: three or four looks instead of
- * thirteen among 10,000, each of them at memory that is not in the cache. Ids that were chosen to
- * mislead cost GUESSES_MAX looks more. */
+/* IDs are hashes, so interpolation search needs 3 or 4 cache misses instead of 13 at 10,000
+ * members. Adversarial IDs cost at most `GUESSES_MAX` extra steps. */
 #define GUESSES_MAX 8
 
 static size_t lower_bound_id(const struct roster *roster, const struct slots *slots, uint64_t node)
 {
     size_t low = 0, high = slots->count;
-    uint64_t low_id = 0, high_id = UINT64_MAX; /* what may still be between */
+    uint64_t low_id = 0, high_id = UINT64_MAX; /* ID bounds of the remaining range. */
     for (int guesses = 0; low < high; guesses++) {
         uint64_t span = (high_id - low_id) >> 32, ahead = (node - low_id) >> 32;
         size_t middle = low + (high - low) / 2;
@@ -75,14 +74,14 @@ static size_t lower_bound_id(const struct roster *roster, const struct slots *sl
     return low;
 }
 
-/* First position whose entry is not less than `key`. */
+/* Returns the first position whose entry is not less than `key`. */
 static size_t lower_bound(const struct roster *roster, const struct slots *slots,
                           enum sorting sorting, const struct wire_member *key)
 {
     size_t low = 0, high = slots->count;
     if (sorting == BY_ID)
         return lower_bound_id(roster, slots, key->node);
-    /* Many come in order. */
+    /* Fast path for sorted input. */
     if (high > 0 &&
         compare(sorting, &roster->entries[slots->items[high - 1]].record->value, key) < 0)
         return high;
@@ -122,7 +121,7 @@ static void index_remove(struct roster *roster, struct slots *slots, enum sortin
     memmove(&slots->items[at], &slots->items[at + 1], (slots->count - at) * sizeof(*slots->items));
 }
 
-/* ---- those who live, and those who are dead */
+/* ---- The live and dead sets */
 
 static struct slots *set_of(struct roster *roster, uint32_t slot)
 {
@@ -150,7 +149,7 @@ uint32_t roster_random_lost(const struct roster *roster, struct prng *prng)
     return roster->lost.items[prng_below(prng, roster->lost.count)];
 }
 
-/* ---- the whole */
+/* ---- The roster */
 
 static uint64_t hash_of(const struct entry *entry)
 {
@@ -291,8 +290,7 @@ size_t roster_find_name(const struct roster *roster, struct bytes name, size_t *
     return at;
 }
 
-#define NAMESAKES_MAX                                                                              \
-    16 /* a cluster of one name throughout is a mistake, not a reason to be slow */
+#define NAMESAKES_MAX 16 /* Bounds the search if many members share a name. */
 
 uint32_t roster_find_namesake(const struct roster *roster, uint32_t slot)
 {
@@ -312,7 +310,7 @@ size_t roster_live_count(const struct roster *roster)
     return roster->count_of[MEMBER_ALIVE] + roster->count_of[MEMBER_SUSPECT];
 }
 
-/* ---- entries */
+/* ---- Entries */
 
 struct peer entry_peer_known(const struct entry *entry)
 {

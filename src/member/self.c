@@ -1,7 +1,5 @@
-/*
- * What others say about us, and what we say: refutation (SWIM 4.2), the same key on two hosts,
- * updates, leaving. proto/gossip.md 3.4, 4.7, 4.9, 5.4.
- */
+/* Maintains this node's own record: refutation (SWIM 4.2), duplicate node keys, updates and leaving
+ * (proto/gossip.md 3.4, 4.7, 4.9, 5.4). */
 #include "base/assert.h"
 #include "table.h"
 
@@ -10,7 +8,7 @@
 #define LEAVE_ROUNDS   3u
 #define LEAVE_TARGETS  4u
 #define LEAVE_PAUSE_MS 50u
-/* So long a larger generation of ourselves has to answer at the address that it claims. */
+/* How long to wait for a response from a suspected duplicate of this node. */
 #define TWIN_ANSWER_PERIODS 4u
 
 void self_replace(struct member_table *table, const struct wire_member *value)
@@ -19,7 +17,7 @@ void self_replace(struct member_table *table, const struct wire_member *value)
                    record_new_signed(table->roster.shared, value, &table->signer));
 }
 
-/* A new generation must be on the disk before the next start, or that would begin below it. */
+/* Persists a new generation, so that the next run starts above it. */
 static void persist_self(struct member_table *table, struct member_output *output)
 {
     const struct entry *entry = roster_at(&table->roster, table->roster.self);
@@ -27,17 +25,17 @@ static void persist_self(struct member_table *table, struct member_output *outpu
                    entry->record->encoded);
 }
 
-/* Generations end, too: only somebody who forges our record can get us there. */
+/* Only a forged record can exhaust the generation counter. */
 static void stop_exhausted(struct member_table *table, struct member_output *output)
 {
     output_trace(output, MEMBER_FATAL, member_self(table),
-                 "the generations of %016llx are exhausted, because somebody forged its record: "
-                 "remove the identity and join as a new node",
+                 "node %016llx has no generations left because its record was forged; remove its "
+                 "identity and join as a new node",
                  (unsigned long long)member_self(table));
 }
 
-/* The next incarnation of `value`, never wrapping: at the end of the counter begins a new
- * generation. */
+/* Publishes `value` with an incarnation greater than `above`. Starts a new generation instead of
+ * wrapping. */
 static void advance(struct member_table *table, struct wire_member value, uint32_t above,
                     struct member_output *output)
 {
@@ -67,10 +65,9 @@ static void send_self(struct member_table *table, uint64_t node, const struct ad
     send_message(table, node, address, MEMBER_VIA_DATAGRAM, buf, false, output);
 }
 
-/* ---- accusations */
+/* ---- Accusations */
 
-/* An older self of ours seems to have had a larger generation: ask for that record before believing
- * it. */
+/* Requests the record when an accusation cites a later generation of this node. */
 static enum member_verdict ask_for_self(struct member_table *table, uint64_t from_node,
                                         const struct address *from_address)
 {
@@ -93,18 +90,18 @@ enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
         accuse->generation == value->generation && accuse->incarnation > value->incarnation;
     if (current) {
         table->stats.refutations++;
-        clock_health(table, 1); /* somebody had reason to doubt us: Lifeguard 4.1 */
+        clock_health(table, 1); /* Being suspected lowers local health (Lifeguard 4.1). */
         advance(table, *value, 0, output);
     }
     send_self(table, from_node, from_address, output);
     if (never_said)
-        return MEMBER_REFUSED; /* only we raise our incarnation: it cannot be used to drive it up */
+        return MEMBER_REFUSED; /* A peer must not be able to drive the incarnation up. */
     return current ? MEMBER_OK : MEMBER_STALE;
 }
 
-/* ---- records of ourselves */
+/* ---- Records of this node */
 
-/* Our own past: rise above it. */
+/* Moves above a generation from a previous run of this node. */
 static void adopt_generation(struct member_table *table, uint64_t generation,
                              struct member_output *output)
 {
@@ -131,13 +128,13 @@ static void stop_for_twin(struct member_table *table, const struct address *addr
     table->displaced = true;
     table->twin_due_ms = PROTOCOL_MS_NEVER;
     output_trace(output, MEMBER_FATAL, member_self(table),
-                 "the node key of %016llx is in use by a younger process at %s: this one stops; "
-                 "give one of the two a data directory of its own",
+                 "stopping: a newer process is using the key of node %016llx at %s; give each node "
+                 "its own data directory",
                  (unsigned long long)member_self(table), address_format(address, text));
 }
 
-/* Somewhere else, in a larger generation. Either it lives there, and we must stop, or that was we,
- * before we moved. */
+/* Pings a later generation of this node at another address. If it responds, this process must stop.
+ * Otherwise the record is from before this node moved. */
 static void look_for_twin(struct member_table *table, const struct wire_member *theirs,
                           struct member_output *output)
 {
@@ -178,8 +175,7 @@ enum member_verdict self_record(struct member_table *table, uint64_t from_node,
     }
     bool said_gone = age == 0 && value->status != own->status && !table->left;
     if (age > 0 || said_gone) {
-        /* In our name, but not by us: an incarnation we never had, or a good-bye of an earlier
-         * stay. */
+        /* Override an incarnation that this run never had, or an earlier leave. */
         advance(table, *own, value->incarnation, output);
         return MEMBER_OK;
     }
@@ -188,8 +184,7 @@ enum member_verdict self_record(struct member_table *table, uint64_t from_node,
     return age < 0 ? MEMBER_STALE : MEMBER_DUPLICATE;
 }
 
-/* A packet under our own key from another process: the younger boot wins (anchors: one key on two
- * hosts). */
+/* Handles a packet from another process with this node's key. The newer generation wins. */
 enum member_verdict self_twin(struct member_table *table, const struct address *from_address,
                               const struct wire_message *message, struct member_output *output)
 {
@@ -237,7 +232,7 @@ bool member_record_is_authentic(const struct wire_member *record, const struct s
     return record_is_authentic(record, signer);
 }
 
-/* ---- what we do ourselves */
+/* ---- Leaving and updating */
 
 static void say_good_bye(struct member_table *table, struct member_output *output)
 {

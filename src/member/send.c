@@ -39,8 +39,8 @@ void send_to(struct member_table *table, uint32_t slot, enum member_via via, con
     send_message(table, entry_node(entry), &address, via, buf, may_piggyback, output);
 }
 
-/* Before the ping, so that the target knows both when it answers: who we are, if it may not know
- * us, and what it is accused of (buddy system, Lifeguard 4.3). */
+/* Precedes a ping with this node's record, if the target may not know it, and with any accusation
+ * of the target (buddy system, Lifeguard 4.3). */
 static void put_introduction(struct member_table *table, const struct inquiry *inquiry,
                              struct buf *buf)
 {
@@ -49,9 +49,9 @@ static void put_introduction(struct member_table *table, const struct inquiry *i
     (void)accuse_put(table, inquiry->slot, buf);
 }
 
-/* Twenty bytes of an ack: always while we hardly know where we are or where it is, then now and
- * then. */
-#define UNSURE_ABOVE 16384u /* an error of a quarter */
+/* A coordinate adds 20 bytes to an ack, so it is requested every time only while either coordinate
+ * is uncertain. */
+#define UNSURE_ABOVE 16384u /* An error of 0.25. */
 #define LOCATE_EVERY 8u
 
 static bool wants_coordinate(const struct member_table *table, const struct inquiry *inquiry)
@@ -93,7 +93,7 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
     send_to(table, inquiry->slot, via, buf, true, output);
 }
 
-/* Three random others; the one who vouched for it first, if anybody did. */
+/* Uses the member that vouched for the target as the relay, or else three random members. */
 void send_ping_requests(struct member_table *table, struct inquiry *inquiry,
                         struct member_output *output)
 {

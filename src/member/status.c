@@ -22,10 +22,10 @@ const char *member_change_name(enum member_change change)
         [MEMBER_CHANGE_UPDATED] = "updated",
         [MEMBER_CHANGE_PROBE_FAILED] = "probe failed",
         [MEMBER_CHANGE_VERIFIED] = "accusation verified",
-        [MEMBER_CHANGE_WINDOW] = "suspicion ran out",
+        [MEMBER_CHANGE_WINDOW] = "suspicion timed out",
         [MEMBER_CHANGE_REFUSED] = "refused",
-        [MEMBER_CHANGE_TOLD] = "told by others",
-        [MEMBER_CHANGE_NO_ANSWER] = "never answered",
+        [MEMBER_CHANGE_TOLD] = "reported by peers",
+        [MEMBER_CHANGE_NO_ANSWER] = "never responded",
         [MEMBER_CHANGE_LEFT] = "left",
         [MEMBER_CHANGE_BANNED] = "banned",
     };

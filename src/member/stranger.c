@@ -1,6 +1,6 @@
-/* Nodes named in an accusation or heard from, of which we have no record, or an older one than is
- * cited. An accusation about them is kept, not dropped (memberlist's lesson), and the record asked
- * for. proto/gossip.md 4.5. */
+/* Requests the records of nodes that are unknown, or older than an accusation cites
+ * (proto/gossip.md 4.5). The accusation is kept until the record arrives, whereas memberlist drops
+ * it. */
 #include "table.h"
 
 #define ASK_AGAIN_MS 500u
@@ -15,7 +15,7 @@ static void reckon_due(struct member_table *table)
                 clock_earlier(table->stranger_due_ms, table->strangers[i].due_ms);
 }
 
-/* Its own place, a free one, or the one that has been asked for most often. */
+/* Returns the node's slot, a free slot, or the one with the most queries. */
 static struct stranger *place(struct member_table *table, uint64_t node)
 {
     struct stranger *best = &table->strangers[0];
@@ -52,19 +52,19 @@ void stranger_note(struct member_table *table, uint64_t node, uint64_t ask_node,
     if (accuse != NULL && (!stranger->accused || is_newer(accuse, &stranger->accuse))) {
         stranger->accused = true;
         stranger->accuse = *accuse;
-        stranger->accuse.accusers = NULL; /* they live in the message's arena */
+        stranger->accuse.accusers = NULL; /* The list is in the message's arena. */
         stranger->accuse.accusers_count = 0;
         stranger->accuse.unknown = (struct bytes){.data = NULL};
     }
 }
 
-/* An accusation that cites what nobody has ever said stays unsettled: asked for again at once with
- * each answer, it would go round at the speed of the network. */
+/* An accusation that cites a nonexistent record stays pending. Otherwise each response would
+ * trigger a new query at once, in a tight loop. */
 bool stranger_met(struct member_table *table, const struct wire_member *known,
                   struct wire_accuse *ret_accuse)
 {
     if (table->stranger_due_ms == PROTOCOL_MS_NEVER)
-        return false; /* there are none */
+        return false; /* Nothing is pending. */
     for (int i = 0; i < STRANGERS_MAX; i++) {
         struct stranger *stranger = &table->strangers[i];
         if (stranger->node != known->node)
@@ -94,7 +94,7 @@ void stranger_run(struct member_table *table, struct member_output *output)
         }
         stranger->due_ms = table->now_ms + ASK_AGAIN_MS;
         struct buf *buf = send_begin(table);
-        send_put_self(table, buf); /* it may not know us either */
+        send_put_self(table, buf); /* The peer may not know this node either. */
         wire_put_member_query(buf, &(struct wire_member_query){.node = stranger->node});
         send_message(table, stranger->ask_node, &stranger->ask_address, MEMBER_VIA_DATAGRAM, buf,
                      false, output);

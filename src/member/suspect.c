@@ -1,20 +1,17 @@
-/*
- * From accusation to eviction: proto/gossip.md 4.4 to 4.6 and 7.
+/* Verification, suspicion, death and eviction (proto/gossip.md 4.4 to 4.6 and 7).
  *
- * Deviation from SWIM 4.2 and Lifeguard: a member that hears an accusation does not believe it. It
- * pings the subject itself, twice, and only if that fails does it suspect the subject, join the
- * accusers, and pass the accusation on. So a false accusation dies where it is first heard, however
- * loud the accuser, while a true one is confirmed by everybody at once, which is what lets the
- * confirmed window be as short as it is. The pings carry the accusation, so that the subject can
- * refute it even if it never hears the accuser.
- */
+ * Unlike in SWIM 4.2 and Lifeguard, a member does not trust an accusation. It pings the subject
+ * twice, and only if that fails does it suspect the subject and forward the accusation. A false
+ * accusation thus stops at the first hop, while a true one is confirmed by all members at once,
+ * which allows a short timeout. The pings carry the accusation, so the subject can refute it even
+ * if it never hears from the accuser. */
 #include "base/assert.h"
 #include "table.h"
 
-/* Everybody pings a suspect on while there are few; beyond, so many do, on average. */
+/* On average, at most this many members keep pinging a suspect. */
 #define PINGERS_MAX 32u
-/* The second ping after a refusal: a twentieth of a period later. An agent that restarts is away
- * for longer than that anyway, and each step by which a death spreads waits for it. */
+/* After a refused ping, the second follows in 1/20 of a period. An agent restart takes longer
+ * anyway, and every hop of a death report waits for this ping. */
 #define REFUSED_AGAIN_PART 20u
 
 enum verify_step {
@@ -23,7 +20,7 @@ enum verify_step {
     VERIFY_VERDICT,
 };
 
-/* ---- verification */
+/* ---- Verification */
 
 void verify_open(struct member_table *table, uint32_t slot, struct member_output *output)
 {
@@ -31,7 +28,7 @@ void verify_open(struct member_table *table, uint32_t slot, struct member_output
     ASSERT(entry->status == MEMBER_ALIVE);
     if (entry_inquiry(entry) != NULL && entry_inquiry(entry)->kind == INQUIRY_VERIFY)
         return;
-    inquiry_close(table, slot); /* a probe under way: two fresh pings now say more */
+    inquiry_close(table, slot); /* Replace a probe in progress with two fresh pings. */
     struct inquiry *inquiry = inquiry_open(table, slot, INQUIRY_VERIFY);
     inquiry->suspected_ms = table->now_ms;
     table->stats.verifications++;
@@ -62,7 +59,7 @@ void verify_step(struct member_table *table, struct inquiry *inquiry, struct mem
     case VERIFY_AGAIN:
         send_ping(table, inquiry, MEMBER_VIA_DATAGRAM, output);
         send_ping(table, inquiry, MEMBER_VIA_STREAM, output);
-        /* One that lately refuted gets more time: it is ill, not dead. */
+        /* A member that refuted recently is probably slow, so wait longer. */
         inquiry->step = VERIFY_VERDICT;
         inquiry_due(table, inquiry,
                     table->now_ms + inquiry->timeout_ms * (1 + entry_flaps(table, entry)));
@@ -74,11 +71,10 @@ void verify_step(struct member_table *table, struct inquiry *inquiry, struct mem
     UNREACHABLE();
 }
 
-/* ---- suspicion */
+/* ---- Suspicion */
 
-/* One accusation as a rumour. Each accuser's is a rumour of its own (variant), so that
- * confirmations do not replace one another; the subject's next record (variant 0) replaces them
- * all. */
+/* Gossips one accusation. Each accuser has its own variant, so confirmations do not replace each
+ * other. The subject's next record (variant 0) replaces them all. */
 void suspect_spread(struct member_table *table, const struct inquiry *inquiry, uint32_t index,
                     struct member_output *output)
 {
@@ -99,14 +95,14 @@ void suspect_spread(struct member_table *table, const struct inquiry *inquiry, u
     output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
 }
 
-/* Enough for the shortest window everywhere; beyond, confirmations are not news (Lifeguard 4.2). */
+/* Confirmations beyond those needed for the shortest timeout are not gossiped (Lifeguard 4.2). */
 static bool is_worth_spreading(const struct inquiry *inquiry, uint32_t index)
 {
     return index <= inquiry->confirmations_wanted;
 }
 
-/* Since when it has not answered: our own first ping, or that of the accuser whom we confirm, who
- * has waited for at least four fifths of a period before it accused. */
+/* Returns when the subject stopped responding: at this node's first ping, or at the accuser's,
+ * which was at least 4/5 of a period earlier. */
 static protocol_ms_t evidence_ms(const struct member_table *table, const struct inquiry *inquiry)
 {
     protocol_ms_t theirs_ms = table->timing.period_ms * 8 / 10;
@@ -141,8 +137,8 @@ void suspect_enter(struct member_table *table, struct inquiry *inquiry, enum mem
     suspect_reckon(table, inquiry, output);
 }
 
-/* All observers of a small cluster, three of a large one, twice each: its host lives and nobody
- * listens (4.6). */
+/* Returns true if three observers, or all in a smaller cluster, each had two pings refused
+ * (proto/gossip.md 4.6). */
 static bool is_refused_by_enough(const struct inquiry *inquiry)
 {
     uint32_t refused_by = 0;
@@ -168,7 +164,7 @@ void suspect_reckon(struct member_table *table, struct inquiry *inquiry,
     inquiry_due(table, inquiry, clock_earlier(inquiry->due_ms, inquiry->deadline_ms));
 }
 
-/* One whose host refuses is settled by the next answer of the host: everybody asks for it. */
+/* After a refusal all members keep pinging, because the host's next reply decides the outcome. */
 static bool pings_on(struct member_table *table, const struct inquiry *inquiry)
 {
     size_t live_count = roster_live_count(&table->roster);
@@ -193,9 +189,9 @@ void suspect_step(struct member_table *table, struct inquiry *inquiry, struct me
     inquiry_due(table, inquiry, clock_earlier(inquiry->deadline_ms, table->now_ms + pause_ms));
 }
 
-/* ---- death */
+/* ---- Death */
 
-/* "Dead" becomes "evictable": proto/gossip.md 7.1. */
+/* Makes a dead member evictable (proto/gossip.md 7.1). */
 void dead_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output)
 {
     struct entry *entry = roster_at(&table->roster, inquiry->slot);
@@ -210,9 +206,9 @@ void dead_step(struct member_table *table, struct inquiry *inquiry, struct membe
     inquiry_close(table, inquiry->slot);
 }
 
-/* ---- refusals */
+/* ---- Refused pings */
 
-/* The first refusal asks for a second ping soon; the second is our own verdict. */
+/* The first refusal schedules a second ping soon. The second refusal makes the member suspect. */
 void refused_ping(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     struct inquiry *inquiry = entry_inquiry(roster_at(&table->roster, slot));

@@ -73,7 +73,7 @@ void member_restore(struct member_table *table, const struct wire_member *record
         return;
     uint32_t slot = roster_add(&table->roster, record_new(table->roster.shared, record));
     struct entry *entry = roster_at(&table->roster, slot);
-    /* Time off is not time dead: memory begins anew. */
+    /* This node's downtime does not count toward `dead_memory_ms`. */
     entry_settle(entry, table->now_ms, table->now_boot_ms);
     if (record->status == WIRE_MEMBER_STATUS_LEFT) {
         roster_set_status(&table->roster, slot, MEMBER_LEFT);
@@ -81,7 +81,7 @@ void member_restore(struct member_table *table, const struct wire_member *record
     }
 }
 
-/* A rejoin in the same process: alive again, above our own good-bye. */
+/* Rejoins in the same process, with a record that overrides the leave. */
 static void return_from_leave(struct member_table *table)
 {
     struct wire_member own = *self_value(table);
@@ -111,7 +111,7 @@ void member_start(struct member_table *table, struct instant now, struct member_
             entry_inquiry(entry) == NULL)
             contact_open(table, slot, 0);
     }
-    /* Members that start together should not probe together. */
+    /* Add jitter so that members that start together do not probe together. */
     table->round_end_ms = table->now_ms + prng_below(&table->prng, table->timing.period_ms) + 1;
     table->round_due_ms = table->round_end_ms;
     table->heal_due_ms = table->now_ms + table->timing.heal_interval_ms +
@@ -142,8 +142,8 @@ protocol_ms_t clock_due(const struct member_table *table)
     protocol_ms_t due_ms = clock_earlier(table->leave_due_ms, table->stranger_due_ms);
     if (table->left)
         return table->leave_due_ms;
-    struct member_inquiries *inquiries =
-        (struct member_inquiries *)(uintptr_t)&table->inquiries; /* RB_MIN takes no const */
+    /* `RB_MIN` does not accept const. */
+    struct member_inquiries *inquiries = (struct member_inquiries *)(uintptr_t)&table->inquiries;
     const struct inquiry *first = RB_MIN(member_inquiries, inquiries);
     if (first != NULL)
         due_ms = clock_earlier(due_ms, first->due_ms);

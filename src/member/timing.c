@@ -3,7 +3,7 @@
 #define SECONDS_MS 1000u
 #define DAY_MS     (24u * 3600u * SECONDS_MS)
 
-/* proto/gossip.md 9 gives the reason of each value. */
+/* proto/gossip.md 9 explains each value. */
 struct member_timing member_timing_lan(void)
 {
     return (struct member_timing){

@@ -1,4 +1,4 @@
-/* Reading, and the invariants. */
+/* Read-only queries of the member table, and its invariant check. */
 #include "base/assert.h"
 #include "table.h"
 
@@ -32,7 +32,7 @@ bool member_name_is_shared(const struct member_table *table, uint64_t node)
     return slot != SLOT_NONE && roster_find_namesake(&table->roster, slot) != SLOT_NONE;
 }
 
-/* NULL: not known. */
+/* Returns NULL if the coordinate is unknown. */
 static const struct coordinate *coordinate_of(const struct member_table *table, uint64_t node)
 {
     uint32_t slot = roster_find(&table->roster, node);
@@ -133,9 +133,9 @@ bool member_is_holding(const struct member_table *table)
     return table->guard.hold_until_ms > table->now_ms;
 }
 
-/* ---- picking */
+/* ---- Random selection */
 
-/* Up to this many are drawn without asking twice for anybody; more are drawn by trying. */
+/* Up to this many peers are shuffled. Larger clusters use rejection sampling. */
 #define PICK_SHUFFLE_MAX 64u
 
 static bool is_pickable(const struct member_table *table, uint32_t slot, uint64_t exclude,
@@ -190,7 +190,7 @@ size_t member_pick(struct member_table *table, size_t count, uint64_t exclude, m
     return pick_from_many(table, count, exclude, filter, context, ret_views);
 }
 
-/* ---- health */
+/* ---- Statistics and validation */
 
 void member_stats(const struct member_table *table, struct member_stats *ret_stats)
 {
@@ -204,7 +204,7 @@ void member_stats(const struct member_table *table, struct member_stats *ret_sta
     ret_stats->view_hash = table->roster.view_hash;
 }
 
-/* Which inquiry may be open in which status. */
+/* Returns true if the entry's inquiry is allowed in its status. */
 static bool is_fitting(const struct member_table *table, const struct entry *entry)
 {
     const struct inquiry *inquiry = entry_inquiry(entry);
@@ -229,8 +229,8 @@ static bool is_fitting(const struct member_table *table, const struct entry *ent
 
 void member_validate(const struct member_table *table)
 {
-    struct member_inquiries *inquiries =
-        (struct member_inquiries *)(uintptr_t)&table->inquiries; /* the tree macros take no const */
+    /* The tree macros do not accept const. */
+    struct member_inquiries *inquiries = (struct member_inquiries *)(uintptr_t)&table->inquiries;
     size_t inquiries_count = 0, of_entries = 0, contacts_count = 0;
     struct inquiry *inquiry;
     roster_validate(&table->roster);

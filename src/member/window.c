@@ -1,9 +1,8 @@
 #include "base/assert.h"
 #include "table.h"
 
-/* log(1 + c) / log(1 + wanted) in 1/65536, c = 0..wanted: Lifeguard 4.2. By table, because libm may
- * differ in the last bit between machines and two members that disagree about a window are a trace
- * that cannot be replayed. */
+/* log(1 + c) / log(1 + wanted) in 1/65536, for c = 0..wanted (Lifeguard 4.2). A table keeps traces
+ * reproducible, because libm results can differ in the last bit between hosts. */
 static const uint32_t confirmed_part[CONFIRMATIONS_MAX + 1][CONFIRMATIONS_MAX + 1] = {
     {0, 0, 0, 0},
     {0, 65536, 0, 0},
@@ -20,7 +19,7 @@ uint32_t window_ms(uint32_t min_ms, uint32_t max_ms, uint32_t confirmations, uin
     return max_ms - (uint32_t)(less >> 16);
 }
 
-/* log2(n) in 1/256: exact at powers of two, linear between. */
+/* Returns log2(n) in 1/256, interpolated linearly between powers of two. */
 static uint32_t log2_q8(size_t n)
 {
     uint32_t exponent = 0;
@@ -30,8 +29,8 @@ static uint32_t log2_q8(size_t n)
     return exponent * 256 + (uint32_t)((rest << 8) >> exponent);
 }
 
-/* A refutation needs a round of gossip more for each factor in the number of members:
- * proto/gossip.md 4.5. */
+/* A refutation needs another gossip round for each doubling of the cluster (proto/gossip.md
+ * 4.5). */
 uint32_t window_min_ms(const struct member_timing *timing, size_t live_count)
 {
     if (live_count <= 8)
@@ -40,8 +39,8 @@ uint32_t window_min_ms(const struct member_timing *timing, size_t live_count)
            (uint32_t)((uint64_t)timing->suspicion_step_ms * (log2_q8(live_count) - 3 * 256) / 256);
 }
 
-/* Neither the subject nor the first accuser can confirm. With two members nobody can, and the
- * window is the full one. */
+/* Neither the subject nor the first accuser can confirm, so two members always use the full
+ * timeout. */
 uint32_t window_confirmations_wanted(size_t live_count)
 {
     if (live_count <= 2)

@@ -303,7 +303,7 @@ START_TEST(test_only_a_signed_record_of_a_twin_stops_a_member)
     member_twin(host->table, cluster_instant(cluster), &cluster->hosts[LIAR].address,
                 &host->output);
     cluster_run(cluster, 1000);
-    ck_assert_ptr_nonnull(strstr(host->fatal, "data directory of its own"));
+    ck_assert_ptr_nonnull(strstr(host->fatal, "its own data directory"));
     cluster_free(cluster);
 }
 END_TEST

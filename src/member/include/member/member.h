@@ -1,16 +1,13 @@
-/*
- * The member table: who is in the cluster, who of them lives, decided by SWIM with Lifeguard's
- * extensions and by what proto/gossip.md adds to them (normative; the code cites its sections).
+/* Cluster membership and failure detection: SWIM with the Lifeguard extensions, as specified in
+ * proto/gossip.md.
  *
- * Pure: time comes in with each call, randomness from a generator seeded by the config, and
- * everything that is to happen goes out through struct member_output. One owner, no threads. Call
- * order:
+ * The table is pure and single-threaded. Each call supplies the time, randomness comes from the
+ * configured seed, and actions are returned in `struct member_output`.
  *
- *     member_table_new -> member_restore (for each record on disk) -> member_start
- *     then, in any order: member_heard once for each authenticated packet or stream message,
- * member_receive for each membership message in it, member_unreachable, member_stream_failed,
- * member_watch_lost, and member_timer no later than member_deadline says.
- */
+ * Call `member_table_new`, `member_restore` for each record on disk, and `member_start`. Then call
+ * `member_heard` for each authenticated packet or stream message, `member_receive` for each
+ * membership message in it, and `member_timer` by `member_deadline`. Report failures with
+ * `member_unreachable`, `member_stream_failed` and `member_watch_lost`. */
 #ifndef SHOAL_MEMBER_MEMBER_H
 #define SHOAL_MEMBER_MEMBER_H
 
@@ -30,94 +27,92 @@
 #define MEMBER_SEEDS_MAX        32
 #define MEMBER_ACCUSERS_MAX     8
 #define MEMBER_PICK_MAX         32
-#define MEMBER_MEMBERS_MAX      65536 /* what members_max = 0 means */
+#define MEMBER_MEMBERS_MAX      65536 /* The default for `members_max`. */
 #define MEMBER_LOCAL_HEALTH_MAX 8
 
 struct member_config {
-    /* As it will be advertised; node, generation, name and address are set, with a signer also
-     * public_key. Copied. Incarnation, status and signature are the table's. */
+    /* The record to advertise, which is copied. Node, generation, name and address are required,
+     * and so is `public_key` with a signer. The table sets incarnation, status and signature. */
     struct wire_member self;
-    struct signer signer;        /* all zero: records are neither signed nor verified */
-    uint64_t seed;               /* of every random choice */
-    struct member_timing timing; /* member_timing_lan() etc. */
+    struct signer signer;        /* If zeroed, records are neither signed nor verified. */
+    uint64_t seed;               /* Seeds all random choices. */
+    struct member_timing timing; /* For example, `member_timing_lan()`. */
     struct address seeds[MEMBER_SEEDS_MAX];
     size_t seeds_count;
-    size_t members_max; /* self included; 0: MEMBER_MEMBERS_MAX */
-    /* Where records are kept that other tables of this process hold, too; outlives them. NULL: this
-     * one shares with nobody. */
+    size_t members_max; /* Includes this node. 0 means `MEMBER_MEMBERS_MAX`. */
+    /* Shares records with other tables in this process, and must outlive them. May be NULL. */
     struct intern *shared;
 };
 
-/* How a message came in, which is also how it is answered. */
+/* How a message arrived. The response uses the same transport. */
 enum member_via {
     MEMBER_VIA_DATAGRAM,
     MEMBER_VIA_STREAM,
 };
 
 enum member_verdict {
-    MEMBER_OK,           /* understood, and it changed or answered something */
-    MEMBER_DUPLICATE,    /* nothing new */
-    MEMBER_STALE,        /* older than what is known */
-    MEMBER_NOT_FOR_US,   /* a ping for another node id, an answer to no question of ours */
-    MEMBER_UNKNOWN_NODE, /* about a node we have no record of; it has been asked for */
-    MEMBER_REFUSED, /* makes no sense: accuses with a status it may not have, claims to come from us
-                     */
-    MEMBER_FULL,    /* members_max reached */
-    MEMBER_FORGED,  /* a record that its subject did not sign */
-    MEMBER_NOT_MEMBERSHIP, /* a message of another module */
+    MEMBER_OK,             /* Changed the table or got a response. */
+    MEMBER_DUPLICATE,      /* Already known. */
+    MEMBER_STALE,          /* Older than the known state. */
+    MEMBER_NOT_FOR_US,     /* A ping for another node, or an unsolicited response. */
+    MEMBER_UNKNOWN_NODE,   /* Names an unknown node, whose record has been requested. */
+    MEMBER_REFUSED,        /* Invalid: has an illegal status, or appears to come from this node. */
+    MEMBER_FULL,           /* `members_max` was reached. */
+    MEMBER_FORGED,         /* A record that its subject did not sign. */
+    MEMBER_NOT_MEMBERSHIP, /* Belongs to another module. */
 };
 #define MEMBER_VERDICT_COUNT 9
 
 struct member_table;
 
-/* Asserts a valid config. Nothing is sent before member_start. */
+/* Asserts that `config` is valid. Nothing is sent before `member_start`. */
 struct member_table *member_table_new(const struct member_config *config, struct instant now);
-void member_table_free(struct member_table *table); /* NULL is fine */
+void member_table_free(struct member_table *table); /* Accepts NULL. */
 
-/* Before member_start: a record from the disk. It becomes unknown (left stays left) and will be
- * contacted. Our own record, from an earlier run, raises our generation above it. */
+/* Loads a record from disk before `member_start`. Unless it has left, the member starts as unknown
+ * and will be contacted. This node's own earlier record raises its generation. */
 void member_restore(struct member_table *table, const struct wire_member *record);
-/* Begins probing, and joining by the seeds. Also rejoins after member_leave, in the same process.
- */
+/* Starts probing and joins through the seeds. Also rejoins after `member_leave`. */
 void member_start(struct member_table *table, struct instant now, struct member_output *output);
-/* The seed names have been looked up again. */
+/* Replaces the seed addresses after their names have been resolved again. */
 void member_set_seeds(struct member_table *table, struct instant now, const struct address *seeds,
                       size_t seeds_count);
 
-/* For simulations that begin in the middle. What a member says of itself, until it changes... */
+/* Returns this node's record, valid until it changes. For simulations that start with a converged
+ * cluster. */
 struct record;
 const struct record *member_own_record(const struct member_table *table);
-/* ... and another, with the same `shared`, that takes it for alive by that very block, after
- * member_start. Nothing for one that is known already. O(n) memmove of indices. */
+/* Adds a record from a table with the same `shared` as an alive member, without copying. Call it
+ * after `member_start`. Does nothing if the member is known. O(n). */
 void member_introduce(struct member_table *table, struct instant now, const struct record *record);
 
-/* An authenticated packet or stream message came from `node` at `address`: a sign of life. O(log
+/* Notes that an authenticated packet or stream message arrived from `node` at `address`. O(log
  * n). */
 void member_heard(struct member_table *table, struct instant now, uint64_t node,
                   const struct address *address, enum member_via via, struct member_output *output);
-/* One decoded message: ping, ack, ping_request, nack, accuse, member, member_query, push_pull.
- * O(log n), except that a push_pull is answered in O(n) and a new member costs a memmove of O(n)
- * indices. A record that is news costs one verification (signer.verify), a known one none; after a
- * MEMBER_FORGED the driver drops the rest of what came with it. */
+/* Handles a ping, ack, ping_request, nack, accuse, member, member_query or push_pull. O(log n), or
+ * O(n) for a push_pull or a new member. Only a new record costs a signature verification. After
+ * `MEMBER_FORGED`, the caller must drop the rest of the packet. */
 enum member_verdict member_receive(struct member_table *table, struct instant now,
                                    uint64_t from_node, const struct address *from_address,
                                    enum member_via via, const struct wire_message *message,
                                    struct member_output *output);
-/* A datagram to `address` could not be delivered. refused: its host says that nobody listens there
- * (ICMP); otherwise our own kernel would not send it (EPERM, ENETUNREACH, ENOBUFS, ...). */
+/* Reports an undeliverable datagram. `refused` means that the remote host reported a closed port
+ * (ICMP). Otherwise the local kernel failed to send it (EPERM, ENETUNREACH, ENOBUFS, ...). */
 void member_unreachable(struct member_table *table, struct instant now,
                         const struct address *address, bool refused, struct member_output *output);
-/* A stream to node (0: a seed) could not be opened or broke before its message was delivered. */
+/* Reports that a stream to `node` (0 for a seed) failed before its message was delivered. */
 void member_stream_failed(struct member_table *table, struct instant now, uint64_t node,
                           const struct address *address, struct member_output *output);
 
-/* The connection that MEMBER_WATCH asked for has ended: the agent at its other end, perhaps. */
+/* Reports that the connection requested by `MEMBER_WATCH` has closed, so the peer's agent may have
+ * exited. */
 void member_watch_lost(struct member_table *table, struct instant now, uint64_t node,
                        struct member_output *output);
 
-/* A datagram under our own node id and a later boot came from `address`. Whoever holds the
- * cluster's key can make one, so this process stops only if it has also seen a record of such a
- * twin, signed by our key. */
+/* Reports a datagram from `address` with this node's ID and a later boot. Anyone with the cluster
+ * key can forge one, so this process stops only if it has also seen the duplicate's record, signed
+ * with this node's key. */
 void member_twin(struct member_table *table, struct instant now, const struct address *address,
                  struct member_output *output);
 
@@ -127,86 +122,89 @@ bool member_is_displaced(const struct member_table *table);
 bool member_record_is_authentic(const struct wire_member *record, const struct signer *signer);
 
 void member_timer(struct member_table *table, struct instant now, struct member_output *output);
-/* When member_timer is due; BOOT_MS_NEVER before member_start. O(1). */
+/* Returns when `member_timer` is due, or `BOOT_MS_NEVER` before `member_start`. O(1). */
 boot_ms_t member_deadline(const struct member_table *table);
 
-/* Says good-bye: told to several peers at once and again twice; MEMBER_LEAVE_DONE follows. */
+/* Announces to several peers, three times, that this node is leaving. `MEMBER_LEAVE_DONE`
+ * follows. */
 void member_leave(struct member_table *table, struct instant now, struct member_output *output);
-/* New labels, taints, capacity, cordon, zone, address: raises the incarnation and spreads. `record`
- * keeps our node id; its generation, incarnation, status and signature are ignored. */
+/* Updates this node's labels, taints, capacity, cordon, zone or address, raises its incarnation,
+ * and broadcasts the record. The node ID must not change. The generation, incarnation, status and
+ * signature in `record` are ignored. */
 void member_update_self(struct member_table *table, struct instant now,
                         const struct wire_member *record, struct member_output *output);
 
-/* The member is banned: as if it had left, without telling anybody. Nothing for ourselves, or when
- * it is not known. The driver keeps what it says away from here. */
+/* Marks a banned member as left, without a broadcast. Ignores this node and unknown nodes. The
+ * caller must drop the member's messages. */
 void member_expel(struct member_table *table, struct instant now, uint64_t node,
                   struct member_output *output);
-/* It is no longer banned: unknown, and contacted. Only for one that member_expel() was called for.
- */
+/* Reverses `member_expel`: the member becomes unknown and is contacted. */
 void member_readmit(struct member_table *table, struct instant now, uint64_t node,
                     struct member_output *output);
 
-/* ---- Reading; pointers are valid until the next call that takes an output. */
+/* ---- Reading. Pointers are valid until the next call that takes an output. */
 
 struct member_view {
     uint64_t node;
-    const struct wire_member *record; /* generation and incarnation are in it */
+    const struct wire_member *record; /* Includes the generation and incarnation. */
     enum member_status status;
     bool self;
     bool evictable;
-    boot_ms_t since_boot_ms;                /* in this status since */
-    boot_ms_t last_heard_boot_ms;           /* 0: never */
-    uint32_t rtt_us;                        /* smoothed; 0: unknown */
-    uint64_t accusers[MEMBER_ACCUSERS_MAX]; /* while suspect, and until evictable */
+    boot_ms_t since_boot_ms;                /* When the status last changed. */
+    boot_ms_t last_heard_boot_ms;           /* 0 if never. */
+    uint32_t rtt_us;                        /* Smoothed; 0 if unknown. */
+    uint64_t accusers[MEMBER_ACCUSERS_MAX]; /* Set from suspicion until the member is evictable. */
     size_t accusers_count;
 };
 
-/* Members known, self, unknown, dead and left included. */
+/* Returns the number of members of any status, including this node. */
 size_t member_count(const struct member_table *table);
-/* The index-th in node id order; index < member_count. O(1). */
+/* Gets the member at `index` in node ID order. `index` must be below `member_count`. O(1). */
 void member_at(const struct member_table *table, size_t index, struct member_view *ret_view);
-/* false when there is no such member. O(log n). */
+/* Returns false if there is no such member. O(log n). */
 bool member_find(const struct member_table *table, uint64_t node, struct member_view *ret_view);
-/* Where it says it is; false when it is unknown. O(log n). */
+/* Gets the member's advertised address. Returns false if there is no such member. O(log n). */
 bool member_address(const struct member_table *table, uint64_t node, struct address *ret_address);
-/* Alive and suspect, self included (unless we left): the N of every formula. */
+/* Returns the number of alive and suspect members, including this node unless it has left. This is
+ * N in the protocol's formulas. */
 size_t member_live_count(const struct member_table *table);
 uint64_t member_self(const struct member_table *table);
-/* Alive or suspect. */
+/* Returns true if the member is alive or suspect. */
 bool member_is_live(const struct member_table *table, uint64_t node);
-/* Dead or left; false for nodes we never heard of. */
+/* Returns false for a node that is not in the table. */
 bool member_is_dead_or_left(const struct member_table *table, uint64_t node);
-/* Its claims may be taken over: it left, or it is dead, confirmed, held long enough, and no guard
- * holds (proto/gossip.md 7). */
+/* Returns true if the member's assignments may be taken over: it has left, or its death is
+ * confirmed, the hold time has passed, and the isolation guard allows it (proto/gossip.md 7). */
 bool member_is_evictable(const struct member_table *table, uint64_t node);
-/* Another live member has its name. */
+/* Returns true if another live member has the same name. */
 bool member_name_is_shared(const struct member_table *table, uint64_t node);
-/* The estimated round trip between two members, from their network coordinates (proto/gossip.md
- * 4.10): also where the two are not ourselves. false when we do not know where one of them is. */
+/* Estimates the round-trip time between any two members from their network coordinates
+ * (proto/gossip.md 4.10). Returns false if either coordinate is unknown. */
 bool member_latency_us(const struct member_table *table, uint64_t a, uint64_t b,
                        uint32_t *ret_latency_us);
-/* Our own coordinate as told to others. */
+/* Returns the coordinate that this node advertises. */
 struct wire_coordinate member_coordinate(const struct member_table *table);
-/* How often this process did not run for more than two periods (proto/gossip.md 4.8). O(1). */
+/* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
-/* The isolation guard holds healing. */
+/* Returns true while the isolation guard pauses healing. */
 bool member_is_holding(const struct member_table *table);
 
-/* Called with an alive member; false leaves it out. */
+/* Returns false to exclude an alive member. */
 typedef bool (*member_filter)(void *context, const struct member_view *view);
-/* Up to `count` (<= MEMBER_PICK_MAX) distinct alive others, at random, without `exclude` (0:
- * nobody) and those the filter (may be NULL) rejects. Returns how many. O(count) on average;
- * advances the table's generator. */
+/* Picks up to `count` (at most `MEMBER_PICK_MAX`) distinct alive peers at random, and returns how
+ * many. Skips `exclude` unless it is 0, and those that `filter` rejects unless it is NULL. O(count)
+ * on average. Advances the table's generator. */
 size_t member_pick(struct member_table *table, size_t count, uint64_t exclude, member_filter filter,
                    void *context, struct member_view ret_views[static MEMBER_PICK_MAX]);
 
 struct member_stats {
     uint64_t probes_sent, probes_failed, verifications, suspicions, refutations, deaths, restarts;
     uint64_t push_pulls, stale_messages, conflicts, gaps, forgeries;
-    uint32_t local_health; /* 0 (well) to MEMBER_LOCAL_HEALTH_MAX */
-    size_t unknown_count, alive_count, suspect_count, dead_count, left_count; /* self included */
-    uint64_t
-        view_hash; /* equal on members that agree who lives, in which generation and incarnation */
+    uint32_t local_health; /* From 0 (healthy) to `MEMBER_LOCAL_HEALTH_MAX`. */
+    /* These include this node. */
+    size_t unknown_count, alive_count, suspect_count, dead_count, left_count;
+    /* Equal on members that agree on the live members and their generations and incarnations. */
+    uint64_t view_hash;
 };
 void member_stats(const struct member_table *table, struct member_stats *ret_stats);
 

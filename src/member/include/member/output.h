@@ -1,8 +1,6 @@
-/*
- * What the member table asks of whoever drives it, as a list of plain data. The table appends
- * during one call; the driver carries the list out in order and clears it. Payloads, records and
- * texts live until member_output_clear.
- */
+/* The actions that the member table requests from its caller. The table appends them during a call,
+ * and the caller performs them in order and clears the list. Payloads and strings are valid until
+ * `member_output_clear`. */
 #ifndef SHOAL_MEMBER_OUTPUT_H
 #define SHOAL_MEMBER_OUTPUT_H
 
@@ -16,37 +14,37 @@
 #include "member/status.h"
 
 enum member_output_kind {
-    /* payload: one or more top-level messages, at most DATAGRAM_BYTES_MAX; may_piggyback: rumours
-       may follow. */
+    /* Send `payload`, which holds messages of at most `DATAGRAM_BYTES_MAX` in total. Updates may be
+     * appended if `may_piggyback` is set. */
     MEMBER_SEND_DATAGRAM,
-    /* payload: one stream message (messages in a row). node 0: unknown, a seed. */
+    /* Send `payload` as one stream message. `node` is 0 for a seed. */
     MEMBER_SEND_STREAM,
-    /* payload: one top-level message to spread as a system rumour under (key, variant); node: its
-     * origin. A rumour of variant 0 replaces every variant of its key (gossip/gossip.h). */
+    /* Gossip the message in `payload` as a system update under (`key`, `variant`), with `node` as
+     * its origin. Variant 0 replaces all variants of the key (gossip/gossip.h). */
     MEMBER_BROADCAST,
-    /* node went from status_old to status_new, for the reason in `change`. Also a restart, alive ->
-       alive. */
+    /* `node` went from `status_old` to `status_new` because of `change`. A restart is reported as
+     * alive to alive. */
     MEMBER_CHANGED,
-    /* node is dead and now also evictable: its claims may be taken over. Once per death, and
-     * whenever it was called in vain after that: in its record may be a later life by now. */
+    /* The assignments of the dead `node` may now be taken over. Repeated after each later failed
+     * contact, because its record may have a newer generation by then. */
     MEMBER_EVICTABLE,
-    /* The isolation guard began (holding) or ceased (!holding) to hold healing. */
+    /* The isolation guard paused or resumed healing, according to `paused`. */
     MEMBER_HOLDING,
-    /* Run anti-entropy with this live member: we have just joined it, or it us, or a partition has
-       healed. */
+    /* Run anti-entropy with this live member, after a join or a healed partition. */
     MEMBER_SYNC_WITH,
-    /* payload: the map form of the member record to keep on disk under `node`. */
+    /* Persist `payload`, the map form of the member record, under `node`. */
     MEMBER_PERSIST,
-    /* node was forgotten: remove it from the disk. */
+    /* Remove `node` from disk. */
     MEMBER_FORGET,
-    /* Keep a connection open to node at address, and to nobody else; node 0: to nobody. When it
-       ends or does not come about: member_watch_lost. */
+    /* Keep a single connection open to `node` at `address`, or none if `node` is 0. Call
+     * `member_watch_lost` if it fails or closes. */
     MEMBER_WATCH,
-    /* member_leave has been told to enough peers. */
+    /* Enough peers have been notified of `member_leave`. */
     MEMBER_LEAVE_DONE,
-    /* text: this process must stop: its key runs on another, younger host. */
+    /* This process must stop, because a newer one on another host uses its key. `text` explains
+     * why. */
     MEMBER_FATAL,
-    /* text: one line for people: name conflicts, refused records. */
+    /* Log the line in `text`, such as a name conflict or a rejected record. */
     MEMBER_TRACE,
 };
 
@@ -62,7 +60,7 @@ struct member_output_item {
     uint64_t variant;
     struct address address;
     struct bytes payload;
-    struct bytes text; /* NUL-terminated */
+    struct bytes text; /* NUL-terminated. */
 };
 
 struct member_output {

@@ -1,27 +1,29 @@
-/* Every duration of the membership protocol, per profile (proto/gossip.md 9, where each value has
- * its reason). */
+/* Timing profiles of the membership protocol. proto/gossip.md 9 explains each value. */
 #ifndef SHOAL_MEMBER_TIMING_H
 #define SHOAL_MEMBER_TIMING_H
 
 #include <stdint.h>
 
 struct member_timing {
-    uint32_t period_ms;            /* one probe round */
-    uint32_t timeout_min_ms;       /* of a direct ping: smoothed rtt + 4 deviations, clamped */
-    uint32_t timeout_max_ms;       /* also before the first sample */
-    uint32_t suspicion_min_ms;     /* window with every confirmation, up to 8 members */
-    uint32_t suspicion_step_ms;    /* more for each doubling of the members above 8 */
-    uint32_t suspicion_max_factor; /* window without confirmation, in minimal windows */
-    uint32_t evict_hold_ms;        /* from the first unanswered ping to evictable, at least */
-    uint32_t refused_hold_ms;      /* the same when the host answered for a silent agent */
-    uint32_t unknown_max_ms;       /* contacting an unknown member before it is called dead */
-    uint32_t seed_retry_ms;        /* while alone */
-    uint32_t heal_interval_ms;     /* seeds and two of the dead are tried again */
-    uint32_t push_pull_min_ms;     /* between exchanges caused by differing views, at first */
+    uint32_t period_ms; /* One probe round. */
+    /* Lower bound of the ping timeout, which is the smoothed RTT plus 4 deviations. */
+    uint32_t timeout_min_ms;
+    uint32_t timeout_max_ms;    /* Upper bound, also used before the first sample. */
+    uint32_t suspicion_min_ms;  /* Suspicion timeout with all confirmations, for up to 8 members. */
+    uint32_t suspicion_step_ms; /* Added for each doubling of the members above 8. */
+    uint32_t suspicion_max_factor; /* Multiplies the timeout when there are no confirmations. */
+    uint32_t evict_hold_ms;        /* Minimum time from the first missed ping to eviction. */
+    /* Replaces `evict_hold_ms` if the host is up but the agent's port is closed. */
+    uint32_t refused_hold_ms;
+    /* How long an unknown member is contacted before it is declared dead. */
+    uint32_t unknown_max_ms;
+    uint32_t seed_retry_ms;    /* Interval between join attempts while alone. */
+    uint32_t heal_interval_ms; /* Interval for retrying the seeds and two dead members. */
+    uint32_t push_pull_min_ms; /* Initial interval between exchanges caused by differing views. */
     uint32_t push_pull_max_ms;
-    uint32_t guard_window_ms; /* mass loss: more than 55% within this ... */
-    uint32_t guard_hold_ms;   /* ... holds healing for this */
-    uint32_t dead_memory_ms;  /* the dead and those who left are forgotten after this */
+    uint32_t guard_window_ms; /* Losing more than 55% of the members in this time is a mass loss. */
+    uint32_t guard_hold_ms;   /* How long a mass loss pauses healing. */
+    uint32_t dead_memory_ms;  /* How long dead and departed members are remembered. */
 };
 
 struct member_timing member_timing_lan(void);
