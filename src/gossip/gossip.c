@@ -1,10 +1,7 @@
-/*
- * Why not plain infect-and-die piggyback (SWIM 4.1): memberlist's carries 6-13 updates a second and
- * lets membership news starve the user's (measured). Here a new rumour leaves at once in packets of
- * its own (proto/gossip.md 8.3), the two classes share every packet, and inside a class origins
- * share by start-time fair queueing (Goyal, Vin, Cheng 1996), so that one chatty member delays only
- * itself.
- */
+/* Plain piggybacking (SWIM 4.1) is too slow: memberlist was measured at 6 to 13 updates per second,
+ * with membership traffic starving user updates. Here a new update is sent at once in dedicated
+ * packets (proto/gossip.md 8.3), and the two classes share every packet. Within a class, start-time
+ * fair queueing (Goyal, Vin, Cheng 1996) ensures that a busy origin delays only itself. */
 #include "gossip/gossip.h"
 
 #include "base/assert.h"
@@ -13,18 +10,18 @@
 
 #define RUMOURS_MAX_DEFAULT  8192u
 #define BYTES_MAX_DEFAULT    ((size_t)16 << 20)
-#define COALESCE_MS_DEFAULT  10u /* a change seldom comes alone; a tenth of what people notice */
-#define ROUND_GAP_MS_DEFAULT 50u /* the next round should not meet the same short loss burst */
-/* More news of state than this in a window is a storm: 100 a second. */
+#define COALESCE_MS_DEFAULT  10u /* Batches related changes, well below a noticeable delay. */
+#define ROUND_GAP_MS_DEFAULT 50u /* Outlasts a short burst of packet loss. */
+/* More than `STORM_UPDATES` state updates per window, or 100 per second, is a storm. */
 #define STORM_WINDOW_MS 250u
 #define STORM_NEWS      25u
-/* How many tellings of a rumour in a storm are in full, unless it comes again meanwhile: three
- * leave a member of twenty without, who asks for it, and that together costs least. */
+/* Full transmissions of an update in a storm, unless a duplicate arrives first. With three, one
+ * member in twenty must request it, which minimizes the total cost. */
 #define STORM_FULL 3
-/* So many times as long is gathered: packets are sent full. */
+/* A storm multiplies the coalescing time by this, to fill packets. */
 #define STORM_COALESCE 2
 #define HINT_BYTES     40
-/* How many rumours that do not fit are passed over for smaller ones behind them. */
+/* How many oversized updates are skipped in search of smaller ones. */
 #define SKIP_MAX 32
 
 struct gossip *gossip_new(const struct gossip_config *config)
@@ -58,7 +55,7 @@ void gossip_free(struct gossip *gossip)
     mem_free(gossip);
 }
 
-/* ceil(log2(n)) for n >= 1. */
+/* Returns ceil(log2(n)) for n >= 1. */
 static uint32_t log2_up(size_t n)
 {
     uint32_t result = 0;
@@ -67,10 +64,10 @@ static uint32_t log2_up(size_t n)
     return result;
 }
 
-/* proto/gossip.md 8.2. Told k times by each, a rumour misses a member with probability e^-k or
- * less, so that N members need k = ln N + 7 for one miss in a thousand rumours; anti-entropy finds
- * those. Small clusters need less, because each flush already reaches most of them. Accusations and
- * refutations race a window of 600 ms: 2 log2 N. */
+/* See proto/gossip.md 8.2. With k transmissions per member, an update misses a member with
+ * probability at most e^-k. So k = ln N + 7 gives one miss per thousand updates, which anti-entropy
+ * repairs. Small clusters need fewer, because each flush reaches most members. Accusations and
+ * refutations race a 600 ms timeout, and get 2 log2 N. */
 uint32_t gossip_transmissions(enum gossip_class class, size_t members_count)
 {
     uint32_t doublings = log2_up(members_count + 1);
@@ -81,7 +78,7 @@ uint32_t gossip_transmissions(enum gossip_class class, size_t members_count)
     return count > GOSSIP_FANOUT ? count : GOSSIP_FANOUT;
 }
 
-/* ---- storms */
+/* ---- Storms */
 
 static void watch_for_storms(struct gossip *gossip, boot_ms_t now_boot_ms, uint32_t news)
 {
@@ -106,7 +103,7 @@ bool gossip_in_storm(const struct gossip *gossip, struct instant now)
            is_storm(&gossip->storm);
 }
 
-/* In a storm the copies that nobody needs are what it costs. */
+/* In a storm, duplicates dominate the traffic, so updates are reduced to hints. */
 static bool becomes_hint(const struct gossip *gossip, const struct rumour *rumour)
 {
     return rumour->class == GOSSIP_STATE && rumour->may_hint && !rumour->hinted &&
@@ -120,7 +117,8 @@ static bool has_room(const struct gossip *gossip, const struct lane *lane, size_
            lane->bytes + size_bytes <= gossip->config.bytes_max / GOSSIP_CLASS_COUNT;
 }
 
-/* Makes room by dropping what is worse than the newcomer; false when the newcomer is the worst. */
+/* Drops lower-priority updates until the new one fits. Returns false if it has the lowest
+ * priority. */
 static bool make_room(struct gossip *gossip, struct lane *lane, uint64_t origin, size_t size_bytes)
 {
     while (!has_room(gossip, lane, size_bytes)) {
@@ -147,8 +145,8 @@ static void supersede(struct gossip *gossip, struct lane *lane, uint64_t key, ui
     }
 }
 
-/* News after a pause leaves almost at once, so that three hops fit into 30 ms; news in a row is
- * gathered. */
+/* Sends the first update after a pause almost at once, so that three hops take under 30 ms. Later
+ * updates are batched. */
 static boot_ms_t news_due(const struct gossip *gossip, struct instant now, enum gossip_class class)
 {
     bool storm = class == GOSSIP_STATE && is_storm(&gossip->storm);
@@ -182,7 +180,7 @@ void gossip_forget(struct gossip *gossip, enum gossip_class class, uint64_t key)
     supersede(gossip, &gossip->lanes[class], key, 0);
 }
 
-/* ---- telling */
+/* ---- Sending */
 
 static void count_told(struct gossip *gossip, struct lane *lane, struct rumour *rumour,
                        size_t members_count)
@@ -225,7 +223,7 @@ size_t gossip_hints(struct gossip *gossip, struct gossip_hint *ret_hints, size_t
     return count;
 }
 
-/* Appends rumours of one class while the packet holds at most `limit_bytes`. */
+/* Appends updates of one class until the packet reaches `limit_bytes`. */
 static size_t fill_from(struct gossip *gossip, enum gossip_class class, struct buf *packet,
                         size_t limit_bytes, size_t members_count)
 {
@@ -314,7 +312,8 @@ void gossip_stats(const struct gossip *gossip, struct gossip_stats *ret_stats)
 
 void gossip_validate(const struct gossip *gossip)
 {
-    struct gossip *inside = (struct gossip *)(uintptr_t)gossip; /* the tree macros take no const */
+    /* The tree macros do not accept const. */
+    struct gossip *inside = (struct gossip *)(uintptr_t)gossip;
     bool empty = true;
     for (int class = 0; class < GOSSIP_CLASS_COUNT; class ++) {
         struct lane *lane = &inside->lanes[class];

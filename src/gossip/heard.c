@@ -3,21 +3,21 @@
 #include "base/hash.h"
 #include "base/memory.h"
 
-/* A storm of 200 updates a second for GOSSIP_HEARD_MS, rounded up; one more that falls on the same
- * place takes it. */
+/* Enough for 200 updates per second over `GOSSIP_HEARD_MS`. A hash collision overwrites the
+ * entry. */
 #define PLACES_COUNT 1024u
 
 struct place {
-    uint64_t hash; /* of all bytes; 0: nothing was noted here */
+    uint64_t hash; /* Hash of the whole message; 0 if the slot is empty. */
     uint64_t key;
     uint32_t size_bytes;
-    uint32_t begin_check; /* tells messages with one place apart before all bytes are hashed */
+    uint32_t begin_check; /* Detects most collisions without hashing the whole message. */
     boot_ms_t at_boot_ms;
 };
 
 struct gossip_heard {
     uint64_t seed;
-    struct place *places; /* NULL until the first note: quiet members need none */
+    struct place *places; /* Allocated on first use. */
 };
 
 struct gossip_heard *gossip_heard_new(uint64_t seed)

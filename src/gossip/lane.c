@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-/* What a message costs beside its bytes, so that many tiny ones are not free. */
+/* Per-message overhead in fair queueing, so that tiny messages are not free. */
 #define RUMOUR_COST_BYTES 16u
 
 static int compare_words(uint64_t a, uint64_t b)

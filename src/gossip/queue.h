@@ -1,4 +1,4 @@
-/* Inside of the rumour queue. */
+/* Internal data structures of the gossip queue. */
 #ifndef SHOAL_GOSSIP_QUEUE_H
 #define SHOAL_GOSSIP_QUEUE_H
 
@@ -6,7 +6,7 @@
 
 #include "gossip/gossip.h"
 
-/* Whoever has rumours waiting in one class. `tag` is the fair-queueing tag of its newest one. */
+/* A node with queued updates in one class. `tag` is the fair-queueing tag of its newest update. */
 struct origin {
     RB_ENTRY(origin) entry;
     uint64_t node;
@@ -15,19 +15,19 @@ struct origin {
 };
 RB_HEAD(gossip_origins, origin);
 
-/* In two trees at once: of its class by key, and by order of telling. */
+/* A queued update, indexed by key and by transmission order. */
 struct rumour {
     RB_ENTRY(rumour) by_key;
     RB_ENTRY(rumour) by_order;
     uint64_t key;
     uint64_t variant;
-    uint64_t high, low; /* for a hint */
-    uint64_t tag;       /* start-time fair queueing: lower is earlier */
-    uint64_t sequence;  /* unique, so that the order is total */
-    uint64_t pass;      /* of the last packet that it went into */
+    uint64_t high, low; /* The version, for hints. */
+    uint64_t tag;       /* Fair-queueing tag; lower goes first. */
+    uint64_t sequence;  /* Unique, to break ties. */
+    uint64_t pass;      /* The last target that it was sent to. */
     struct origin *origin;
     enum gossip_class class;
-    bool may_hint, hinted; /* from now on by hints alone */
+    bool may_hint, hinted; /* If `hinted`, it is sent only as a hint. */
     uint32_t told;
     uint32_t size_bytes;
     uint8_t message[];
@@ -35,20 +35,21 @@ struct rumour {
 RB_HEAD(gossip_by_key, rumour);
 RB_HEAD(gossip_by_order, rumour);
 
-/* One class. Invariant: by_key holds small, large and hints together; so do count and bytes. */
+/* The queue of one class. Invariant: `by_key`, `count` and `bytes` cover `small`, `large` and
+ * `hints`. */
 struct lane {
     struct gossip_by_key by_key;
     struct gossip_by_order small;
     struct gossip_by_order large;
     struct gossip_by_order hints;
     struct gossip_origins origins;
-    uint64_t virtual_tag; /* of the newest rumour that was told for the first time */
+    uint64_t virtual_tag; /* The largest tag that has been sent. */
     size_t count;
     size_t small_count;
     size_t bytes;
 };
 
-/* News of state in this window and the one before. */
+/* State updates in the current and previous windows. */
 struct storm {
     boot_ms_t since_boot_ms;
     uint32_t news, news_before;
@@ -60,7 +61,7 @@ struct gossip {
     uint64_t sequence;
     uint64_t pass;
     boot_ms_t due_boot_ms;
-    boot_ms_t flushed_boot_ms; /* 0: never */
+    boot_ms_t flushed_boot_ms; /* 0 if never. */
     enum gossip_class large_turn;
     struct storm storm;
     struct gossip_stats stats;
@@ -71,20 +72,20 @@ RB_PROTOTYPE(gossip_by_key, rumour, by_key, rumour_compare_key)
 RB_PROTOTYPE(gossip_by_order, rumour, by_order, rumour_compare_order)
 
 struct gossip_by_order *rumour_order(struct lane *lane, const struct rumour *rumour);
-/* Takes it out of everything and frees it. */
+/* Removes and frees an update. */
 void lane_drop(struct lane *lane, struct rumour *rumour);
-/* It has been told once more: moves behind those told less often. */
+/* Counts a transmission and moves the update back in the order. */
 void lane_told(struct lane *lane, struct rumour *rumour);
-/* From now on it is told by hints. */
+/* Sends the update only as a hint from now on. */
 void lane_hint(struct lane *lane, struct rumour *rumour);
-/* Adds a new one; the caller has made room. */
+/* Adds an update. The caller has ensured capacity. */
 struct rumour *lane_add(struct lane *lane, uint64_t sequence, const struct gossip_news *news);
-/* The tag that a rumour of `origin` would get. */
+/* Returns the tag that a new update from `origin` would get. */
 uint64_t lane_next_tag(struct lane *lane, uint64_t origin, size_t size_bytes);
-/* The one to give up first: the most told, then the one whose origin is furthest ahead of its
- * share. NULL: none. */
+/* Returns the update to drop first, or NULL: the most transmitted, and then the one whose origin
+ * most exceeds its share. */
 struct rumour *lane_worst(struct lane *lane);
-/* First of the key, whatever its variant; iterate with RB_NEXT(gossip_by_key). NULL: none. */
+/* Returns the key's first variant, or NULL. Iterate with `RB_NEXT(gossip_by_key)`. */
 struct rumour *lane_first_of_key(struct lane *lane, uint64_t key);
 void lane_clear(struct lane *lane);
 void lane_validate(struct lane *lane, enum gossip_class class);

@@ -1,20 +1,17 @@
-/*
- * The rumour queue: what is still to be told to other members, how often it has been told, and in
- * which order (proto/gossip.md 8). Pure: no time but what comes in, no randomness; whom to tell is
- * the caller's choice.
+/* The gossip queue, which decides which updates to send, how often, and in what order
+ * (proto/gossip.md 8). It is pure: the caller supplies the time and chooses the targets.
  *
- * A rumour is one encoded top-level message. It leaves in two ways, and both count: appended to
- * packets that go out anyway (gossip_fill), and in packets of its own while it is hot. The caller,
- * when gossip_flush_due:
+ * An update is one encoded message. It is piggybacked on other packets (`gossip_fill`) and sent in
+ * dedicated packets, and both count as transmissions. When `gossip_flush_due`, the caller does
+ * this:
  *
- *     for each of GOSSIP_FANOUT random live members:
- *         put what gossip_hints names into packet
- *         while (gossip_fill(g, packet, DATAGRAM_BYTES_MAX, members, false) > 0)
- *             send packet; clear packet
- *     while (gossip_take_large(g, members, payload)):
- *         stream payload to GOSSIP_FANOUT random live members
- *     gossip_flushed(g, now, members)
- */
+ *  for each of GOSSIP_FANOUT random live members:
+ *    put the result of gossip_hints into packet
+ *    while (gossip_fill(g, packet, DATAGRAM_BYTES_MAX, members, false) > 0)
+ *      send packet; clear packet
+ *  while (gossip_take_large(g, payload)):
+ *    stream payload to GOSSIP_FANOUT random live members
+ *  gossip_flushed(g, now, members) */
 #ifndef SHOAL_GOSSIP_GOSSIP_H
 #define SHOAL_GOSSIP_GOSSIP_H
 
@@ -25,37 +22,38 @@
 #include "base/buf.h"
 #include "base/time.h"
 
-/* Each class is sure of half of every packet: neither can starve the other. */
+/* Each class is guaranteed half of every packet, so neither can starve the other. */
 enum gossip_class {
-    GOSSIP_SYSTEM, /* membership */
-    GOSSIP_STATE,  /* objects, claims, node status */
+    GOSSIP_SYSTEM, /* Membership. */
+    GOSSIP_STATE,  /* Objects, assignments and node status. */
 };
 #define GOSSIP_CLASS_COUNT 2
 
 #define GOSSIP_FANOUT          4
-#define GOSSIP_SMALL_BYTES_MAX 1100 /* larger rumours go by stream */
-#define GOSSIP_PACKETS_MAX     8    /* packets for one target in one flush */
+#define GOSSIP_SMALL_BYTES_MAX 1100 /* Larger updates use a stream. */
+#define GOSSIP_PACKETS_MAX     8    /* Per target and flush. */
 
 struct gossip_config {
-    size_t rumours_max;    /* 0: 8,192 */
-    size_t bytes_max;      /* of all messages; 0: 16 MiB */
-    uint32_t coalesce_ms;  /* between two flushes with news, at least; the first after a pause
-                              waits a fifth of it; 0: 10 */
-    uint32_t round_gap_ms; /* between flushes of the same rumours; 0: 50 */
+    size_t rumours_max; /* 0 means 8,192. */
+    size_t bytes_max;   /* Total message size; 0 means 16 MiB. */
+    /* Minimum interval between flushes of new updates; 0 means 10. The first after a pause waits a
+     * fifth of it. */
+    uint32_t coalesce_ms;
+    uint32_t round_gap_ms; /* Interval between retransmissions; 0 means 50. */
 };
 
 enum gossip_verdict {
     GOSSIP_QUEUED,
-    GOSSIP_DROPPED, /* the queue is full of rumours that have been told less often: anti-entropy
-                       will carry it */
+    /* The queue is full of higher-priority updates. Anti-entropy will deliver it. */
+    GOSSIP_DROPPED,
 };
 
 struct gossip;
 
 struct gossip *gossip_new(const struct gossip_config *config);
-void gossip_free(struct gossip *gossip); /* NULL is fine */
+void gossip_free(struct gossip *gossip); /* Accepts NULL. */
 
-/* In place of a rumour: which version of what. */
+/* The key and version of an update, sent in its place. */
 struct gossip_hint {
     uint64_t key, high, low;
 };
@@ -63,49 +61,48 @@ struct gossip_hint {
 struct gossip_news {
     enum gossip_class class;
     uint64_t key;
-    uint64_t variant;   /* 0: in place of every variant of the key */
-    uint64_t origin;    /* whose it is, for fairness */
-    uint64_t high, low; /* its version */
-    bool may_hint;      /* who lacks it can ask for it by its key */
+    uint64_t variant;   /* 0 replaces all variants of the key. */
+    uint64_t origin;    /* The node that it came from, for fairness. */
+    uint64_t high, low; /* The version. */
+    bool may_hint;      /* A peer can request it by key. */
     struct bytes message;
 };
-/* Adds a rumour (copied), in place of an older one of the same (class, key, variant). At the limits
- * the most told rumour is dropped, of the origin with the most. O(log n). */
+/* Queues a copy of an update, replacing any with the same (class, key, variant). When the queue is
+ * full, drops the most transmitted update, from the busiest origin. O(log n). */
 enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
                                    const struct gossip_news *news);
-/* The rumour came again, from somebody else: in a storm the other members get hints only. O(log n).
- */
+/* Notes a duplicate of the update from a peer. In a storm, it is then sent only as a hint. O(log
+ * n). */
 void gossip_heard_again(struct gossip *gossip, enum gossip_class class, uint64_t key);
-/* Drops every variant of the key: it is not true any more. */
+/* Drops all variants of an obsolete key. */
 void gossip_forget(struct gossip *gossip, enum gossip_class class, uint64_t key);
 void gossip_clear(struct gossip *gossip);
 
-/* Appends small rumours to `packet` while it holds at most `packet_bytes_max` in all: least told
- * first, then fairly by origin, half of the room for each class as far as it is wanted. Each
- * appended one counts as told once more, and is forgotten after
- * gossip_transmissions(members_count). fresh_target: this packet goes to somebody new; otherwise it
- * continues the previous one and repeats nothing. Returns how many it appended; with fewer than two
- * members nothing. O(appended log n), O(n) when continuing. */
+/* Appends small updates to `packet`, up to a total of `packet_bytes_max`, and returns how many. The
+ * least transmitted go first, with origins sharing fairly and each class getting half of the space
+ * if it needs it. An update is dropped after `gossip_transmissions`. Unless `fresh_target` is set,
+ * the packet continues the previous one and repeats nothing. Appends nothing with fewer than two
+ * members. O(appended * log n), or O(n) when continuing. */
 size_t gossip_fill(struct gossip *gossip, struct buf *packet, size_t packet_bytes_max,
                    size_t members_count, bool fresh_target);
-/* Begins a target. In a storm: what to hint at, each of which counts as told. Returns how many, at
- * most `hints_max`; gossip_fill repeats none of them until the next target. */
+/* Starts a new target and returns up to `hints_max` hints for it, which exist only in a storm. Each
+ * counts as a transmission, and `gossip_fill` does not repeat it for this target. */
 size_t gossip_hints(struct gossip *gossip, struct gossip_hint *ret_hints, size_t hints_max,
                     size_t members_count);
-/* Takes the next rumour that is too large for a datagram; to be streamed to GOSSIP_FANOUT members.
- * false: none. */
+/* Takes the next update that is too large for a datagram, or returns false. Stream it to
+ * `GOSSIP_FANOUT` members. */
 bool gossip_take_large(struct gossip *gossip, struct buf *ret_message);
 
-/* There are rumours that have not been told often enough, and it is time. */
+/* Returns true if queued updates are due to be sent. */
 bool gossip_flush_due(const struct gossip *gossip, struct instant now);
-/* A flush has been done. With fewer than two members the queue is emptied: whoever joins gets
- * everything by push-pull and anti-entropy, so a lone member keeps nothing for nobody. */
+/* Completes a flush. With fewer than two members, empties the queue, because a joining node gets
+ * everything through push-pull and anti-entropy. */
 void gossip_flushed(struct gossip *gossip, struct instant now, size_t members_count);
-boot_ms_t gossip_deadline(const struct gossip *gossip); /* BOOT_MS_NEVER: nothing to do */
+boot_ms_t gossip_deadline(const struct gossip *gossip); /* `BOOT_MS_NEVER` if idle. */
 
-/* How often one member tells a small rumour, hints included: GOSSIP_FANOUT at least. */
+/* Returns how often each member sends a small update, including hints. At least `GOSSIP_FANOUT`. */
 uint32_t gossip_transmissions(enum gossip_class class, size_t members_count);
-/* More than 100 news of state a second came in the last moments. */
+/* Returns true in a storm: more than 100 state updates per second. */
 bool gossip_in_storm(const struct gossip *gossip, struct instant now);
 
 struct gossip_stats {
