@@ -1,14 +1,13 @@
-/* What this node has promised and accepted (CASPaxos 2.2). Whatever it says is on disk before it is
- * said. */
+/* The acceptor role of CASPaxos (2.2). Every promise and acceptance is persisted before it is sent.
+ * Section numbers refer to proto/registers.md. */
 #include "base/assert.h"
 #include "register_internal.h"
 
-/* A proposer that is rejected by the floor is told to go this far above all known ballots. The
- * floor rises with every register that is freed, and must not overtake it again before it retries.
- */
+/* A proposer below the floor is told to go this far above all known ballots, so that the rising
+ * floor does not overtake it again before it retries. */
 #define FLOOR_HEADROOM 1024
 
-/* ---- saying no */
+/* ---- Rejections */
 
 static void refuse(struct registers *registers, uint64_t to, uint64_t operation,
                    enum wire_register_refusal reason, const struct wire_ballot *ballot,
@@ -33,7 +32,7 @@ static void refuse(struct registers *registers, uint64_t to, uint64_t operation,
     buf_fini(&payload);
 }
 
-/* 3.2: it votes only in the epoch that it is in, and only if it has a vote there. */
+/* A node votes only in its current epoch, and only if it is in the roster (3.2). */
 static bool votes(const struct registers *registers, uint64_t epoch)
 {
     return registers->roster.epoch == epoch &&
@@ -45,7 +44,7 @@ static uint64_t later(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* 6.2: the floor stands in for the promises of the records that were freed. */
+/* The floor replaces the promises of freed records (6.2). */
 static bool refuses_below_floor(struct registers *registers, uint64_t to, uint64_t operation,
                                 const struct wire_ballot *ballot)
 {
@@ -58,7 +57,7 @@ static bool refuses_below_floor(struct registers *registers, uint64_t to, uint64
     return true;
 }
 
-/* ---- the two phases */
+/* ---- Prepare and accept */
 
 static void promise(struct registers *registers, uint64_t to,
                     const struct wire_register_prepare *prepare, const struct record *record)
@@ -100,8 +99,8 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
     }
     struct ballot ballot = ballot_of(asked);
     if (ballot.counter >> EPOCH_SHIFT != prepare->epoch)
-        return; /* breaks 3.1 */
-    /* Not at an equal one either: after a crash its proposer may have made it again. */
+        return; /* The ballot violates 3.1. */
+    /* Reject an equal ballot too, because its proposer may reuse it after a crash. */
     if (record != NULL && ballot_compare(&ballot, &record->promised) <= 0) {
         refuse(registers, from, prepare->operation, WIRE_REGISTER_REFUSAL_PROMISED, asked,
                &record->promised);
@@ -119,7 +118,7 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
     note_counter(registers, ballot.counter);
     record->promised = ballot;
     if (record->value_bytes == 0)
-        record->since_boot_ms = registers->now.boot_ms; /* keeps the collector away */
+        record->since_boot_ms = registers->now.boot_ms; /* Keeps the collector from freeing it. */
     record_persist(registers, record);
     promise(registers, from, prepare, record);
 }
@@ -175,7 +174,7 @@ void acceptor_accept(struct registers *registers, uint64_t from,
         return;
     }
     note_counter(registers, ballot.counter);
-    /* Accepted again at another ballot it is no younger: somebody only made sure of it. */
+    /* Accepting the same value at a new ballot does not reset its age. */
     if (!is_same_value(registers, record, &accept->value))
         record->since_boot_ms = registers->now.boot_ms;
     record->promised = record->accepted = ballot;
@@ -184,7 +183,8 @@ void acceptor_accept(struct registers *registers, uint64_t from,
     confirm(registers, from, accept, record->sequence);
 }
 
-/* 6.2. A record that has seen another ballot since is in use again, or is collected again. */
+/* Keeps a record that has seen another ballot since, because it is in use or being collected again
+ * (6.2). */
 void acceptor_forget(struct registers *registers, const struct wire_register_forget *forget)
 {
     struct record *record = acceptor_find(registers, forget->key);
@@ -198,7 +198,7 @@ void acceptor_forget(struct registers *registers, const struct wire_register_for
         record_forget(registers, record);
 }
 
-/* ---- lists */
+/* ---- Listing */
 
 static size_t fill_page(struct registers *registers, struct bytes after,
                         struct wire_register_record *records)

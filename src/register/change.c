@@ -2,8 +2,7 @@
 
 #include "register_internal.h"
 
-/* Clocks of two nodes may run at rates that differ by up to a hundredth in either direction from
- * true time; 2 ms are for what is cut off when milliseconds are counted. */
+/* Each clock may drift by up to 1% from true time. Another 2 ms cover rounding to milliseconds. */
 #define DRIFT_DIVISOR 100
 #define ROUNDING_MS   2
 
@@ -24,7 +23,7 @@ static enum change acquire(const struct operation *operation,
 {
     const struct wire_lease *old = seen != NULL && seen->has_lease ? &seen->lease : NULL;
     if (seen != NULL && old == NULL)
-        return CHANGE_CONFLICT; /* not a lease */
+        return CHANGE_CONFLICT; /* The value is not a lease. */
     bool free = old == NULL || old->released || age_ms >= lease_expired_ms(old->duration_ms);
     bool same = old != NULL && bytes_equal(old->holder, operation->holder);
     if (!free && !same)
@@ -38,7 +37,7 @@ static enum change acquire(const struct operation *operation,
                             .transitions = old == NULL ? 0 : old->transitions + (same ? 0U : 1U),
                             .acquired_wall_ms = wall_ms,
                             .renewed_wall_ms = wall_ms};
-    /* It may still believe in the longer one, if this answer is lost. */
+    /* If this response is lost, the holder still relies on the longer duration. */
     if (!free && old->duration_ms > lease->duration_ms)
         lease->duration_ms = old->duration_ms;
     return CHANGE_WRITE;
@@ -85,17 +84,18 @@ static enum change delete_value(const struct operation *operation,
                                 const struct wire_register_value *seen,
                                 struct wire_register_value *value)
 {
-    /* A value that was never decided can have the sequence of the one that was. */
+    /* An undecided value can have the same sequence as the decided one. */
     if (seen == NULL || (operation->verb == VERB_EXPIRE && seen->operation != operation->token))
         return CHANGE_CONFLICT;
-    /* 6.3: the tombstone's sequence is not below any sequence or token that the key has had. */
+    /* A tombstone's sequence is at least every earlier sequence and token (proto/registers.md
+     * 6.3). */
     if (value->sequence < operation->ballot.counter)
         value->sequence = operation->ballot.counter;
     value->unknown = (struct bytes){.data = NULL};
     return CHANGE_WRITE;
 }
 
-/* `seen` is no tombstone. */
+/* `seen` must not be a tombstone. */
 static enum change change_value(const struct operation *operation,
                                 const struct wire_register_value *seen, uint64_t age_ms,
                                 uint64_t writer, wall_ms_t wall_ms,
@@ -139,7 +139,7 @@ static enum change change_value(const struct operation *operation,
         change = delete_value(operation, seen, &value);
         break;
     default:
-        return CHANGE_NOTHING; /* reads and copies */
+        return CHANGE_NOTHING; /* Reads and copies. */
     }
     if (change == CHANGE_WRITE)
         *ret_value = value;
@@ -153,7 +153,8 @@ enum change change_decide(const struct operation *operation, const struct wire_r
     bool deleted = seen != NULL && is_tombstone(seen);
     enum change change =
         change_value(operation, deleted ? NULL : seen, age_ms, writer, wall_ms, ret_value);
-    /* 6.3: what follows a tombstone, or frees it, has a counter above its sequence. */
+    /* Replacing or freeing a tombstone needs a counter above its sequence (proto/registers.md
+     * 6.3). */
     if (deleted && (change == CHANGE_WRITE || operation->verb == VERB_COLLECT) &&
         operation->ballot.counter <= seen->sequence)
         return CHANGE_BALLOT;

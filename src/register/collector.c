@@ -1,28 +1,26 @@
-/*
- * Frees registers (proto/registers.md 6, CASPaxos 3.1). Every voter walks over its own records in
- * small steps. It deletes the values that the owner of this module calls obsolete, and has
- * tombstones accepted by all voters, which may then forget them. It keeps no state that a crash
- * could lose: whatever is left over is found by the next pass.
- */
+/* Garbage collection of registers (proto/registers.md 6, CASPaxos 3.1). Each voter scans its
+ * records in small steps. It deletes the values that `is_obsolete` selects, and commits tombstones
+ * to all voters, which may then forget them. After a crash, the next pass finds any leftovers. */
 #include "base/assert.h"
 #include "register_internal.h"
 
-/* The pause between two passes grows with the records, so that an idle voter stays idle. */
+/* The pause between passes grows with the number of records, to keep an idle voter's CPU usage
+ * low. */
 #define PASS_MS            2000
 #define PASS_MS_PER_RECORD 1
-/* One step of a pass: about a millisecond of work, and few enough operations to leave room for
- * those of clients and pods. */
+/* One step takes about a millisecond, and leaves most operation slots to clients and pods. */
 #define STEP_MS             20
 #define STEP_RECORDS_MAX    128
 #define STEP_OPERATIONS_MAX 16
-/* Including those that follow a client's deletion at once. */
+/* Includes the collections that directly follow a client's deletion. */
 #define OPERATIONS_MAX 32
 #define TIMEOUT_MS     2000
-/* A younger tombstone is probably being collected by the node that wrote it, and a younger promise
- * may still be followed by its value. */
+/* A younger tombstone is probably being collected by its writer, and a younger promise may still
+ * get its value. */
 #define LEFT_OVER_MS REGISTER_TIMEOUT_MS_DEFAULT
 
-/* Freeing needs every voter, and an outdated proposer would number a new value from 1 again. */
+/* Freeing needs all voters. It also needs all agents upgraded, because an old proposer would
+ * restart sequences at 1. */
 static bool may_collect(struct registers *registers)
 {
     const struct register_roster *roster = &registers->roster;
@@ -37,7 +35,7 @@ static bool may_collect(struct registers *registers)
     return roster->epoch != 0 && roster->next_count == 0 && live_count == roster->voters_count;
 }
 
-/* `value`: the one that VERB_EXPIRE deletes. */
+/* `value` is the value that `VERB_EXPIRE` deletes. */
 static void begin(struct registers *registers, int verb, struct bytes key,
                   const struct wire_register_value *value)
 {
@@ -73,7 +71,7 @@ void collector_done(struct registers *registers, const struct operation *operati
         return;
     ASSERT(wire_register_value_decode(encoded, &registers->arena, &value) == WIRE_OK);
     if (!is_tombstone(&value))
-        return; /* the key is in use again */
+        return; /* The key is in use again. */
     struct wire_register_forget forget = {.key = operation->key,
                                           .ballot = ballot_to_wire(&operation->ballot)};
     struct buf payload = BUF_INIT;
@@ -83,7 +81,7 @@ void collector_done(struct registers *registers, const struct operation *operati
     buf_fini(&payload);
 }
 
-/* A lease that somebody may still believe in is never offered (5.2). */
+/* Never offers a lease that a holder may still rely on (proto/registers.md 5.2). */
 static bool is_obsolete(struct registers *registers, struct bytes key,
                         const struct wire_register_value *value, uint64_t age_ms)
 {
@@ -113,7 +111,7 @@ static void visit(struct registers *registers, struct record *record)
     } else if (age_ms >= LEFT_OVER_MS && wire.has_value) {
         begin(registers, VERB_COLLECT, record->key, NULL);
     } else if (age_ms >= LEFT_OVER_MS) {
-        record_forget(registers, record); /* a mere promise, which the floor can keep */
+        record_forget(registers, record); /* The floor can replace a bare promise. */
     }
 }
 
@@ -149,7 +147,7 @@ void collector_timer(struct registers *registers)
     collector->due_boot_ms = now_ms + PASS_MS + PASS_MS_PER_RECORD * registers->records_count;
 }
 
-/* A pass begins with whatever else wakes this node. */
+/* Starting a pass never causes a wakeup of its own. */
 boot_ms_t collector_deadline(const struct registers *registers)
 {
     const struct collector *collector = &registers->collector;

@@ -1,9 +1,6 @@
-/*
- * How the roster comes about and changes (proto/registers.md 4). Rosters form a chain: the one
- * after epoch e is decided by one instance of Paxos of its own, the register "roster#e", among the
- * voters of epoch e. Whoever drives it can be replaced at any moment: all it knows can be asked for
- * again.
- */
+/* Creates and changes the roster. Section numbers refer to proto/registers.md (see 4). The voters
+ * of epoch e decide the next roster in the Paxos register "roster#e". The driver keeps no essential
+ * state, so another voter can take over at any time. */
 #include <stdio.h>
 #include <string.h>
 
@@ -52,8 +49,8 @@ static void persist_roster(struct registers *registers)
     buf_fini(&payload);
 }
 
-/* 6.4: registers may have been freed without this node, and its records would revive them. The
- * other voters have everything that was decided. */
+/* Returns true if registers may have been freed without this node, whose records would revive them
+ * (6.4). The other voters have all decided values. */
 static bool has_stale_records(const struct registers *registers,
                               const struct register_roster *roster)
 {
@@ -75,8 +72,8 @@ static void enter_roster(struct registers *registers, const struct register_rost
     registers->roster = *roster;
     registers->roster_told = false;
     registers->stats.rosters++;
-    /* Who never had a vote can ask again after a restart: a change does not make everybody write.
-     * But that there is a roster must be known, or those who cannot ask would found another. */
+    /* Nodes without a vote can query the roster after a restart, so they skip the write. They do
+     * persist the first roster, so that they never create a second one. */
     if (concerned || first)
         persist_roster(registers);
     else
@@ -92,8 +89,8 @@ static void enter_roster(struct registers *registers, const struct register_rost
 void roster_adopt(struct registers *registers, const struct register_roster *roster)
 {
     if (roster->origin != registers->roster.origin)
-        registers->counter_seen = 0; /* the other cluster's epoch may be lower */
-    /* On disk before the roster, or a crash in between would leave them in force. */
+        registers->counter_seen = 0; /* The other cluster's epoch may be lower. */
+    /* Erase before persisting the roster, so that a crash cannot leave stale records valid. */
     if (has_stale_records(registers, roster)) {
         records_erase(registers, false);
         if (register_roster_has(roster, registers->config.node))
@@ -125,11 +122,12 @@ void roster_reset(struct registers *registers)
     roster.voters[0] = registers->config.node;
     roster.voters_count = 1;
     roster.next_count = 0;
-    records_set_floor(registers, roster.epoch << EPOCH_SHIFT); /* the others may have known more */
+    /* The lost voters may have had higher ballots. */
+    records_set_floor(registers, roster.epoch << EPOCH_SHIFT);
     enter_roster(registers, &roster);
 }
 
-/* ---- hearing of it */
+/* ---- Roster queries */
 
 void roster_take_query(struct registers *registers, uint64_t from,
                        const struct wire_roster_query *query)
@@ -139,7 +137,7 @@ void roster_take_query(struct registers *registers, uint64_t from,
                                      .epoch = query->origin == 0 ? 0 : query->epoch,
                                      .voters_count = query->voters_count};
     struct buf payload = BUF_INIT;
-    /* A first roster that is not on disk yet may be lost again, and another one founded. */
+    /* A first roster that is not yet on disk could be lost and created again differently. */
     if (!register_roster_supersedes(&registers->roster, &theirs) || !roster_is_durable(registers))
         return;
     roster_put(&registers->roster, &payload);
@@ -147,7 +145,7 @@ void roster_take_query(struct registers *registers, uint64_t from,
     buf_fini(&payload);
 }
 
-/* Returns false if there is nobody to ask. */
+/* Returns false if there is no peer to query. */
 static bool query(struct registers *registers)
 {
     const struct register_roster *roster = &registers->roster;
@@ -176,7 +174,7 @@ static bool is_first_of_many(const struct registers *registers,
     return live_count > 1;
 }
 
-/* ---- changing it */
+/* ---- Roster changes */
 
 static void propose(struct registers *registers, const struct register_roster *roster)
 {
@@ -224,7 +222,7 @@ static void propose_joint(struct registers *registers, const uint64_t *next, siz
     propose(registers, &roster);
 }
 
-/* One round of copies; the next begins when it is over. */
+/* Starts copies, up to `COPIES_MAX` at a time. */
 static void copy_some(struct registers *registers)
 {
     struct driver *driver = &registers->driver;
@@ -266,7 +264,7 @@ static void take_keys(struct registers *registers, const struct operation *opera
         driver->keys[driver->keys_count++] = bytes_own(records[i].key);
     }
     mem_free(records);
-    /* 4.2: the new voters must answer once, or the vote could go to nodes that are down. */
+    /* The new voters must respond at least once, or votes could go to nodes that are down (4.2). */
     if (count == 0) {
         MEM_GROW(driver->keys, driver->keys_count, driver->keys_capacity);
         driver->keys[driver->keys_count++] = bytes_own(
@@ -277,7 +275,7 @@ static void take_keys(struct registers *registers, const struct operation *opera
     copies_over(registers);
 }
 
-/* Those concerned hear of it at once, the others by rumour. */
+/* Sends the roster directly to the old and new voters. Other nodes get it by gossip. */
 static void announce(struct registers *registers, const struct register_roster *before)
 {
     struct buf payload = BUF_INIT;
@@ -308,7 +306,7 @@ static void take_decision(struct registers *registers, const struct operation *o
     struct register_roster roster;
     struct bytes encoded = {.data = operation->value, .size_bytes = operation->value_bytes};
     ASSERT(wire_register_value_decode(encoded, &registers->arena, &value) == WIRE_OK);
-    /* Another driver's, perhaps; what it wrote was checked by nobody yet. */
+    /* Another driver may have written the value, so validate it. */
     if (wire_roster_decode(value.body, &registers->arena, &wire) == WIRE_OK &&
         register_roster_of_wire(&wire, &roster) &&
         register_roster_supersedes(&roster, &registers->roster)) {
@@ -351,8 +349,8 @@ static void list_keys(struct registers *registers)
     operation_begin(registers, operation);
 }
 
-/* 4.3: the first live voter drives, and so does a voter that is leaving, because the first one may
- * run a version that does not know about that. Two drivers at once do no harm. */
+/* The first live voter drives (4.3). So does a leaving voter, because the first may run a version
+ * that does not know it is leaving. Two concurrent drivers are safe. */
 static bool drives(const struct registers *registers, const struct register_member *members,
                    size_t members_count)
 {
@@ -377,7 +375,7 @@ static bool has_live_majority(const uint64_t *voters, size_t voters_count,
     return live_count > voters_count / 2;
 }
 
-/* Nothing can be decided while most of the new voters are down, so the change is abandoned then. */
+/* Abandons the change if most new voters are down, because nothing could be decided. */
 static void drive_joint(struct registers *registers, bool next_is_up)
 {
     struct driver *driver = &registers->driver;
@@ -389,7 +387,8 @@ static void drive_joint(struct registers *registers, bool next_is_up)
         list_keys(registers);
 }
 
-/* 6.4: an outdated agent keeps stale records, so it gets no vote once a register has been freed. */
+/* An outdated agent keeps stale records, so it gets no vote once a register has been freed
+ * (6.4). */
 static size_t plan_voters(const struct registers *registers, const struct register_member *members,
                           size_t members_count, uint64_t ret_voters[static ROSTER_VOTERS_MAX])
 {
@@ -404,7 +403,7 @@ static size_t plan_voters(const struct registers *registers, const struct regist
     return count;
 }
 
-/* True: something is under way, or will be if it looks the same the next time. */
+/* Returns true if a change is in progress, or will start if the next check agrees. */
 static bool drive(struct registers *registers, const struct register_member *members,
                   size_t members_count)
 {
@@ -432,7 +431,7 @@ static bool drive(struct registers *registers, const struct register_member *mem
     return changes;
 }
 
-/* Whether there is something to drive, or to found. */
+/* Returns true if the roster still needs to be created or changed. */
 static bool look(struct registers *registers)
 {
     size_t members_count = 0;
@@ -454,7 +453,8 @@ void roster_timer(struct registers *registers)
         uint64_t period_ms = r->roster.epoch == 0 ? QUERY_FAST_MS : QUERY_SLOW_MS;
         r->query_due_boot_ms =
             now_ms + prng_between(&r->prng, period_ms, period_ms + period_ms / 4);
-        /* The voters may have changed while this node was away, so it asks its first peer. */
+        /* The voters may have changed while this node was down, so query the first peer that
+         * appears. */
         if (!query(r) && r->roster.epoch != 0 && now_ms < r->start_boot_ms + FOUND_MS)
             r->query_due_boot_ms = now_ms + 1;
     }

@@ -1,5 +1,4 @@
-/* All keys that a majority of the voters keeps, with the newest value of each that any of them has.
- */
+/* Lists the keys on a majority of the voters, each with the newest value that any of them has. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -8,7 +7,7 @@
 
 struct item {
     RB_ENTRY(item) link;
-    struct bytes key, value; /* owned */
+    struct bytes key, value; /* Owned. */
     struct ballot accepted;
     uint64_t age_ms;
 };
@@ -17,7 +16,7 @@ RB_HEAD(items, item);
 struct listing {
     struct items items;
     size_t items_count;
-    struct bytes cursors[ROSTER_TARGETS_MAX]; /* owned: the last key that each target has told */
+    struct bytes cursors[ROSTER_TARGETS_MAX]; /* The last key received from each target; owned. */
 };
 
 static int compare_items(const struct item *a, const struct item *b)
@@ -109,7 +108,7 @@ void listing_page(struct registers *registers, uint64_t from, const struct wire_
     struct bytes *cursor = &operation->listing->cursors[index_of(operation, from)];
     for (size_t i = 0; i < page->records_count; i++) {
         if (bytes_compare(page->records[i].key, *cursor) <= 0)
-            return; /* an earlier page again */
+            return; /* A duplicate of an earlier page. */
         bytes_disown(*cursor);
         *cursor = bytes_own(page->records[i].key);
         if (is_wanted(operation, &page->records[i]))

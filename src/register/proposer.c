@@ -1,9 +1,7 @@
-/*
- * One operation on one register, as the node that wants it carries it out (CASPaxos 2.2): learn the
- * newest value from a quorum, make of it what the operation says, have that accepted by a quorum.
- * Where a quorum has accepted the value that was found at one and the same ballot, it is decided
- * already, and an operation that changes nothing ends after the first round.
- */
+/* The proposer role of CASPaxos (2.2). An operation reads the newest value from a quorum, applies
+ * its change, and has a quorum accept the result. If a quorum already accepted the value at one
+ * ballot, an operation that changes nothing ends after the first round. Section numbers refer to
+ * proto/registers.md. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -71,7 +69,7 @@ void operation_finish(struct registers *registers, struct operation *operation,
     operation_free(operation);
 }
 
-/* ---- asking */
+/* ---- Sending requests */
 
 void operation_ask(struct registers *registers, struct operation *operation, uint64_t target,
                    bool with_roster)
@@ -120,8 +118,8 @@ static void wait(struct registers *registers, struct operation *operation, uint6
     operation->due_boot_ms = registers->now.boot_ms + wait_ms;
 }
 
-/* 3.1: a ballot that this node has not used and that beats all it has seen. At the end of an
- * epoch's counters, which only a liar brings about, it is used again, and refused. */
+/* Returns an unused ballot above all that this node has seen (3.1). If a malicious peer exhausts
+ * the epoch's counters, the last one is reused and rejected. */
 static struct ballot next_ballot(struct registers *registers)
 {
     note_counter(registers, registers->roster.epoch << EPOCH_SHIFT);
@@ -146,8 +144,8 @@ void operation_begin(struct registers *registers, struct operation *operation)
                        &operation->quorum);
     if (lists) {
         operation->phase = PHASE_LISTING;
-        /* A page does not say what it follows: the last one, empty, of an earlier attempt would end
-         * this one before it has heard any key. */
+        /* Use a new ID. Pages carry no cursor, so an earlier attempt's final page could otherwise
+         * end this one early. */
         operation->id = new_id(registers);
         listing_begin(operation);
     } else if (operation->verb == REGISTER_READ && !operation->read_failed) {
@@ -156,7 +154,7 @@ void operation_begin(struct registers *registers, struct operation *operation)
         operation->phase = PHASE_PREPARING;
         operation->ballot = next_ballot(registers);
     }
-    if (operation->verb == VERB_COLLECT) /* 6.2; the roster is not joint */
+    if (operation->verb == VERB_COLLECT) /* Needs all voters (6.2). The roster is not joint. */
         operation->quorum.voters_needed = operation->quorum.targets_count;
     ask_all(registers, operation);
 }
@@ -164,7 +162,7 @@ void operation_begin(struct registers *registers, struct operation *operation)
 static void try_again(struct registers *registers, struct operation *operation)
 {
     uint64_t most_ms = (uint64_t)BACKOFF_MS << (operation->attempts < 6 ? operation->attempts : 6);
-    if (operation->verb == VERB_COLLECT) { /* it yields to whoever uses the key again */
+    if (operation->verb == VERB_COLLECT) { /* Yield to a client that is using the key again. */
         operation_finish(registers, operation, REGISTER_UNAVAILABLE);
         return;
     }
@@ -173,7 +171,7 @@ static void try_again(struct registers *registers, struct operation *operation)
          prng_between(&registers->prng, 1, most_ms < BACKOFF_MS_MAX ? most_ms : BACKOFF_MS_MAX));
 }
 
-/* ---- first round */
+/* ---- Prepare phase */
 
 static void accept_value(struct registers *registers, struct operation *operation,
                          enum register_outcome outcome)
@@ -198,11 +196,11 @@ static void write_value(struct registers *registers, struct operation *operation
     buf_fini(&encoded);
     operation->uncertain = true;
     operation->base_sequence = base_sequence;
-    operation->age_ms = 0; /* of the new value */
+    operation->age_ms = 0; /* The age of the new value. */
     accept_value(registers, operation, REGISTER_DONE);
 }
 
-/* The value stands as it is; it is only told. If it is not decided yet, it is made to be first. */
+/* Reports the unchanged value, first committing it if it is not yet decided. */
 static void tell_value(struct registers *registers, struct operation *operation,
                        enum register_outcome outcome)
 {
@@ -212,7 +210,7 @@ static void tell_value(struct registers *registers, struct operation *operation,
         accept_value(registers, operation, outcome);
 }
 
-/* A quorum has answered: the newest value is known. */
+/* Applies the operation once a quorum has reported the newest value. */
 static void decide(struct registers *registers, struct operation *operation)
 {
     struct wire_register_value seen;
@@ -224,10 +222,10 @@ static void decide(struct registers *registers, struct operation *operation)
     if (any && is_tombstone(&seen))
         note_counter(registers, seen.sequence);
     if (any && seen.writer == registers->config.node && seen.operation == operation->id) {
-        tell_value(registers, operation, REGISTER_DONE); /* an earlier attempt got through */
+        tell_value(registers, operation, REGISTER_DONE); /* An earlier attempt succeeded. */
         return;
     }
-    /* 3.4: an earlier attempt may have been decided and replaced since, or deleted and freed. */
+    /* An earlier attempt may have been decided and then replaced, or deleted and freed (3.4). */
     if (operation->uncertain &&
         (operation->base_sequence != (any ? seen.sequence : 0) || (!any && operation->has_floor))) {
         operation_finish(registers, operation, REGISTER_UNKNOWN);
@@ -240,7 +238,8 @@ static void decide(struct registers *registers, struct operation *operation)
         return;
     case CHANGE_NOTHING:
         if (operation->verb == VERB_COLLECT && any)
-            accept_value(registers, operation, REGISTER_DONE); /* to raise the floor this high */
+            /* Raises the floor to this ballot. */
+            accept_value(registers, operation, REGISTER_DONE);
         else
             tell_value(registers, operation, REGISTER_DONE);
         return;
@@ -297,7 +296,7 @@ static void note_value(struct operation *operation, uint32_t bit,
     }
 }
 
-/* Of the attempt under way; an answer to an earlier one says nothing any more. */
+/* Returns the operation if its current attempt awaits this response, otherwise NULL. */
 static struct operation *awaited(struct registers *registers, uint64_t id, uint64_t epoch,
                                  uint64_t from, uint32_t *ret_bit)
 {
@@ -340,7 +339,7 @@ void proposer_promise(struct registers *registers, uint64_t from,
         decide(registers, operation);
 }
 
-/* ---- second round */
+/* ---- Accept phase */
 
 void proposer_accepted(struct registers *registers, uint64_t from,
                        const struct wire_register_accepted *accepted)
@@ -356,9 +355,9 @@ void proposer_accepted(struct registers *registers, uint64_t from,
         operation_finish(registers, operation, operation->outcome);
 }
 
-/* ---- no */
+/* ---- Rejections */
 
-/* It is in an older epoch: it gets the roster, and the question again. */
+/* Resends the request with the roster, once, to an acceptor in an older epoch. */
 static void teach(struct registers *registers, struct operation *operation, uint64_t from,
                   uint32_t bit)
 {
@@ -382,11 +381,11 @@ void proposer_refused(struct registers *registers, uint64_t from,
     if (refuse->reason == WIRE_REGISTER_REFUSAL_EPOCH) {
         if (refuse->epoch < operation->epoch)
             teach(registers, operation, from, bit);
-        return; /* a newer roster comes along, and everything begins anew when it is there */
+        return; /* If a newer roster follows, it restarts the operation. */
     }
     if (refuse->reason == WIRE_REGISTER_REFUSAL_PROMISED && refuse->has_promised &&
         is_ballot(operation, &refuse->promised))
-        return; /* our own question, twice */
+        return; /* The request was duplicated. */
     operation->refused |= bit;
     operation->full = operation->full || refuse->reason == WIRE_REGISTER_REFUSAL_FULL;
     if (!register_quorum_is_lost(&operation->quorum, operation->refused))
@@ -397,7 +396,7 @@ void proposer_refused(struct registers *registers, uint64_t from,
         try_again(registers, operation);
 }
 
-/* ---- time */
+/* ---- Timeouts */
 
 static void give_up(struct registers *registers, struct operation *operation)
 {
@@ -409,7 +408,7 @@ void proposer_timer(struct registers *registers)
 {
     for (size_t i = registers->operations_count; i-- > 0;) {
         if (i >= registers->operations_count)
-            continue; /* ending one may have ended others */
+            continue; /* Finishing one operation may finish others. */
         struct operation *operation = registers->operations[i];
         if (registers->now.boot_ms >= operation->give_up_boot_ms)
             give_up(registers, operation);
@@ -431,7 +430,7 @@ void proposer_restart(struct registers *registers)
         if (operation->verb == VERB_DECIDE || operation->verb == VERB_COPY ||
             operation->verb == VERB_KEYS || operation->verb == VERB_COLLECT)
             operation_finish(registers, operation,
-                             REGISTER_UNAVAILABLE); /* were of that epoch only */
+                             REGISTER_UNAVAILABLE); /* These apply only to the old epoch. */
         else
             operation_begin(registers, operation);
     }

@@ -1,11 +1,12 @@
-/* The registers that this node keeps as an acceptor: in memory, on disk, and their limits. */
+/* An acceptor's registers in memory and on disk, and their limits. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "register_internal.h"
 
-/* On disk the floor is the promise of this key, so that earlier builds can still read the table. */
+/* The floor is stored as the promise of this key, so that earlier builds can still read the
+ * table. */
 static const char floor_key[] = "roster#floor";
 #define FLOOR_KEY ((struct bytes){(const uint8_t *)floor_key, sizeof(floor_key) - 1})
 
@@ -25,7 +26,7 @@ enum register_pool register_pool_of(struct bytes key)
                                                           : REGISTER_POOL_SYSTEM;
 }
 
-/* ---- memory */
+/* ---- Memory */
 
 static int compare_records(const struct record *a, const struct record *b)
 {
@@ -101,7 +102,7 @@ void records_free(struct registers *registers)
         drop(registers, record);
 }
 
-/* ---- limits (proto/registers.md 2) */
+/* ---- Limits (proto/registers.md 2) */
 
 static size_t free_count_of(const struct registers *registers, struct bytes key)
 {
@@ -109,7 +110,7 @@ static size_t free_count_of(const struct registers *registers, struct bytes key)
     return count < registers->config.registers_max ? registers->config.registers_max - count : 0;
 }
 
-/* What decides on rosters always has room: there is one such key at a time. */
+/* Roster keys are exempt, since only one exists at a time. */
 bool records_have_room(const struct registers *registers, struct bytes key)
 {
     return is_roster_key(key) || free_count_of(registers, key) > 0;
@@ -125,7 +126,7 @@ static size_t prefix_bytes_of(struct bytes key)
     return 0;
 }
 
-/* While the voters change, every existing key must be copied, whatever its namespace has. */
+/* Shares do not apply during a roster change, which must copy every existing key. */
 bool records_within_share(struct registers *registers, struct bytes key)
 {
     size_t share_count = LIMIT_SHARE_FACTOR * free_count_of(registers, key), own_count = 0;
@@ -174,9 +175,9 @@ void registers_measure_limits(const struct registers *registers, struct limits *
     }
 }
 
-/* ---- disk */
+/* ---- Disk */
 
-/* `wire` NULL: deletes the key. */
+/* Deletes the key if `wire` is NULL. */
 static uint64_t put(struct registers *registers, struct bytes name,
                     const struct wire_register_record *wire)
 {
@@ -214,7 +215,7 @@ static void erase(struct registers *registers, struct record *record)
     drop(registers, record);
 }
 
-/* Writes reach the disk in order, so the floor is there before the record is gone. */
+/* Writes reach the disk in order, so the floor is persisted before the record is deleted. */
 void record_forget(struct registers *registers, struct record *record)
 {
     if (record->promised.counter > registers->floor)
@@ -231,7 +232,8 @@ void records_erase(struct registers *registers, bool roster_keys)
             erase(registers, record);
 }
 
-/* Limits do not apply: what was promised must be kept. Its age is unknown, so it counts as new. */
+/* Ignores limits, because promises must be kept. A restored value's age is unknown, so it counts as
+ * new. */
 bool records_restore(struct registers *registers, struct bytes payload)
 {
     struct wire_register_record wire;

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "register_internal.h"
 
-/* Lists of one received page. */
+/* Enough for the lists of one received page. */
 #define ARENA_BYTES_MAX ((size_t)1 << 20)
 
 struct bytes bytes_own(struct bytes bytes)
@@ -66,12 +66,12 @@ void registers_free(struct registers *registers)
 
 void note_counter(struct registers *registers, uint64_t counter)
 {
-    /* Of an epoch to come: nobody who follows the rules has made it. */
+    /* Ignore counters from future epochs, which no correct node issues. */
     if (counter > registers->counter_seen && counter >> EPOCH_SHIFT <= registers->roster.epoch)
         registers->counter_seen = counter;
 }
 
-/* ---- sending */
+/* ---- Sending */
 
 void send_now(struct registers *registers, uint64_t to, const struct buf *payload)
 {
@@ -115,7 +115,7 @@ static void release(struct registers *registers)
     registers->waiting_count = kept_count;
 }
 
-/* ---- receiving */
+/* ---- Receiving */
 
 static bool take_roster(struct registers *registers, const struct wire_roster *wire)
 {
@@ -164,8 +164,8 @@ static bool take(struct registers *registers, uint64_t from, const struct wire_m
     }
 }
 
-/* What this node says to itself, until it has nothing more to say: each message leads to at most
- * one round of others, and every further attempt waits for its time. */
+/* Processes this node's messages to itself. This terminates because each message causes at most one
+ * more round, and retries wait for a timer. */
 static void settle(struct registers *registers)
 {
     while (registers->inbox.size_bytes > 0) {
@@ -209,7 +209,7 @@ bool registers_receive(struct registers *registers, struct instant now, uint64_t
     return taken;
 }
 
-/* ---- life */
+/* ---- Lifecycle */
 
 bool registers_restore(struct registers *registers, struct instant now, struct bytes key,
                        struct bytes payload)
@@ -233,7 +233,7 @@ void registers_start(struct registers *registers, struct instant now, bool alone
     registers->start_boot_ms = now.boot_ms;
     registers->driver.due_boot_ms = now.boot_ms + DRIVER_PERIOD_MS;
     registers->query_due_boot_ms = now.boot_ms + QUERY_FAST_MS;
-    registers->roster_told = true; /* what the disk had was told before */
+    registers->roster_told = true; /* A restored roster was already reported. */
     if (alone && registers->roster.epoch == 0)
         roster_found(registers);
     leave(registers);
@@ -275,8 +275,9 @@ static void refuse_request(struct registers *registers, uint64_t id, enum regist
     registers->output->reply(registers->output->context, &result);
 }
 
-/* Any tenant can ask for Leases. A pod is stopped if its own lease is not renewed in time, so they
- * get only part of the operations. A list holds up to all registers in memory. */
+/* Any tenant can request Leases, so they get only part of the operations: a pod is stopped if its
+ * own lease is not renewed in time. Lists are limited because each can hold all registers in
+ * memory. */
 #define LEASE_OPERATIONS_MAX (REGISTER_OPERATIONS_MAX * 3 / 4)
 #define LEASE_LISTS_MAX      16
 
@@ -299,13 +300,13 @@ void registers_submit(struct registers *registers, struct instant now,
     struct operation *operation = NULL;
     if (!is_valid(request)) {
         refuse_request(registers, request->id, REGISTER_INVALID,
-                       "a key has 1 to 253 bytes of UTF-8, a value 1 to 512, a holder 1 to 128 of "
-                       "UTF-8, a lease 1 to 600 seconds");
+                       "a key must be 1 to 253 bytes of UTF-8, a value 1 to 512 bytes, a holder 1 "
+                       "to 128 bytes of UTF-8, and a lease 1 to 600 seconds");
     } else if (!has_room(registers, request) ||
                (operation = operation_new(registers, (int)request->verb, request->key,
                                           request->body, request->timeout_ms)) == NULL) {
         refuse_request(registers, request->id, REGISTER_LIMIT,
-                       "too many operations on registers are under way here; try again");
+                       "too many register operations are in progress on this node; try again");
     } else {
         operation->request = request->id;
         operation->holder = bytes_own(request->holder);

@@ -1,4 +1,4 @@
-/* What an operation has come to, for the one who asked. */
+/* Builds an operation's result and error message for the requester. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -15,7 +15,7 @@ const char *register_outcome_name(enum register_outcome outcome)
     return names[outcome];
 }
 
-/* With one voter: whether there will be more, and if not, what would help. */
+/* Returns advice for a cluster with a single voter. */
 static const char *advice_alone(const struct registers *registers)
 {
     size_t members_count = 0;
@@ -24,11 +24,10 @@ static const char *advice_alone(const struct registers *registers)
         registers->output->members(registers->output->context, &members_count);
     for (size_t i = 0; i < members_count; i++)
         there_count += !members[i].gone;
-    return there_count >= 3
-               ? "others get votes when they have been there for a while, which needs it once more"
-               : "two nodes cannot survive the loss of the voter: with a third agent as witness "
-                 "any one "
-                 "may fail";
+    return there_count >= 3 ? "Bring it back, so that other nodes can become voters once they have "
+                              "been up for a while"
+                            : "Two nodes cannot survive the loss of the voter; add a third as a "
+                              "witness so that any one can fail";
 }
 
 static void put_unavailable(const struct registers *registers, const struct operation *operation,
@@ -36,43 +35,43 @@ static void put_unavailable(const struct registers *registers, const struct oper
 {
     const struct register_roster *roster = &registers->roster;
     const char *after = operation->uncertain
-                            ? "it may have happened all the same: look before you try again"
+                            ? "the change may still have been applied, so check before you retry"
                             : "nothing was changed";
     if (roster->epoch == 0)
         (void)snprintf(text, TEXT_BYTES,
-                       "this node does not know yet who votes on leases; try again in a moment");
+                       "this node does not know the lease voters yet; try again in a moment");
     else if (roster->voters_count == 1 && roster->next_count == 0)
         (void)snprintf(text, TEXT_BYTES,
-                       "node %016llx, which alone votes on leases, does not answer; %s. %s",
+                       "node %016llx, the only lease voter, is not responding; %s. %s",
                        (unsigned long long)roster->voters[0], after, advice_alone(registers));
     else
         (void)snprintf(
-            text, TEXT_BYTES, "%u of %zu voters answered, a majority of %zu is needed%s; %s",
+            text, TEXT_BYTES, "%u of %zu voters responded, but a majority of %zu is required%s; %s",
             operation->most, operation->quorum.targets_count, roster->voters_count / 2 + 1,
-            roster->next_count > 0 ? " of the old and of the new ones" : "", after);
+            roster->next_count > 0 ? " among both the old and the new voters" : "", after);
 }
 
 static void put_conflict(const struct operation *operation, const struct wire_register_value *value,
                          uint64_t age_ms, char *text)
 {
     if (value == NULL) {
-        (void)snprintf(text, TEXT_BYTES, "there is no such %s",
+        (void)snprintf(text, TEXT_BYTES, "%s not found",
                        operation->verb == REGISTER_WRITE ? "register" : "lease");
     } else if (operation->check_sequence && operation->sequence != value->sequence) {
-        (void)snprintf(text, TEXT_BYTES, "it has changed: its version is %llu, not %llu",
+        (void)snprintf(text, TEXT_BYTES, "it has been modified: its version is %llu, not %llu",
                        (unsigned long long)value->sequence,
                        (unsigned long long)operation->sequence);
     } else if (!value->has_lease) {
-        (void)snprintf(text, TEXT_BYTES, "it is not a lease");
+        (void)snprintf(text, TEXT_BYTES, "the register is not a lease");
     } else if (operation->verb == REGISTER_WRITE) {
-        (void)snprintf(text, TEXT_BYTES, "it is a lease");
+        (void)snprintf(text, TEXT_BYTES, "the register is a lease");
     } else if (operation->verb == REGISTER_ACQUIRE || operation->verb == REGISTER_REPLACE) {
         uint64_t expired_ms = lease_expired_ms(value->lease.duration_ms);
-        (void)snprintf(text, TEXT_BYTES, "%.*s holds it, for another %llu ms at most",
+        (void)snprintf(text, TEXT_BYTES, "held by %.*s for at most another %llu ms",
                        (int)value->lease.holder.size_bytes, (const char *)value->lease.holder.data,
                        (unsigned long long)(expired_ms > age_ms ? expired_ms - age_ms : 0));
     } else {
-        (void)snprintf(text, TEXT_BYTES, "token %llu is not the one that holds it (%llu%s)",
+        (void)snprintf(text, TEXT_BYTES, "token %llu is not the lease's current token (%llu%s)",
                        (unsigned long long)operation->token, (unsigned long long)value->lease.token,
                        value->lease.released ? ", released" : "");
     }
@@ -95,7 +94,7 @@ static void put_text(const struct registers *registers, const struct operation *
         (void)snprintf(text, TEXT_BYTES, "%s",
                        register_pool_of(operation->key) == REGISTER_POOL_LEASES
                            ? "the cluster's limit of Leases, or this namespace's share of it, is "
-                             "reached; delete Leases that are no longer used"
+                             "reached; delete unused Leases"
                            : "the cluster's limit of volume bindings and workload leases, or this "
                              "namespace's share of it, is reached");
         return;
@@ -146,8 +145,8 @@ void report(struct registers *registers, const struct operation *operation,
     bool grants = operation->verb == REGISTER_ACQUIRE || operation->verb == REGISTER_RENEW ||
                   (operation->verb == REGISTER_REPLACE && operation->holder.size_bytes > 0);
     if (grants && outcome == REGISTER_DONE)
-        /* Counted from before anybody heard of it: whoever waits for it to expire began later
-         * (5.2). */
+        /* Count from the start of the request, so that any waiter's timer starts later
+         * (proto/registers.md 5.2). */
         result.holds_until_boot_ms =
             operation->start_boot_ms + lease_held_ms(result.value.lease.duration_ms);
     put_text(registers, operation, &result, text);

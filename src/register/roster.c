@@ -48,7 +48,7 @@ struct wire_roster register_roster_to_wire(const struct register_roster *roster)
                                .next_count = roster->next_count};
     const uint64_t *voters = roster->voters;
     const uint64_t *next = roster->next;
-    memcpy(&wire.voters, &voters, sizeof(voters)); /* encoders only read */
+    memcpy(&wire.voters, &voters, sizeof(voters)); /* Casts away const; encoders only read. */
     memcpy(&wire.next, &next, sizeof(next));
     return wire;
 }
@@ -69,7 +69,7 @@ bool register_roster_supersedes(const struct register_roster *a, const struct re
         return a->epoch != 0;
     if (a->origin == b->origin)
         return a->resets != b->resets ? a->resets > b->resets : a->epoch > b->epoch;
-    /* Two clusters that were founded apart have met: the smaller one follows. */
+    /* When two separately founded clusters meet, the larger roster wins. */
     if (a->voters_count != b->voters_count)
         return a->voters_count > b->voters_count;
     if (a->epoch != b->epoch)
@@ -94,7 +94,7 @@ void register_roster_validate(const struct register_roster *roster)
     ASSERT(ascends(roster->next, roster->next_count));
 }
 
-/* ---- counting */
+/* ---- Quorums */
 
 void register_quorum_of(const struct register_roster *roster, bool of_old,
                         struct register_quorum *ret_quorum)
@@ -145,7 +145,7 @@ bool register_quorum_is_lost(const struct register_quorum *quorum, uint32_t refu
     return !register_quorum_is_met(quorum, (quorum->voters_mask | quorum->next_mask) & ~refused);
 }
 
-/* ---- who should vote */
+/* ---- Choosing voters */
 
 static const struct register_member *find(const struct register_member *members, size_t count,
                                           uint64_t node)
@@ -174,8 +174,8 @@ static size_t zone_votes(const struct register_member *members, size_t members_c
     return votes;
 }
 
-/* Of those that may get a vote: from the zone with the fewest, then by hash. Late comers do not
- * push others out. */
+/* Picks a new voter from the zone with the fewest voters, and then by hash. Existing voters are
+ * never displaced. */
 static const struct register_member *best_newcomer(const struct register_roster *roster,
                                                    const struct register_member *members,
                                                    size_t members_count, const uint64_t *voters,
@@ -214,7 +214,7 @@ static void sort(uint64_t *nodes, size_t count)
         }
 }
 
-/* A voter to do without: one that is not stable before one that is, then the last by hash. */
+/* Picks the voter to drop: an unstable one first, and then the largest hash. */
 static size_t weakest(const struct register_roster *roster, const struct register_member *members,
                       size_t members_count, const uint64_t *voters, size_t voters_count)
 {
@@ -261,7 +261,7 @@ size_t register_roster_plan(const struct register_roster *roster,
         size_t at = weakest(roster, members, members_count, voters, voters_count);
         voters[at] = voters[--voters_count];
     }
-    if (voters_count == 0) { /* all are gone and nobody is stable: nothing that a plan could do */
+    if (voters_count == 0) { /* No node is eligible, so keep the roster. */
         memcpy(ret_voters, roster->voters, sizeof(roster->voters));
         return roster->voters_count;
     }

@@ -90,7 +90,7 @@ START_TEST(nobody_takes_what_is_held)
     again("POST", LEASES, LEASE("a", "me", 2, ""), 201);
     (void)snprintf(first, sizeof(first), "%s", token());
     again("PUT", LEASES "/a", LEASE("a", "you", 2, "1"), 409);
-    ck_assert_ptr_nonnull(strstr(at(&answer, "message"), "me holds it, for another"));
+    ck_assert_ptr_nonnull(strstr(at(&answer, "message"), "held by me for at most another"));
     rig_turn(&rig, 2100);
     again("PUT", LEASES "/a", LEASE("a", "you", 2, "1"), 200);
     ck_assert(strtoull(token(), NULL, 10) > strtoull(first, NULL, 10));
@@ -181,8 +181,8 @@ START_TEST(without_the_disk_there_is_no_answer_but_in_time_a_refusal)
     take_answer(&connection, &answer);
     ck_assert_int_eq(answer.status, 503);
     ck_assert_ptr_nonnull(
-        strstr(answer.text, "which alone votes on leases, does not answer; nothing was changed"));
-    ck_assert_ptr_nonnull(strstr(answer.text, "with a third agent as witness any one may fail"));
+        strstr(answer.text, "the only lease voter, is not responding; nothing was changed"));
+    ck_assert_ptr_nonnull(strstr(answer.text, "as a witness so that any one can fail"));
     rig_hang_up(&connection);
     rig.disk_is_slow = false;
 }

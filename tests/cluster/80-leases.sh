@@ -23,7 +23,7 @@ case_a_lease_has_one_holder_and_needs_a_majority() {
     expect_match "taking a lease" '201$' "$(lease m1 POST '' "$(claim ctl me 5)")"
     first=$(token m4 ctl)
     expect_match "making it again elsewhere" 'already exists.*409$' "$(lease m3 POST '' "$(claim ctl you 5)" | tr '\n' ' ' | sed 's/ *$//')"
-    expect_match "taking it while it is held" 'me holds it' "$(lease m3 PUT /ctl "$(claim ctl you 5)")"
+    expect_match "taking it while it is held" 'held by me' "$(lease m3 PUT /ctl "$(claim ctl you 5)")"
     expect_match "renewing it by way of another machine" '200$' "$(lease m5 PUT /ctl "$(claim ctl me 5)")"
     expect_equal "the token after a renewal" "$first" "$(token m2 ctl)"
 
@@ -37,7 +37,7 @@ case_a_lease_has_one_holder_and_needs_a_majority() {
     # A third: nobody decides, and says so.
     machine_power_off m3
     expect_fail 1 machine_exec m1 shoal lease list
-    expect_match "without a majority" 'a majority of 3 is needed; nothing was changed' "$output"
+    expect_match "without a majority" 'a majority of 3 is required; nothing was changed' "$output"
     expect_match "writing" '50[34]$' "$(lease m2 PUT /ctl "$(claim ctl me 5)")"
     for name in m3 m4 m5; do machine_power_on "$name"; done
     for name in m3 m4 m5; do cluster_agent_spawn "$name"; done

@@ -27,7 +27,7 @@ START_TEST(compare_and_set_wants_the_version_that_is_there)
     ck_outcome(group_write(group, 0, "r/a", "one", 0), REGISTER_DONE);
     ck_outcome(group_write(group, 1, "r/a", "other", 0), REGISTER_CONFLICT);
     ck_assert_str_eq(group_body(group), "one");
-    ck_assert_str_eq(group->text, "it has changed: its version is 1, not 0");
+    ck_assert_str_eq(group->text, "it has been modified: its version is 1, not 0");
     ck_outcome(group_write(group, 1, "r/a", "two", 1), REGISTER_DONE);
     ck_outcome(group_write(group, 2, "r/a", "three", -1), REGISTER_DONE);
     ck_assert_uint_eq(group->result.value.sequence, 3);
@@ -42,8 +42,9 @@ START_TEST(a_minority_may_be_away_a_majority_may_not)
     ck_outcome(group_write(group, 0, "r/a", "one", -1), REGISTER_DONE);
     group->nodes[1].cut = true;
     ck_outcome(group_read(group, 0, "r/a"), REGISTER_UNAVAILABLE);
-    ck_assert_str_eq(group->text,
-                     "1 of 3 voters answered, a majority of 2 is needed; nothing was changed");
+    ck_assert_str_eq(
+        group->text,
+        "1 of 3 voters responded, but a majority of 2 is required; nothing was changed");
     ck_outcome(group_write(group, 0, "r/a", "two", -1), REGISTER_UNAVAILABLE);
     group->nodes[2].cut = false; /* has missed the write, and is asked all the same */
     ck_outcome(group_read(group, 2, "r/a"), REGISTER_DONE);
@@ -60,7 +61,7 @@ START_TEST(two_nodes_have_one_voter_and_say_what_would_help)
     group->nodes[1].cut = false;
     group->nodes[0].cut = true;
     ck_outcome(group_read(group, 1, "r/a"), REGISTER_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(group->text, "with a third agent as witness any one may fail"));
+    ck_assert_ptr_nonnull(strstr(group->text, "as a witness so that any one can fail"));
     group_free(group);
 }
 END_TEST
@@ -159,7 +160,7 @@ START_TEST(a_lease_has_one_holder_until_it_lets_go)
     ck_outcome(group_acquire(group, 0, "l/a", "me", 5000), REGISTER_DONE);
     uint64_t token = group->result.value.lease.token;
     ck_outcome(group_acquire(group, 1, "l/a", "you", 5000), REGISTER_CONFLICT);
-    ck_assert_ptr_nonnull(strstr(group->text, "me holds it, for another"));
+    ck_assert_ptr_nonnull(strstr(group->text, "held by me for at most another"));
     ck_outcome(group_renew(group, 1, "l/a", token + 1), REGISTER_CONFLICT);
     ck_outcome(group_renew(group, 0, "l/a", token), REGISTER_DONE);
     ck_assert_uint_eq(group->result.value.lease.token, token);
@@ -239,12 +240,12 @@ START_TEST(leases_and_plain_registers_do_not_mix)
     struct group *group = group_new(1, 1);
     ck_outcome(group_write(group, 0, "a", "text", -1), REGISTER_DONE);
     ck_outcome(group_acquire(group, 0, "a", "me", 5000), REGISTER_CONFLICT);
-    ck_assert_str_eq(group->text, "it is not a lease");
+    ck_assert_str_eq(group->text, "the register is not a lease");
     ck_outcome(group_acquire(group, 0, "b", "me", 5000), REGISTER_DONE);
     ck_outcome(group_write(group, 0, "b", "text", -1), REGISTER_CONFLICT);
-    ck_assert_str_eq(group->text, "it is a lease");
+    ck_assert_str_eq(group->text, "the register is a lease");
     ck_outcome(group_renew(group, 0, "c", 1), REGISTER_CONFLICT);
-    ck_assert_str_eq(group->text, "there is no such lease");
+    ck_assert_str_eq(group->text, "lease not found");
     group_free(group);
 }
 END_TEST
@@ -266,7 +267,7 @@ START_TEST(replacing_a_lease_renews_takes_or_releases_it)
 {
     struct group *group = group_new(3, 3);
     ck_outcome(replace(group, "me", 5000, -1), REGISTER_CONFLICT);
-    ck_assert_str_eq(group->text, "there is no such lease");
+    ck_assert_str_eq(group->text, "lease not found");
     ck_outcome(group_acquire(group, 1, "l/a", "me", 5000), REGISTER_DONE);
     uint64_t token = group->result.value.lease.token;
     uint64_t asked_ms = group->now_ms;
@@ -275,7 +276,7 @@ START_TEST(replacing_a_lease_renews_takes_or_releases_it)
     ck_assert_uint_eq(group->result.holds_until_boot_ms, asked_ms + lease_held_ms(5000));
     ck_outcome(replace(group, "me", 5000, 1), REGISTER_CONFLICT); /* what it saw is no more */
     ck_outcome(replace(group, "you", 5000, 2), REGISTER_CONFLICT);
-    ck_assert_ptr_nonnull(strstr(group->text, "me holds it"));
+    ck_assert_ptr_nonnull(strstr(group->text, "held by me"));
     ck_outcome(replace(group, "me", 9000, -1), REGISTER_DONE); /* for another time: a grant */
     ck_assert_uint_gt(group->result.value.lease.token, token);
     ck_outcome(replace(group, "", 0, 3), REGISTER_DONE);

@@ -1,16 +1,13 @@
-/*
- * Strong registers: CASPaxos (Rystsov 2018, arXiv 1802.07000), one instance for each key, over the
- * voters of a roster that only its own quorum changes; and leases on top. Normative:
- * proto/registers.md; the code cites its sections.
+/* Linearizable registers and leases (proto/registers.md). Each key is one CASPaxos instance
+ * (Rystsov 2018, arXiv 1802.07000) over a roster of voters, which only its own quorum can change.
  *
- * Pure: time comes in with each call, randomness from a generator seeded by the config, what is to
- * happen goes out through struct register_output, whose callbacks must not call back. One owner, no
- * threads. Call order:
+ * The module is pure and single-threaded. Each call supplies the time, and randomness comes from
+ * the configured seed. Actions go through `struct register_output`, whose callbacks must not
+ * reenter the module.
  *
- *     registers_new -> registers_restore (for each record on disk) -> registers_start
- *     then, in any order: registers_receive, registers_submit, registers_persisted,
- * registers_reset, and registers_timer no later than registers_deadline says.
- */
+ * Call `registers_new`, `registers_restore` for each record on disk, and `registers_start`. Then
+ * call `registers_receive`, `registers_submit`, `registers_persisted` and `registers_reset` in any
+ * order, and `registers_timer` by `registers_deadline`. */
 #ifndef SHOAL_REGISTER_REGISTER_H
 #define SHOAL_REGISTER_REGISTER_H
 
@@ -32,55 +29,58 @@
 #define REGISTER_LEASE_MS_MIN       1000
 #define REGISTER_LEASE_MS_MAX       600000
 #define REGISTER_TIMEOUT_MS_DEFAULT 5000
-/* A register that never gets a value. Asking for it shows whether a quorum answers. */
+/* A register that is never written. Reading it checks that a quorum responds. */
 #define REGISTER_PROBE_KEY "probe"
 
 struct registers_config {
     uint64_t node;
-    uint64_t seed;        /* of every random choice: different for each start of a node */
-    size_t registers_max; /* of each pool, as acceptor; 0: REGISTERS_MAX_DEFAULT */
+    uint64_t seed;        /* Seeds all random choices. Must differ for each run. */
+    size_t registers_max; /* Per pool on an acceptor; 0 means `REGISTERS_MAX_DEFAULT`. */
 };
 
-/* Each pool has a limit of its own, so that Leases cannot use up what workloads need. */
+/* Each pool has its own limit, so that Leases cannot use up the registers that workloads need. */
 enum register_pool {
-    REGISTER_POOL_LEASES, /* keys that begin with "leases/": Lease objects of the API */
-    REGISTER_POOL_SYSTEM, /* all others */
+    REGISTER_POOL_LEASES, /* API Lease objects, with the prefix "leases/". */
+    REGISTER_POOL_SYSTEM, /* All other keys. */
 };
 #define REGISTER_POOLS_COUNT 2
 enum register_pool register_pool_of(struct bytes key);
 
 enum register_verb {
     REGISTER_READ,
-    REGISTER_WRITE,   /* body, not empty; compare-and-set with check_sequence */
-    REGISTER_ACQUIRE, /* holder, duration_ms */
-    REGISTER_RENEW,   /* token */
-    REGISTER_RELEASE, /* token; the holder stops believing before it asks */
-    REGISTER_REPLACE, /* holder, duration_ms: renew if it holds it, for so long, otherwise acquire;
-                         release if there is no holder; conflict if there is no lease */
-    REGISTER_DELETE,  /* conflict if there is no value. Ends a lease, as a release does */
-    REGISTER_LIST, /* all keys that begin with `key` (may be empty); not linearizable as a whole */
+    REGISTER_WRITE,   /* Takes a nonempty `body`. With `check_sequence`, a compare-and-set. */
+    REGISTER_ACQUIRE, /* Takes `holder` and `duration_ms`. */
+    REGISTER_RENEW,   /* Takes `token`. */
+    REGISTER_RELEASE, /* Takes `token`. The holder must stop relying on the lease first. */
+    /* Renews if `holder` and `duration_ms` match, otherwise acquires. An empty `holder` releases.
+     * Conflicts if there is no lease. */
+    REGISTER_REPLACE,
+    REGISTER_DELETE, /* Also releases a lease. Conflicts if there is no value. */
+    /* Lists keys with the prefix `key`, which may be empty. Not linearizable as a whole. */
+    REGISTER_LIST,
 };
 
 struct register_request {
-    uint64_t id; /* comes back with the result; not 0 */
+    uint64_t id; /* Nonzero; returned in the result. */
     enum register_verb verb;
-    struct bytes key; /* 1 to REGISTER_KEY_BYTES_MAX bytes of UTF-8; not "roster#..." */
+    /* 1 to `REGISTER_KEY_BYTES_MAX` bytes of UTF-8, not starting with "roster#". */
+    struct bytes key;
     struct bytes body;
     struct bytes holder;
     uint64_t token;
-    uint32_t duration_ms; /* REGISTER_LEASE_MS_MIN to _MAX */
-    bool check_sequence;  /* refuse unless the value's sequence is `sequence` (0: there is none) */
+    uint32_t duration_ms; /* From `REGISTER_LEASE_MS_MIN` to `REGISTER_LEASE_MS_MAX`. */
+    bool check_sequence;  /* Conflict unless the value's sequence is `sequence` (0 for no value). */
     uint64_t sequence;
-    uint32_t timeout_ms; /* 0: REGISTER_TIMEOUT_MS_DEFAULT */
+    uint32_t timeout_ms; /* 0 means `REGISTER_TIMEOUT_MS_DEFAULT`. */
 };
 
 enum register_outcome {
     REGISTER_DONE,
-    REGISTER_CONFLICT,    /* the precondition does not hold; `value` is what is there */
-    REGISTER_UNKNOWN,     /* it may have happened, or still happen */
-    REGISTER_UNAVAILABLE, /* no quorum answered in time; nothing happened */
-    REGISTER_LIMIT,       /* too many operations here, or too many registers at the voters */
-    REGISTER_INVALID,     /* the request breaks a limit of its fields */
+    REGISTER_CONFLICT,    /* The precondition failed. `value` is the current value. */
+    REGISTER_UNKNOWN,     /* The operation may have taken effect, or may still do so. */
+    REGISTER_UNAVAILABLE, /* No quorum responded in time. The operation had no effect. */
+    REGISTER_LIMIT,       /* Too many local operations, or too many registers on the voters. */
+    REGISTER_INVALID,     /* A request field is out of range. */
 };
 #define REGISTER_OUTCOMES_COUNT 6
 const char *register_outcome_name(enum register_outcome outcome);
@@ -89,75 +89,76 @@ const char *register_outcome_name(enum register_outcome outcome);
 struct register_result {
     uint64_t id;
     enum register_outcome outcome;
-    bool has_value; /* the register's value when it was decided; false: none, or not known */
+    bool has_value; /* False if the register has no value or it is unknown. */
     struct wire_register_value value;
-    uint64_t age_ms; /* the value is at least that old */
-    boot_ms_t
-        holds_until_boot_ms; /* acquire, renew, done: the holder believes in its lease until then */
+    uint64_t age_ms; /* A lower bound on the value's age. */
+    /* After an acquire or renew, the holder may rely on the lease until then. */
+    boot_ms_t holds_until_boot_ms;
     const struct wire_register_record
-        *records; /* of REGISTER_LIST, in key order, lists own keys only */
+        *records; /* The result of `REGISTER_LIST` in key order, without roster keys. */
     size_t records_count;
-    const char *text; /* in words; "" when done */
+    const char *text; /* The error message; "" on success. */
 };
 
-/* A register that this voter holds and that could be deleted: it is not a lease, or its lease has
- * expired. Valid during the callback. */
+/* A register on this voter that may be deleted, because it is not an active lease. Valid during the
+ * callback. */
 struct register_idle {
     struct bytes key;
     const struct wire_register_value *value;
-    uint64_t age_ms; /* since the value was written, or since its lease expired or was released */
-    bool crowded;    /* its pool is more than half full */
+    uint64_t age_ms; /* Time since the value was written, or its lease expired or was released. */
+    bool crowded;    /* Its pool is more than half full. */
 };
 
 struct register_output {
     void *context;
-    /* One or more whole messages. */
+    /* Sends one or more complete messages. */
     void (*send)(void *context, uint64_t node, struct bytes payload);
-    /* Empty payload: delete. Returns a number that rises; registers_persisted says up to which all
-     * is on disk. */
+    /* Writes a key, or deletes it if `payload` is empty. Returns an increasing sequence number,
+     * which `registers_persisted` later confirms. */
     uint64_t (*persist)(void *context, struct bytes key, struct bytes payload);
     void (*reply)(void *context, const struct register_result *result);
-    /* A new roster: peers should hear of it. `foreign`: that of a cluster that was founded apart
-     * took the place of ours, and what was written through ours is lost (proto/registers.md 4.5):
-     * people should hear of it. */
+    /* Reports a new roster to broadcast. `foreign` means that a separately founded cluster's roster
+     * replaced this one and earlier writes are lost, so users must be warned (proto/registers.md
+     * 4.5). */
     void (*roster_changed)(void *context, const struct register_roster *roster, bool foreign);
-    /* A random live member but ourselves; 0: there is none. */
+    /* Returns a random live peer, or 0 if there is none. */
     uint64_t (*peer)(void *context);
-    /* Who is there, in node id order; valid until the next call. */
+    /* Returns the members in node ID order, valid until the next call. */
     const struct register_member *(*members)(void *context, size_t *ret_count);
-    /* Whether to delete the register, if it still has this value (proto/registers.md 6.5). NULL:
-     * never. */
+    /* Returns true to delete the register if it still has this value (proto/registers.md 6.5). If
+     * NULL, nothing is deleted. */
     bool (*is_obsolete)(void *context, const struct register_idle *idle);
 };
 
 struct registers;
 
 struct registers *registers_new(const struct registers_config *config);
-void registers_free(struct registers *registers); /* NULL is fine */
-/* False: it does not decode, or breaks an invariant. */
+void registers_free(struct registers *registers); /* Accepts NULL. */
+/* Loads a record from disk. Returns false if it is malformed or breaks an invariant. */
 bool registers_restore(struct registers *registers, struct instant now, struct bytes key,
                        struct bytes payload);
-/* alone: a cluster of one, which founds its roster if the disk had none. */
+/* If `alone` is set and no roster was restored, creates a roster of this node. */
 void registers_start(struct registers *registers, struct instant now, bool alone,
                      struct register_output *output);
 
-/* A message of proto/registers.md from an authenticated peer. O(log n), but a page costs its size
- * and a new roster O(operations). False: not one of them, or it makes no sense. */
+/* Handles a register message from an authenticated peer. Returns false if it is invalid or of
+ * another type. O(log n), but O(size) for a page and O(operations) for a new roster. */
 bool registers_receive(struct registers *registers, struct instant now, uint64_t from,
                        const struct wire_message *message, struct register_output *output);
-/* Always answered by `reply`, perhaps at once. */
+/* Starts an operation. `reply` is always called, possibly before this returns. */
 void registers_submit(struct registers *registers, struct instant now,
                       const struct register_request *request, struct register_output *output);
 void registers_persisted(struct registers *registers, struct instant now, uint64_t sequence,
                          struct register_output *output);
-/* Does what is due, if anything is; cheap enough to be called after whatever happened, so that
- * looks which can wait need no wake-up of their own. O(operations). */
+/* Does any work that is due. It is cheap enough to call after every event, so that background
+ * checks need no wakeups. O(operations). */
 void registers_timer(struct registers *registers, struct instant now,
                      struct register_output *output);
-/* When registers_timer must be called at the latest; BOOT_MS_NEVER before registers_start. */
+/* Returns the latest time to call `registers_timer`, or `BOOT_MS_NEVER` before
+ * `registers_start`. */
 boot_ms_t registers_deadline(const struct registers *registers);
-/* The operator gives the other voters up for lost: this node founds the roster anew from what it
- * has (proto/registers.md 4.6). */
+/* Makes this node the only voter, with the data that it has, after an operator declared the others
+ * lost (proto/registers.md 4.6). */
 void registers_reset(struct registers *registers, struct instant now,
                      struct register_output *output);
 
@@ -168,20 +169,21 @@ void registers_review_roster(struct registers *registers, struct instant now);
 const struct register_roster *registers_roster(const struct registers *registers);
 
 struct registers_stats {
-    uint64_t records, operations, waiting; /* now */
+    uint64_t records, operations, waiting; /* Current counts. */
     uint64_t done, conflicts, unknown, unavailable, refusals, rosters;
 };
 void registers_stats(const struct registers *registers, struct registers_stats *ret_stats);
-/* Sets LIMIT_REGISTERS, LIMIT_LEASES and LIMIT_NAMESPACE_REGISTERS. Only voters hold any. O(n). */
+/* Sets `LIMIT_REGISTERS`, `LIMIT_LEASES` and `LIMIT_NAMESPACE_REGISTERS`. Only voters hold
+ * registers. O(n). */
 void registers_measure_limits(const struct registers *registers, struct limits *limits);
 /* Asserts every invariant. O(n). */
 void registers_validate(const struct registers *registers);
 
 /* ---- Leases (proto/registers.md 5). */
 
-/* Others may take a lease whose value is at least that old. */
+/* Returns the age at which another node may take over a lease. */
 uint64_t lease_expired_ms(uint32_t duration_ms);
-/* Its holder believes in it that long after it began to ask. */
+/* Returns how long the holder may rely on a lease, counted from the start of its request. */
 uint64_t lease_held_ms(uint32_t duration_ms);
 
 #endif

@@ -1,8 +1,8 @@
-/*
- * Who votes on strong registers (proto/registers.md 4): a value type. Invariant: voters and next
- * ascend strictly, no id is 0; voters_count is 1 to ROSTER_VOTERS_MAX, or 0 with epoch 0: no roster
- * is known. next_count is 0 unless the voters are being changed: then a majority of both counts.
- */
+/* The roster: the set of nodes that vote on registers (proto/registers.md 4).
+ *
+ * Invariant: `voters` and `next` are strictly ascending and nonzero. `voters_count` is 1 to
+ * `ROSTER_VOTERS_MAX`, or 0 with epoch 0 if no roster is known. `next_count` is nonzero only during
+ * a change, when a quorum needs a majority of both sets. */
 #ifndef SHOAL_REGISTER_ROSTER_H
 #define SHOAL_REGISTER_ROSTER_H
 
@@ -14,67 +14,68 @@
 
 #define ROSTER_VOTERS_MAX WIRE_ROSTER_VOTERS_COUNT_MAX
 #define ROSTER_EPOCH_MAX  UINT64_C(4194303)
-/* An operator who gives the old voters up jumps over epochs that they may have decided unseen. */
+/* A reset skips this many epochs, which the old voters may have decided unnoticed. */
 #define ROSTER_RESET_EPOCHS 64
 
 struct register_roster {
     uint64_t origin;
     uint32_t resets;
-    uint64_t epoch; /* 0: none */
+    uint64_t epoch; /* 0 if there is no roster. */
     uint64_t voters[ROSTER_VOTERS_MAX];
     size_t voters_count;
     uint64_t next[ROSTER_VOTERS_MAX];
     size_t next_count;
-    uint64_t copied; /* the last joint epoch that ended with all registers copied; 0: none */
+    uint64_t copied; /* The last joint epoch that ended with all registers copied, or 0. */
 };
 
-/* False when the invariant does not hold for what was received. */
+/* Returns false if the received roster breaks the invariant. */
 bool register_roster_of_wire(const struct wire_roster *wire, struct register_roster *ret_roster);
-/* Points into `roster`, which must outlive it; encoders only read. */
+/* The result points into `roster` and is read-only. */
 struct wire_roster register_roster_to_wire(const struct register_roster *roster);
 
 bool register_roster_has(const struct register_roster *roster,
-                         uint64_t node); /* in voters or next */
-bool register_roster_is_voter(const struct register_roster *roster, uint64_t node); /* in voters */
-/* `a` takes the place of `b` wherever both are known (proto/registers.md 4.5). */
+                         uint64_t node); /* Checks `voters` and `next`. */
+/* Checks only `voters`. */
+bool register_roster_is_voter(const struct register_roster *roster, uint64_t node);
+/* Returns true if `a` replaces `b` (proto/registers.md 4.5). */
 bool register_roster_supersedes(const struct register_roster *a, const struct register_roster *b);
 bool register_roster_equal(const struct register_roster *a, const struct register_roster *b);
 void register_roster_validate(const struct register_roster *roster);
 
-/* ---- Counting answers. Masks have a bit for each target. */
+/* ---- Quorums. A mask has one bit per target. */
 
 #define ROSTER_TARGETS_MAX (2 * ROSTER_VOTERS_MAX)
 
 struct register_quorum {
-    uint64_t targets[ROSTER_TARGETS_MAX]; /* voters, then those of next that are not among them */
+    uint64_t targets[ROSTER_TARGETS_MAX]; /* The voters, followed by the other members of `next`. */
     size_t targets_count;
     uint32_t voters_mask, next_mask;
-    size_t voters_needed, next_needed; /* next_needed 0: no joint majority */
+    size_t voters_needed, next_needed; /* `next_needed` is 0 unless the quorum is joint. */
 };
 
-/* of_old: only the voters count, whatever next says (a roster is changed by its own quorum). */
+/* With `of_old`, ignores `next`, because a roster is changed by its own quorum. */
 void register_quorum_of(const struct register_roster *roster, bool of_old,
                         struct register_quorum *ret_quorum);
-/* The bit of a node; 0: it has no vote. */
+/* Returns the node's bit, or 0 if it has no vote. */
 uint32_t register_quorum_bit(const struct register_quorum *quorum, uint64_t node);
 bool register_quorum_is_met(const struct register_quorum *quorum, uint32_t answered);
-/* Even if all that have not refused say yes, there is none. */
+/* Returns true if the rejections make a quorum impossible. */
 bool register_quorum_is_lost(const struct register_quorum *quorum, uint32_t refused);
 uint32_t register_quorum_count(uint32_t mask);
 
-/* ---- Who should vote (proto/registers.md 4.3). */
+/* ---- Choosing voters (proto/registers.md 4.3) */
 
 struct register_member {
     uint64_t node;
-    uint64_t zone_hash; /* 0: none */
-    bool outdated;      /* has not left, and its agent does not know that registers are freed */
-    bool live;          /* alive as far as we see */
-    bool stable;        /* and has been so for long enough */
-    bool gone;          /* is leaving, has left, or is dead for so long that it loses its vote */
+    uint64_t zone_hash; /* 0 if there is no roster. */
+    bool outdated;      /* Has not left, and runs an agent that predates freeing registers. */
+    bool live;          /* Alive in this node's view. */
+    bool stable;        /* Has been alive long enough to vote. */
+    bool gone;          /* Is leaving, has left, or has been dead long enough to lose its vote. */
 };
 
-/* The voters that `roster` should have, given the members in node id order. Returns their count;
- * equal to the present voters when nothing is to be done. */
+/* Computes the desired voters from `members`, which is in node ID order, and returns their count.
+ * They equal the current voters if no change is needed. */
 size_t register_roster_plan(const struct register_roster *roster,
                             const struct register_member *members, size_t members_count,
                             uint64_t ret_voters[static ROSTER_VOTERS_MAX]);
