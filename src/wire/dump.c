@@ -44,7 +44,7 @@ void wire_dump_enum(struct buf *out, const char *name, uint32_t value)
         buf_append_text(out, name);
 }
 
-/* Where to cut text so that no character is halved. */
+/* Returns the length to show, without splitting a UTF-8 character. */
 static size_t cut_bytes(struct bytes text)
 {
     size_t size_bytes = text.size_bytes;

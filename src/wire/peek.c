@@ -55,7 +55,7 @@ struct bytes wire_peek_bytes(struct wire_peek *peek)
     return value;
 }
 
-/* What follows the first byte of a value: a body of so many bytes, or so many values inside. */
+/* Skips one value's header and body. For a container, adds its elements to `*items_left`. */
 static void pass_one(struct wire_peek *peek, uint64_t *items_left)
 {
     uint8_t head = (uint8_t)take_number(peek, 1);
@@ -75,11 +75,11 @@ static void pass_one(struct wire_peek *peek, uint64_t *items_left)
         pass(peek, 1 + take_number(peek, 1U << (head - 0xc7)));
     else if (head <= 0xcb) /* float */
         pass(peek, head == 0xca ? 4 : 8);
-    else if (head <= 0xd3) /* numbers, unsigned and signed */
+    else if (head <= 0xd3) /* uint, int */
         pass(peek, 1U << (head & 3));
     else if (head <= 0xd8) /* fixext */
         pass(peek, 1 + (1U << (head - 0xd4)));
-    else if (head <= 0xdb) /* text */
+    else if (head <= 0xdb) /* str */
         pass(peek, take_number(peek, 1U << (head - 0xd9)));
     else if (head <= 0xdd)
         *items_left += take_number(peek, 1U << (head - 0xdb));
@@ -89,7 +89,7 @@ static void pass_one(struct wire_peek *peek, uint64_t *items_left)
 
 void wire_peek_skip(struct wire_peek *peek)
 {
-    uint64_t items_left = 1; /* ends: each takes a byte at least */
+    uint64_t items_left = 1; /* Terminates because each item takes at least one byte. */
     while (items_left-- > 0)
         pass_one(peek, &items_left);
 }

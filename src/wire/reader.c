@@ -4,7 +4,7 @@
 
 #include "rules.h"
 
-/* The first byte of a msgpack value and what belongs to it, before any body. */
+/* The header of a MessagePack value. */
 enum head_kind {
     HEAD_UNSIGNED,
     HEAD_NEGATIVE,
@@ -13,13 +13,12 @@ enum head_kind {
     HEAD_BYTES,
     HEAD_ARRAY,
     HEAD_MAP,
-    HEAD_OTHER, /* nil, float, ext: not ours, but skippable */
+    HEAD_OTHER, /* nil, float or ext, which can only be skipped. */
 };
 
 struct head {
     enum head_kind kind;
-    uint64_t value; /* number, count of items, or size of the body in bytes; two's complement if
-                       negative */
+    uint64_t value; /* The number (two's complement), item count, or body size. */
     bool shortest;
 };
 
@@ -34,7 +33,7 @@ static size_t left_bytes(const struct wire_reader *reader)
     return (size_t)(reader->end - reader->at);
 }
 
-/* The next `size_bytes` bytes; NULL when the input is shorter or something failed before. */
+/* Consumes `size_bytes` bytes. Returns NULL if the input is too short or an error is set. */
 static const uint8_t *take(struct wire_reader *reader, uint64_t size_bytes)
 {
     if (reader->verdict != WIRE_OK)
@@ -57,8 +56,7 @@ static uint64_t take_number(struct wire_reader *reader, unsigned size_bytes)
     return value;
 }
 
-/* A number, count or size that follows in 1 << width bytes; `shortest` if it is at least `least`.
- */
+/* Reads a value of 1 << `width` bytes, which is in its shortest form if it is at least `least`. */
 static bool head_of(struct wire_reader *reader, struct head *head, enum head_kind kind,
                     unsigned width, uint64_t least)
 {
@@ -67,7 +65,7 @@ static bool head_of(struct wire_reader *reader, struct head *head, enum head_kin
     return reader->verdict == WIRE_OK;
 }
 
-/* 0xd0..0xd3: the shortest form only of negative numbers that the form before cannot hold. */
+/* Reads 0xd0..0xd3, which are canonical only for negative numbers that need this width. */
 static bool head_of_signed(struct wire_reader *reader, struct head *head, unsigned width)
 {
     static const int64_t highest[] = {-33, INT8_MIN - 1, INT16_MIN - 1, (int64_t)INT32_MIN - 1};
@@ -81,7 +79,7 @@ static bool head_of_signed(struct wire_reader *reader, struct head *head, unsign
     return reader->verdict == WIRE_OK;
 }
 
-/* The forms that one byte holds completely. */
+/* Decodes the single-byte headers. */
 static bool head_of_fix(uint8_t byte, struct head *head)
 {
     if (byte <= 0x7f)
@@ -160,13 +158,13 @@ static bool read_head(struct wire_reader *reader, struct head *head)
     case 0xde:
     case 0xdf:
         return head_of(reader, head, HEAD_MAP, byte - 0xddU, items_least[byte - 0xdd]);
-    default: /* 0xc1 is never used */
+    default: /* 0xc1 is reserved. */
         fail(reader, WIRE_BAD_TYPE);
         return false;
     }
 }
 
-/* A head of one kind in its shortest form. */
+/* Reads a header, which must be of `kind` and in its shortest form. */
 static bool expect(struct wire_reader *reader, enum head_kind kind, struct head *head)
 {
     if (!read_head(reader, head))
@@ -178,7 +176,7 @@ static bool expect(struct wire_reader *reader, enum head_kind kind, struct head 
     return reader->verdict == WIRE_OK;
 }
 
-/* Skips one value of any type; cost and stack do not depend on its nesting. */
+/* Skips one value of any type without recursion. */
 static void skip(struct wire_reader *reader)
 {
     uint64_t items_left[WIRE_DEPTH_MAX + 1] = {1};
@@ -273,7 +271,8 @@ void wire_read_map_end(struct wire_reader *reader, const struct wire_map *map, u
         fail(reader, WIRE_MISSING_FIELD);
 }
 
-/* `pair` behind what is in *unknown already, in the arena: known keys stood between them. */
+/* Concatenates `*unknown` and `pair` in the arena, because known keys separate them in the
+ * input. */
 static void join(struct wire_reader *reader, struct bytes *unknown, struct bytes pair)
 {
     uint8_t *data = wire_arena_alloc(reader->arena, 1, unknown->size_bytes + pair.size_bytes);
@@ -345,7 +344,7 @@ uint32_t wire_read_enum(struct wire_reader *reader, bool (*known)(uint64_t value
     return (uint32_t)value;
 }
 
-/* The body of text or bytes. */
+/* Reads a string or bytes value. */
 static struct bytes read_run(struct wire_reader *reader, enum head_kind kind, size_t min_bytes,
                              size_t max_bytes)
 {

@@ -1,5 +1,5 @@
-/* The rejection rules of proto/README.md over values in memory, for _validate functions and the
- * reader. */
+/* The validation rules of proto/README.md for in-memory values, used by the reader and the
+ * `_validate` functions. */
 #ifndef SHOAL_WIRE_RULES_H
 #define SHOAL_WIRE_RULES_H
 
@@ -15,7 +15,8 @@ enum wire_verdict wire_check_text(struct bytes text, size_t min_bytes, size_t ma
 enum wire_verdict wire_check_bytes(struct bytes run, size_t min_bytes, size_t max_bytes);
 enum wire_verdict wire_check_items(const void *items, size_t count, size_t min_count,
                                    size_t max_count);
-/* Pairs with ascending keys, none of them in `keys` (ascending), at most WIRE_UNKNOWN_BYTES_MAX. */
+/* Checks that the pairs are sorted, fit in `WIRE_UNKNOWN_BYTES_MAX`, and use none of the sorted
+ * `keys`. */
 enum wire_verdict wire_check_unknown(struct bytes unknown, const uint16_t *keys, size_t keys_count);
 
 #endif

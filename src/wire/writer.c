@@ -35,7 +35,7 @@ void wire_write_array(struct wire_writer *writer, size_t count)
     (void)msgpack_pack_array(&writer->packer, count);
 }
 
-/* The first pair of `unknown` and its key. `unknown` has been validated. */
+/* Returns the first pair of the validated `unknown`, and its key. */
 static struct bytes first_pair(struct bytes unknown, uint32_t *ret_key)
 {
     struct wire_reader reader;

@@ -1,8 +1,5 @@
-/*
- * What generated encoders write with: msgpack-c's packer (which always takes the shortest form)
- * over a buf, or over nothing but a count. Running out of the buf's limit is the buf's sticky
- * `overflowed`.
- */
+/* The writer that generated encoders use. It wraps the msgpack-c packer, which always picks the
+ * shortest form. Exceeding the buffer's limit sets its `overflowed` flag. */
 #ifndef SHOAL_WIRE_WRITER_H
 #define SHOAL_WIRE_WRITER_H
 
@@ -12,22 +9,22 @@
 
 struct wire_writer {
     msgpack_packer packer;
-    struct buf *out; /* NULL: only count */
+    struct buf *out; /* NULL to only count bytes. */
     size_t size_bytes;
 };
 
-/* `writer` must not move afterwards. */
+/* `writer` must not move afterward. */
 void wire_writer_init(struct wire_writer *writer, struct buf *out);
 
-/* The beginning of [id, map]. */
+/* Writes the start of [id, map]. */
 void wire_write_message(struct wire_writer *writer, uint32_t id);
 void wire_write_map(struct wire_writer *writer, size_t count);
 void wire_write_array(struct wire_writer *writer, size_t count);
-/* A known key, after those unknown pairs that sort before it; *unknown keeps the rest. */
+/* Writes a known key, after consuming the pairs of `*unknown` that sort before it. */
 void wire_write_key(struct wire_writer *writer, struct bytes *unknown, uint32_t key);
-/* The unknown pairs that are left. */
+/* Writes the remaining unknown pairs. */
 void wire_write_rest(struct wire_writer *writer, struct bytes unknown);
-/* How many pairs there are. */
+/* Returns the number of pairs in `unknown`. */
 size_t wire_unknown_count(struct bytes unknown);
 
 void wire_write_bool(struct wire_writer *writer, bool value);

@@ -1,4 +1,4 @@
-/* Everything of the wire: the shared rules and the messages generated from proto/. */
+/* Includes the codec and all messages generated from proto/. */
 #ifndef SHOAL_WIRE_WIRE_H
 #define SHOAL_WIRE_WIRE_H
 
