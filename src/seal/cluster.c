@@ -57,11 +57,11 @@ int seal_cluster_install_key(struct seal_cluster *cluster, const struct seal_key
     if (present != NULL) {
         if (sodium_memcmp(present->bytes, key->bytes, sizeof(key->bytes)) == 0)
             return 0;
-        return error_set(error, ERROR_CONFLICT, "key id %u is already used by another key",
+        return error_set(error, ERROR_CONFLICT, "key ID %u is already used by another key",
                          key->id);
     }
     if (cluster->keys_count == SEAL_KEYS_MAX)
-        return error_set(error, ERROR_LIMIT, "the key ring holds %d keys already; remove one first",
+        return error_set(error, ERROR_LIMIT, "the key ring already has %d keys; remove one first",
                          SEAL_KEYS_MAX);
     cluster->keys[cluster->keys_count++] = *key;
     seal_cluster_validate(cluster);
@@ -84,7 +84,8 @@ int seal_cluster_remove_key(struct seal_cluster *cluster, uint8_t key_id, struct
         return error_set(error, ERROR_NOT_FOUND, "no key with id %u is installed", key_id);
     uint8_t index = (uint8_t)(key - cluster->keys);
     if (index == cluster->primary)
-        return error_set(error, ERROR_CONFLICT, "key %u is in use for sealing; use another first",
+        return error_set(error, ERROR_CONFLICT,
+                         "cannot remove key %u: it is the primary key; use another key first",
                          key_id);
     for (uint8_t i = index; i + 1 < cluster->keys_count; i++)
         cluster->keys[i] = cluster->keys[i + 1];

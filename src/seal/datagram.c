@@ -1,4 +1,4 @@
-/* The sealed datagram: proto/envelope.md 3. */
+/* Seals and opens datagrams (proto/envelope.md 3). */
 #include "seal/datagram.h"
 
 #include <sodium.h>
@@ -7,16 +7,15 @@
 #include "base/assert.h"
 #include "endian.h"
 
-#define FLAG_TO_ANYONE  0x01
-#define FLAG_INTRODUCES 0x02
-#define FLAGS_KNOWN     (FLAG_TO_ANYONE | FLAG_INTRODUCES)
-#define NONCE_OFFSET                                                                               \
-    3 /* sender, boot nonce and counter stand in the header as they stand in the nonce */
+#define FLAG_TO_ANYONE          0x01
+#define FLAG_INTRODUCES         0x02
+#define FLAGS_KNOWN             (FLAG_TO_ANYONE | FLAG_INTRODUCES)
+#define NONCE_OFFSET            3 /* The header's sender, boot nonce and counter form the nonce. */
 #define NONCE_BYTES             24
 #define INTRODUCTION_HASH_BYTES (SEAL_DATAGRAM_INTRODUCTION_BYTES - SEAL_PUBLIC_KEY_BYTES)
 #define AAD_BYTES_MAX                                                                              \
     (SEAL_DATAGRAM_HEADER_BYTES + SEAL_DATAGRAM_INTRODUCTION_BYTES + SEAL_CLUSTER_ID_BYTES + 8)
-/* How far back an ICMP error may reach: some seconds of the busiest node. */
+/* How many datagrams back an ICMP error may refer: several seconds on the busiest node. */
 #define RECENT_COUNTERS 65536
 
 static const char signature_domain[] = "shoal datagram 2";
@@ -27,7 +26,8 @@ _Static_assert(NONCE_BYTES == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES,
 _Static_assert(SEAL_DATAGRAM_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES,
                "proto/envelope.md 3.3");
 
-/* Header, introduction if there is one, cluster id, destination. Returns the size. */
+/* Builds the associated data: header, optional introduction, cluster ID and destination. Returns
+ * its size. */
 static size_t make_aad(struct bytes head, const struct seal_cluster *cluster, uint64_t to_id,
                        uint8_t ret_aad[static AAD_BYTES_MAX])
 {
@@ -37,7 +37,7 @@ static size_t make_aad(struct bytes head, const struct seal_cluster *cluster, ui
     return head.size_bytes + SEAL_CLUSTER_ID_BYTES + 8;
 }
 
-/* Says that a member made this introduction, before anything is computed with the public key. */
+/* Proves that the sender has the cluster key, which is checked before any public-key operation. */
 static void introduction_hash(const struct seal_cluster *cluster, const struct seal_key *key,
                               const uint8_t *header,
                               uint8_t ret_hash[static INTRODUCTION_HASH_BYTES])
@@ -52,7 +52,7 @@ static void introduction_hash(const struct seal_cluster *cluster, const struct s
     (void)crypto_generichash_final(&state, ret_hash, INTRODUCTION_HASH_BYTES);
 }
 
-/* The key between two nodes: of the cluster's key and of what only the two of them have. */
+/* Derives the key for two nodes from the cluster key and their pairwise secret. */
 static void pair_key(const struct seal_key *key, const uint8_t secret[SEAL_PAIR_SECRET_BYTES],
                      uint8_t ret_key[static SEAL_KEY_BYTES])
 {
@@ -60,7 +60,7 @@ static void pair_key(const struct seal_key *key, const uint8_t secret[SEAL_PAIR_
                              sizeof(key->bytes));
 }
 
-/* ---- sealing */
+/* ---- Sealing */
 
 static size_t put_head(const struct seal_cluster *cluster, struct seal_sender *sender,
                        const struct seal_pairs *pairs, uint8_t flags, uint8_t *ret_head)
@@ -91,7 +91,7 @@ static size_t encrypt(struct bytes plain, struct bytes aad, const uint8_t *key, 
     return head_bytes + (size_t)sealed_bytes;
 }
 
-/* What is signed of one to anyone: all that its tag covers. */
+/* Signs everything that the tag covers, for a datagram without a destination. */
 static void sign_to_anyone(const struct seal_identity *own, struct bytes aad,
                            uint8_t *signed_payload, size_t payload_bytes)
 {
@@ -148,7 +148,7 @@ size_t seal_datagram_seal(const struct seal_cluster *cluster, struct seal_sender
     return size_bytes;
 }
 
-/* ---- opening */
+/* ---- Opening */
 
 static size_t head_bytes_of(const uint8_t *header)
 {
@@ -156,7 +156,7 @@ static size_t head_bytes_of(const uint8_t *header)
            ((header[2] & FLAG_INTRODUCES) != 0 ? SEAL_DATAGRAM_INTRODUCTION_BYTES : 0);
 }
 
-/* Everything that the header alone decides. */
+/* Performs the checks that need only the header. */
 static enum seal_verdict check_header(struct bytes datagram, const struct seal_sender *self)
 {
     const uint8_t *header = datagram.data;
@@ -180,7 +180,7 @@ static enum seal_verdict check_header(struct bytes datagram, const struct seal_s
     return SEAL_OK;
 }
 
-/* The secret with the sender: known, or made of its introduction. */
+/* Gets the pairwise secret from the cache, or derives it from the introduction. */
 static enum seal_verdict find_secret(const struct seal_cluster *cluster, const struct seal_key *key,
                                      struct seal_pairs *pairs, const uint8_t *header,
                                      uint8_t ret_secret[static SEAL_PAIR_SECRET_BYTES])
@@ -290,7 +290,7 @@ enum seal_verdict seal_datagram_open(const struct seal_cluster *cluster,
         return verdict;
     if (opened.to_anyone)
         seal_pairs_meet(pairs, header + SEAL_DATAGRAM_HEADER_BYTES);
-    /* Who does not know whom it speaks to may have forgotten us. */
+    /* A sender that names no destination may have lost this node's public key. */
     seal_pairs_introduced(pairs, opened.sender_id, !opened.to_anyone);
     opened.payload = (struct bytes){ret_plain, plain_bytes};
     *ret_opened = opened;

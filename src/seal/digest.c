@@ -12,7 +12,7 @@ void seal_mac(const uint8_t key[static SEAL_DIGEST_BYTES], struct bytes data,
 {
     _Static_assert(crypto_auth_hmacsha256_BYTES == SEAL_DIGEST_BYTES &&
                        crypto_auth_hmacsha256_KEYBYTES == SEAL_DIGEST_BYTES,
-                   "one size");
+                   "the MAC and its key must have the digest's size");
     (void)crypto_auth_hmacsha256(ret_mac, data.data, data.size_bytes, key);
 }
 

@@ -1,4 +1,4 @@
-/* Numbers of the envelope: big-endian (proto/envelope.md 0). */
+/* Big-endian integers for the envelope (proto/envelope.md 0). */
 #ifndef SHOAL_SEAL_ENDIAN_H
 #define SHOAL_SEAL_ENDIAN_H
 

@@ -1,8 +1,6 @@
-/*
- * The handshake: proto/envelope.md 4. A SIGMA exchange (Krawczyk 2003: sign the transcript,
- * authenticate the identity under the shared key) with the cluster key mixed into everything, so
- * that only holders of it get an answer.
- */
+/* The stream handshake (proto/envelope.md 4). It is a SIGMA exchange (Krawczyk 2003): each side
+ * signs the transcript and authenticates its identity under the shared key. The cluster key is
+ * mixed into everything, so only its holders get a response. */
 #include "seal/handshake.h"
 
 #include <sodium.h>
@@ -14,7 +12,7 @@
 #define FLAG_CLIENT   0x01
 #define FLAGS_KNOWN   FLAG_CLIENT
 #define HELLO_EXPIRES 36 /* offset */
-#define HELLO_MAC     44 /* offset; what stands before is under it */
+#define HELLO_MAC     44 /* offset; the MAC covers all earlier bytes */
 #define MAC_BYTES     16
 #define ANSWER_SEALED 33 /* offset */
 #define SEALED_BYTES  112
@@ -27,8 +25,8 @@ _Static_assert(PLAIN_BYTES + crypto_aead_xchacha20poly1305_ietf_ABYTES == SEALED
                "proto/envelope.md 4.2");
 _Static_assert(SEALED_BYTES == SEAL_HANDSHAKE_PROOF_BYTES, "proto/envelope.md 4.3");
 
-/* BLAKE2b of label and pieces (each piece has a fixed size, so the concatenation is unambiguous);
- * keyed if `key`. */
+/* Hashes `label` and `pieces` with BLAKE2b, keyed unless `key` is NULL. Pieces have fixed sizes, so
+ * the concatenation is unambiguous. */
 static void hash(const uint8_t *key, const char *label, const struct bytes *pieces,
                  size_t pieces_count, uint8_t *ret_hash, size_t hash_bytes)
 {
@@ -95,8 +93,8 @@ void seal_handshake_fini(struct seal_handshake *handshake)
         sodium_memzero(handshake, sizeof(*handshake));
 }
 
-/* Mixes hello and the clear part of the answer into the transcript, and that with the X25519 secret
- * and the cluster key into the shared key. SEAL_FORGED: the other end's point is of small order. */
+/* Derives the shared key from the transcript so far, the X25519 secret and the cluster key. Returns
+ * `SEAL_FORGED` if the peer's point has small order. */
 static enum seal_verdict derive_shared(struct seal_handshake *handshake,
                                        const uint8_t *other_public, const uint8_t *answer)
 {
@@ -114,8 +112,8 @@ static enum seal_verdict derive_shared(struct seal_handshake *handshake,
     return SEAL_OK;
 }
 
-/* One end's statement of who it is. The key is fresh for each handshake and role, so the nonce can
- * be constant. */
+/* The key that seals an identity proof is unique to the handshake and role, so the nonce can be
+ * constant. */
 static const uint8_t zero_nonce[crypto_aead_xchacha20poly1305_ietf_NPUBBYTES] = {0};
 
 static void seal_proof(struct seal_handshake *handshake, const char *role,
@@ -159,9 +157,8 @@ static void extend_transcript(struct seal_handshake *handshake, const uint8_t *s
     hash(NULL, "shoal transcript 1", seen, 2, handshake->transcript, 32);
 }
 
-/* Both ends derive key and header of each direction. libsodium's push and pull start from the same
- * state, which depends on nothing but those two, so no header has to travel and nothing random is
- * drawn here. */
+/* Derives the key and header of one direction. In libsodium, the push and pull states depend only
+ * on these, so no header is sent and no randomness is needed. */
 static void init_direction(const struct seal_handshake *handshake, const char *label,
                            crypto_secretstream_xchacha20poly1305_state *ret_state)
 {
@@ -189,8 +186,8 @@ static enum seal_verdict finish(struct seal_handshake *handshake, bool initiator
 static const char role_responder[] = "shoal answer 1";
 static const char role_initiator[] = "shoal proof 1";
 
-/* K of the hello: the key that it names or, if it says when it expires, the token made of that.
- * Only the key that seals makes tokens: those of older ones end with it. */
+/* Finds K for a hello: the key that it names, or that key's token secret if it has an expiry. Only
+ * the primary key's tokens are valid, so a rotation revokes older ones. */
 static enum seal_verdict find_key(struct seal_handshake *handshake, const uint8_t *hello)
 {
     uint64_t expires_wall_s = get_u64(hello + HELLO_EXPIRES);
@@ -227,7 +224,7 @@ static enum seal_verdict take_hello(struct seal_handshake *handshake, uint8_t *r
     handshake->peer.purpose = (enum seal_purpose)hello[3];
     memcpy(handshake->hello, hello, SEAL_HANDSHAKE_HELLO_BYTES);
 
-    /* Not before: a stranger costs one keyed hash. */
+    /* Done after the MAC check, so that an unauthenticated client costs only one keyed hash. */
     (void)crypto_scalarmult_base(handshake->ephemeral_public, handshake->ephemeral_secret);
     ret_out[0] = SEAL_HANDSHAKE_VERSION;
     memcpy(ret_out + 1, handshake->ephemeral_public, 32);
@@ -309,7 +306,7 @@ enum seal_verdict seal_handshake_feed(struct seal_handshake *handshake, struct b
     handshake->in_bytes = (uint8_t)(handshake->in_bytes + used_bytes);
     *ret_used_bytes = used_bytes;
 
-    /* The first byte of another protocol is not worth waiting for the rest. */
+    /* Reject another protocol at its first byte. */
     enum seal_verdict verdict = SEAL_MORE;
     if (handshake->state != SEAL_HANDSHAKE_WAIT_PROOF && handshake->in[0] != SEAL_HANDSHAKE_VERSION)
         verdict = SEAL_BAD_VERSION;

@@ -42,8 +42,8 @@ void seal_identity_fini(struct seal_identity *identity)
         sodium_memzero(identity, sizeof(*identity));
 }
 
-/* What is signed: the hash of the domain's length, the domain and the message. The length makes the
- * pair unambiguous, the hash makes it one piece without a copy. */
+/* Hashes the domain's length, the domain and the message for signing. The length makes the
+ * concatenation unambiguous. */
 static void digest(const char *domain, struct bytes message, uint8_t ret_digest[static 64])
 {
     size_t domain_bytes = strlen(domain);

@@ -22,9 +22,10 @@ TAILQ_HEAD(pair_list, pair);
 struct seal_pairs {
     struct seal_identity own;
     uint8_t own_scalar[crypto_scalarmult_SCALARBYTES];
-    uint8_t own_secret[SEAL_PAIR_SECRET_BYTES]; /* with oneself: of a second machine with our key */
+    /* For packets from another host with this node's key. */
+    uint8_t own_secret[SEAL_PAIR_SECRET_BYTES];
     struct pair_tree pairs;
-    struct pair_list oldest_first; /* the same, by when last used */
+    struct pair_list oldest_first; /* The same entries in LRU order. */
     size_t count, max;
 };
 

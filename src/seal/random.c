@@ -4,8 +4,8 @@
 
 #include "base/assert.h"
 
-/* Of the boot nonce: enough that two starts in one second differ, and 40 bits of seconds last
- * 34,000 years. */
+/* Enough to tell two starts in one second apart. The remaining 40 bits of seconds last 34,000
+ * years. */
 #define BOOT_RANDOM_BITS 24
 
 int seal_init(struct error *error)

@@ -1,7 +1,5 @@
-/*
- * The replay table: proto/envelope.md 3.5. The window is the ring of words of RFC 6479: advancing
- * clears whole words, and nothing is ever shifted.
- */
+/* Replay protection (proto/envelope.md 3.5). The window is a ring of words as in RFC 6479, so
+ * advancing it clears words instead of shifting bits. */
 #include <string.h>
 #include <sys/queue.h>
 
@@ -11,10 +9,10 @@
 #include "seal/datagram.h"
 
 #define WORD_BITS 64
-/* One word more than the window: the newest may be filled partly. */
+/* One extra word, because the newest may be partly used. */
 #define WORDS_COUNT (SEAL_REPLAY_WINDOW_BITS / WORD_BITS + 1)
 
-/* Invariant: bits of counters above `newest` are clear in the words that hold them. */
+/* Invariant: the bits of counters above `newest` in its word are clear. */
 struct sender {
     RB_ENTRY(sender) by_id;
     TAILQ_ENTRY(sender) by_age;
@@ -29,7 +27,7 @@ TAILQ_HEAD(sender_list, sender);
 
 struct seal_replay {
     struct sender_tree senders;
-    struct sender_list oldest_first; /* the same records, by when last heard */
+    struct sender_list oldest_first; /* The same senders in LRU order. */
     size_t senders_count;
     size_t senders_max;
 };
@@ -98,7 +96,7 @@ static struct sender *find_or_add(struct seal_replay *replay, uint64_t id)
     return sender;
 }
 
-/* Moves the window up to `counter`, clearing the words that come in. O(WORDS_COUNT) at most. */
+/* Advances the window to `counter`, clearing the reused words. O(`WORDS_COUNT`). */
 static void advance(struct sender *sender, uint64_t counter)
 {
     uint64_t word = sender->newest / WORD_BITS;

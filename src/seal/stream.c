@@ -1,4 +1,4 @@
-/* Chunks of a sealed stream: proto/envelope.md 5. */
+/* Seals and opens stream chunks (proto/envelope.md 5). */
 #include "seal/stream.h"
 
 #include "base/assert.h"

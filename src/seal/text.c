@@ -9,7 +9,7 @@
 #define NONCE_BYTES crypto_aead_xchacha20poly1305_ietf_NPUBBYTES
 #define TAG_BYTES   crypto_aead_xchacha20poly1305_ietf_ABYTES
 
-_Static_assert(SEAL_TEXT_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "one key");
+_Static_assert(SEAL_TEXT_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key size");
 _Static_assert(SEAL_TEXT_EXTRA_BYTES == NONCE_BYTES + TAG_BYTES, "layout");
 
 void seal_text_derive(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *domain,
@@ -19,7 +19,7 @@ void seal_text_derive(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char 
                              key, SEAL_TEXT_KEY_BYTES);
 }
 
-/* The place ends with its NUL, so that place and text cannot run into each other. */
+/* Includes the NUL of `context`, so that the concatenation is unambiguous. */
 static void make_nonce(const uint8_t *key, const char *place, struct bytes text,
                        uint8_t ret_nonce[static NONCE_BYTES])
 {

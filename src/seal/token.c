@@ -1,4 +1,4 @@
-/* The join token and the key file: proto/envelope.md 2. */
+/* Formats and parses join tokens and key files (proto/envelope.md 2). */
 #include <ctype.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -9,20 +9,20 @@
 #include "seal/cluster.h"
 
 #define CHECKSUM_BYTES 4
-/* version 1, cluster id 16, key id 1, expiry 8, secret 32, checksum 4 */
+/* Sizes: version 1, cluster ID 16, key ID 1, expiry 8, secret 32, checksum 4. */
 #define TOKEN_VERSION 2
 #define TOKEN_BYTES   62
-/* version 1, cluster id 16, key id 1, key 32, checksum 4 */
+/* Sizes: version 1, cluster ID 16, key ID 1, key 32, checksum 4. */
 #define KEY_FILE_VERSION 1
 #define KEY_FILE_BYTES   54
 
-/* One of the two texts. */
+/* Describes the token or key file format. */
 struct format {
-    const char *what;   /* "token" */
-    const char *prefix; /* all but the version digit and the dot */
+    const char *what;   /* The name in error messages. */
+    const char *prefix; /* Precedes the version digit and the dot. */
     uint8_t version;
-    size_t size_bytes; /* before base64url */
-    size_t text_bytes; /* in it, without padding */
+    size_t size_bytes; /* Binary size. */
+    size_t text_bytes; /* Size in base64url, without padding. */
 };
 
 static const struct format token_format = {"token", "shoal", TOKEN_VERSION, TOKEN_BYTES, 83};
@@ -34,7 +34,7 @@ _Static_assert(1 + SEAL_CLUSTER_ID_BYTES + 1 + 8 + SEAL_KEY_BYTES + CHECKSUM_BYT
 _Static_assert(1 + SEAL_CLUSTER_ID_BYTES + 1 + SEAL_KEY_BYTES + CHECKSUM_BYTES == KEY_FILE_BYTES,
                "layout");
 
-/* Against typing and cutting errors only; a forged token is simply one of another cluster. */
+/* Detects only typos and truncation. A forged token fails in the handshake. */
 static void checksum(const uint8_t *data, size_t size_bytes,
                      uint8_t ret_checksum[static CHECKSUM_BYTES])
 {
@@ -96,7 +96,7 @@ void seal_key_file_format(const struct seal_cluster *cluster,
     write_text(&key_file_format, file, ret_text);
 }
 
-/* ---- reading */
+/* ---- Parsing */
 
 static bool is_base64url(char c)
 {
@@ -104,7 +104,7 @@ static bool is_base64url(char c)
            c == '_';
 }
 
-/* The prefix, as far as it goes. */
+/* Checks as much of the prefix as `text` contains. */
 static int check_prefix(const struct format *format, const char *text, size_t size_bytes,
                         struct error *error)
 {
@@ -114,8 +114,8 @@ static int check_prefix(const struct format *format, const char *text, size_t si
     if (named && size_bytes > name_bytes + 1 && isdigit((unsigned char)text[name_bytes]) &&
         text[name_bytes] != (char)('0' + format->version))
         return error_set(error, ERROR_UNSUPPORTED,
-                         "the %s is of version %c, this program reads version %u", format->what,
-                         text[name_bytes], format->version);
+                         "the %s has version %c, but this program supports version %u",
+                         format->what, text[name_bytes], format->version);
     if (!named || (size_bytes > name_bytes && text[name_bytes] != (char)('0' + format->version)) ||
         (size_bytes > name_bytes + 1 && text[name_bytes + 1] != '.'))
         return error_set(error, ERROR_INVALID, "not a Shoal %s: it should start with '%s%u.'",
@@ -123,7 +123,7 @@ static int check_prefix(const struct format *format, const char *text, size_t si
     return 0;
 }
 
-/* Checks everything about the text that can be said before decoding it. */
+/* Checks the prefix, alphabet and length before decoding. */
 static int check_text(const struct format *format, const char *text, size_t size_bytes,
                       struct error *error)
 {
@@ -136,19 +136,18 @@ static int check_text(const struct format *format, const char *text, size_t size
     for (size_t i = prefix_bytes; i < size_bytes; i++)
         if (!is_base64url(text[i]))
             return error_set(error, ERROR_INVALID,
-                             "the %s has a character at position %zu that none contains",
-                             format->what, i + 1);
+                             "the %s has an invalid character at position %zu", format->what,
+                             i + 1);
     if (size_bytes < whole_bytes)
-        return error_set(error, ERROR_INVALID, "the %s is cut off: it has %zu characters of %zu",
+        return error_set(error, ERROR_INVALID, "the %s is truncated: it has %zu of %zu characters",
                          format->what, size_bytes, whole_bytes);
     if (size_bytes > whole_bytes)
-        return error_set(error, ERROR_INVALID,
-                         "the %s goes on after its end: it has %zu characters, not %zu",
+        return error_set(error, ERROR_INVALID, "the %s is too long: it has %zu characters, not %zu",
                          format->what, size_bytes, whole_bytes);
     return 0;
 }
 
-/* Into `ret_data`, which has room for format->size_bytes. */
+/* Decodes `text` into `ret_data`, which must hold `format->size_bytes`. */
 static int read_text(const struct format *format, const char *text, uint8_t *ret_data,
                      struct error *error)
 {
@@ -161,7 +160,7 @@ static int read_text(const struct format *format, const char *text, uint8_t *ret
         return -1;
     size_t data_bytes = 0;
     uint8_t expected[CHECKSUM_BYTES];
-    /* The last character may carry bits that stand for nothing: such a text has no check sum. */
+    /* Decoding fails if the last character has padding bits set. Report that as a bad checksum. */
     int failed = sodium_base642bin(ret_data, format->size_bytes, text + strlen(format->prefix) + 2,
                                    format->text_bytes, NULL, &data_bytes, NULL,
                                    sodium_base64_VARIANT_URLSAFE_NO_PADDING);
@@ -170,13 +169,13 @@ static int read_text(const struct format *format, const char *text, uint8_t *ret
     if (failed != 0 || data_bytes != format->size_bytes ||
         memcmp(expected, ret_data + format->size_bytes - CHECKSUM_BYTES, CHECKSUM_BYTES) != 0)
         return error_set(error, ERROR_INVALID,
-                         "the %s is damaged: its check sum is wrong; copy it again", format->what);
+                         "the %s is damaged: its checksum is wrong; copy it again", format->what);
     if (ret_data[0] != format->version)
         return error_set(error, ERROR_UNSUPPORTED,
-                         "the %s is of version %u, this program reads version %u", format->what,
-                         ret_data[0], format->version);
+                         "the %s has version %u, but this program supports version %u",
+                         format->what, ret_data[0], format->version);
     if (ret_data[17] == 0)
-        return error_set(error, ERROR_INVALID, "the %s names no key", format->what);
+        return error_set(error, ERROR_INVALID, "the %s has no key ID", format->what);
     return 0;
 }
 
@@ -185,7 +184,7 @@ int seal_token_parse(const char *text, struct seal_cluster *ret_cluster, struct 
     uint8_t token[TOKEN_BYTES];
     int result = read_text(&token_format, text, token, error);
     if (result == 0 && get_u64(token + 18) == 0)
-        result = error_set(error, ERROR_INVALID, "the token says no time of expiry");
+        result = error_set(error, ERROR_INVALID, "the token has no expiry time");
     if (result == 0) {
         struct seal_key key = {.id = token[17]};
         memcpy(key.bytes, token + 26, SEAL_KEY_BYTES);

@@ -92,11 +92,11 @@ START_TEST(other_files_are_explained)
     ck_assert_int_eq(net_token_file_read(path_of("missing"), &cluster, &fixture_error), -1);
     ck_assert_int_eq(fixture_error.code, ERROR_NOT_FOUND);
     ck_assert_int_eq(net_token_file_read(directory, &cluster, &fixture_error), -1);
-    ck_assert_ptr_nonnull(strstr(fixture_error.message, "is not a file"));
+    ck_assert_ptr_nonnull(strstr(fixture_error.message, "is not a regular file"));
     make_file("bad", "shoal2.abc\n", 0600);
     ck_assert_int_eq(net_token_file_read(path_of("bad"), &cluster, &fixture_error), -1);
     ck_assert_int_eq(fixture_error.code, ERROR_INVALID);
-    ck_assert_msg(strstr(fixture_error.message, "/bad: the token is cut off") != NULL, "%s",
+    ck_assert_msg(strstr(fixture_error.message, "/bad: the token is truncated") != NULL, "%s",
                   fixture_error.message);
     char large[3000];
     memset(large, 'x', sizeof(large) - 1);

@@ -67,9 +67,9 @@ START_TEST(bad_tokens_are_explained)
         {" \n", "is empty", ERROR_INVALID},
         {"SWMTKN-1-abc", "not a Shoal token", ERROR_INVALID},
         {"shoalX.abc", "not a Shoal token", ERROR_INVALID},
-        {"sh", "cut off", ERROR_INVALID},
-        {"shoal2.", "cut off", ERROR_INVALID},
-        {"shoal2.AUBAQEBA", "cut off: it has 15 characters of 90", ERROR_INVALID},
+        {"sh", "truncated", ERROR_INVALID},
+        {"shoal2.", "truncated", ERROR_INVALID},
+        {"shoal2.AUBAQEBA", "truncated: it has 15 of 90 characters", ERROR_INVALID},
         {"shoal2.AUBA+EBA", "character at position 12", ERROR_INVALID},
         {"shoal2.AUBA EBA", "character at position 12", ERROR_INVALID},
         {"shoal1.AUBAQEBA", "version 1", ERROR_UNSUPPORTED},
@@ -85,7 +85,7 @@ START_TEST(bad_tokens_are_explained)
 }
 END_TEST
 
-/* Every prefix is "cut off", more is "goes on", and every changed character is noticed. */
+/* Every prefix is "truncated", more is "too long", and every changed character is noticed. */
 START_TEST(damage_is_noticed_wherever_it_is)
 {
     char text[SEAL_TOKEN_TEXT_BYTES_MAX + 1];
@@ -97,7 +97,7 @@ START_TEST(damage_is_noticed_wherever_it_is)
         char cut[SEAL_TOKEN_TEXT_BYTES_MAX] = "";
         memcpy(cut, text, i);
         ck_assert_int_eq(seal_token_parse(cut, &parsed, &error), -1);
-        ck_assert_msg(strstr(error.message, "cut off") != NULL, "%zu: %s", i, error.message);
+        ck_assert_msg(strstr(error.message, "truncated") != NULL, "%zu: %s", i, error.message);
         /* A secret does not belong into messages. */
         ck_assert(i < 20 || strstr(error.message, cut + 7) == NULL);
     }
@@ -111,7 +111,7 @@ START_TEST(damage_is_noticed_wherever_it_is)
     text[size_bytes] = 'A';
     text[size_bytes + 1] = '\0';
     ck_assert_int_eq(seal_token_parse(text, &parsed, &error), -1);
-    ck_assert_msg(strstr(error.message, "goes on") != NULL, "%s", error.message);
+    ck_assert_msg(strstr(error.message, "too long") != NULL, "%s", error.message);
 }
 END_TEST
 

@@ -1,7 +1,5 @@
-/*
- * Who a node is: an Ed25519 key pair. The node id is the first 8 bytes, big-endian, of the 32-byte
- * BLAKE2b hash of the public key (proto/envelope.md 1).
- */
+/* A node's identity: an Ed25519 key pair. The node ID is the first 8 bytes, big-endian, of the
+ * public key's 32-byte BLAKE2b hash (proto/envelope.md 1). */
 #ifndef SHOAL_SEAL_IDENTITY_H
 #define SHOAL_SEAL_IDENTITY_H
 
@@ -15,27 +13,28 @@
 #define SEAL_SECRET_KEY_BYTES 64
 #define SEAL_SIGNATURE_BYTES  64
 
-/* Invariant: id == seal_node_id(public_key) != 0; secret_key is seed, then public key. */
+/* Invariant: `id` == `seal_node_id(public_key)` != 0. `secret_key` is the seed followed by the
+ * public key. */
 struct seal_identity {
     uint64_t id;
     uint8_t public_key[SEAL_PUBLIC_KEY_BYTES];
     uint8_t secret_key[SEAL_SECRET_KEY_BYTES];
 };
 
-/* The same seed makes the same identity; the seed is what is kept on disk. False (and nothing
- * written): the one seed in 2^64 whose id would be 0; take another. */
+/* Derives an identity from its persisted seed. Returns false and writes nothing if the ID would be
+ * 0 (one seed in 2^64). */
 bool seal_identity_from_seed(const uint8_t seed[static SEAL_SEED_BYTES],
                              struct seal_identity *ret_identity);
-/* The seed to persist. */
+/* Gets the seed to persist. */
 void seal_identity_seed(const struct seal_identity *identity,
                         uint8_t ret_seed[static SEAL_SEED_BYTES]);
-/* Wipes the secret. NULL is fine. */
+/* Wipes the secret. Accepts NULL. */
 void seal_identity_fini(struct seal_identity *identity);
 
 uint64_t seal_node_id(const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES]);
 
-/* Signs `message` for the purpose `domain` (a short literal such as "member.alive"); a signature
- * for one domain never verifies for another. About 16 us, verifying 43 us. */
+/* Signs `message` for `domain`, a short literal such as "member.alive". A signature never verifies
+ * in another domain. Signing takes about 16 us, and verifying 43 us. */
 void seal_sign(const struct seal_identity *identity, const char *domain, struct bytes message,
                uint8_t ret_signature[static SEAL_SIGNATURE_BYTES]);
 bool seal_verify(const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES], const char *domain,

@@ -1,9 +1,6 @@
-/*
- * What two nodes share: the secret that seals datagrams between them (proto/envelope.md 3.3), made
- * of one's secret and the other's public key, so that nobody else makes a datagram of either, no
- * member of the cluster either. A bounded table of those that were met, least recently used
- * forgotten first.
- */
+/* An LRU cache of the pairwise secrets that seal datagrams (proto/envelope.md 3.3). Each is derived
+ * from one node's secret key and the other's public key, so not even another member can forge their
+ * datagrams. */
 #ifndef SHOAL_SEAL_PAIRS_H
 #define SHOAL_SEAL_PAIRS_H
 
@@ -14,33 +11,35 @@
 #include "seal/identity.h"
 
 #define SEAL_PAIR_SECRET_BYTES 32
-/* More than members that a cluster may have; some 120 bytes each. */
+/* More than the largest cluster. Each entry takes about 120 bytes. */
 #define SEAL_PAIRS_MAX 16384
 
 struct seal_pairs;
 
 /* Copies the identity. */
 struct seal_pairs *seal_pairs_new(const struct seal_identity *own, size_t pairs_max);
-/* Wipes all secrets. NULL is fine. */
+/* Wipes all secrets. Accepts NULL. */
 void seal_pairs_free(struct seal_pairs *pairs);
 const struct seal_identity *seal_pairs_own(const struct seal_pairs *pairs);
 size_t seal_pairs_count(const struct seal_pairs *pairs);
 
-/* The secret with whoever has this public key; 60 us. False: it is no key of anybody. */
+/* Derives the secret shared with `public_key`, in about 60 us. Returns false if the key is
+ * invalid. */
 bool seal_pairs_make(const struct seal_pairs *pairs,
                      const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES],
                      uint8_t ret_secret[static SEAL_PAIR_SECRET_BYTES]);
-/* Remembers it for a node that is not known yet (asserted). */
+/* Caches a secret. The node must not be cached yet. */
 void seal_pairs_add(struct seal_pairs *pairs, uint64_t node,
                     const uint8_t secret[static SEAL_PAIR_SECRET_BYTES]);
-/* Makes and remembers it, unless the node is known already or the key is no key. */
+/* Derives and caches the secret, unless it is cached or the key is invalid. */
 void seal_pairs_meet(struct seal_pairs *pairs,
                      const uint8_t public_key[static SEAL_PUBLIC_KEY_BYTES]);
-/* NULL: not met. Oneself is always known. Good until the next call that adds. */
+/* Returns the cached secret, or NULL. This node's own is always present. Valid until the next
+ * addition. */
 const uint8_t *seal_pairs_find(struct seal_pairs *pairs, uint64_t node);
 
-/* Whether a node has our public key: what it sealed for us proves it. Of one that is not known:
- * false, and nothing is remembered. */
+/* Returns true if the node has proven that it has this node's public key. An uncached node is never
+ * introduced. */
 bool seal_pairs_is_introduced(const struct seal_pairs *pairs, uint64_t node);
 void seal_pairs_introduced(struct seal_pairs *pairs, uint64_t node, bool introduced);
 

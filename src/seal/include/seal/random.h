@@ -1,7 +1,5 @@
-/*
- * The only doors to randomness and to libsodium's one-time set-up. Called by shells; everything
- * else in this module is a function of its arguments.
- */
+/* Randomness and libsodium initialization. The rest of this module is deterministic, and the core
+ * never calls these. */
 #ifndef SHOAL_SEAL_RANDOM_H
 #define SHOAL_SEAL_RANDOM_H
 
@@ -12,18 +10,18 @@
 #include "seal/cluster.h"
 #include "seal/identity.h"
 
-/* Once a process, before anything else of this module; more calls do nothing. Chooses the fastest
- * implementations for this processor. -1: the machine has no source of randomness. */
+/* Initializes libsodium for this CPU. Call it before anything else in this module; repeated calls
+ * do nothing. Returns -1 if the host has no source of randomness. */
 int seal_init(struct error *error);
 
 void seal_random_bytes(void *ret_data, size_t size_bytes);
-/* A new node key; its id is never 0. */
+/* Generates a node key, whose ID is never 0. */
 void seal_random_identity(struct seal_identity *ret_identity);
-/* A new cluster: random id and one key with key id 1. */
+/* Generates a cluster ID and one key with ID 1. */
 void seal_random_cluster(struct seal_cluster *ret_cluster);
-/* Boot nonce (proto/envelope.md 3.2) of this process: `generation` above, randomness below, so that
- * a later generation compares greater. `generation` is max(persisted + 1, unix seconds), made
- * durable before the first packet; below 2^40. */
+/* Returns a boot nonce (proto/envelope.md 3.2) with `generation` in the high bits and randomness in
+ * the low bits. `generation` is max(persisted + 1, Unix seconds), must be below 2^40, and must be
+ * on disk before the first packet. */
 uint64_t seal_random_boot_nonce(uint64_t generation);
 
 #endif

@@ -1,29 +1,28 @@
-/* What became of bytes from the network. Refusals are counted and otherwise change nothing. */
+/* The result of opening bytes from the network. Rejections are counted and have no other effect. */
 #ifndef SHOAL_SEAL_VERDICT_H
 #define SHOAL_SEAL_VERDICT_H
 
 enum seal_verdict {
     SEAL_OK = 0,
-    SEAL_MORE,        /* streams: not complete yet, wait for more bytes */
-    SEAL_TOO_SHORT,   /* fewer bytes than header and tag */
-    SEAL_TOO_LONG,    /* more than any honest sender makes */
-    SEAL_BAD_VERSION, /* another protocol version */
-    SEAL_BAD_FLAGS,   /* a reserved bit is set, or a field has no meaning */
-    SEAL_UNKNOWN_KEY, /* the key id is not in our ring */
-    SEAL_FORGED,   /* does not verify: other cluster, other destination, changed on the way, or made
-                      up */
-    SEAL_REPLAYED, /* seen before, or older than the replay window */
-    SEAL_STALE_BOOT, /* from an earlier life of its sender */
-    SEAL_OWN_PACKET, /* our own, come back */
-    SEAL_TWIN, /* authentic and newer, under our own node id: a second machine has our node key */
-    SEAL_WRONG_PEER,     /* a stream reached another node than the one it was for */
-    SEAL_EXPIRED,        /* a stream by a join token whose time is over */
-    SEAL_UNKNOWN_SENDER, /* not introduced, and its public key is not known here */
-    SEAL_BANNED,         /* authentic, of a node that is banned (`shoal node ban`) */
+    SEAL_MORE,        /* A stream needs more bytes. */
+    SEAL_TOO_SHORT,   /* Shorter than the header and tag. */
+    SEAL_TOO_LONG,    /* Longer than any valid message. */
+    SEAL_BAD_VERSION, /* Unsupported protocol version. */
+    SEAL_BAD_FLAGS,   /* A reserved bit is set, or a field is invalid. */
+    SEAL_UNKNOWN_KEY, /* The key ID is not in the ring. */
+    SEAL_FORGED,   /* Authentication failed: wrong cluster or destination, or modified or forged. */
+    SEAL_REPLAYED, /* Already seen, or older than the replay window. */
+    SEAL_STALE_BOOT, /* From an earlier run of its sender. */
+    SEAL_OWN_PACKET, /* This process's own packet. */
+    SEAL_TWIN, /* Authentic, newer, and from this node's ID: another host has this node's key. */
+    SEAL_WRONG_PEER,     /* A stream reached the wrong node. */
+    SEAL_EXPIRED,        /* A stream used an expired join token. */
+    SEAL_UNKNOWN_SENDER, /* Has no introduction, and the sender's public key is unknown. */
+    SEAL_BANNED,         /* Authentic, but from a banned node (`shoal node ban`). */
     SEAL_VERDICTS_COUNT,
 };
 
-/* "too short", "forged", ...: for counters and people. Never NULL. */
+/* Returns a name such as "too short" or "forged", never NULL. */
 const char *seal_verdict_name(enum seal_verdict verdict);
 
 #endif
