@@ -1,11 +1,9 @@
-/*
- * The scenario statement `absences`: in each round one node is away while objects are deleted, more
- * tombstones are written than nodes keep, weeks pass, and the other nodes are replaced.
+/* The `absences` scenario statement. In each round, one node is away while objects are deleted,
+ * tombstones overflow, weeks pass, and the other nodes are replaced.
  *
- * 30: a deleted object never appears on a node that stayed, and vanishes from the one that returns.
- * 31: a node that replaces another one knows of the same deletions.
- * 32: an object that nobody deleted is on every node in the end.
- */
+ * Invariant 30: a deleted object never reappears, and vanishes from the returning node.
+ * Invariant 31: a replacement node learns of the same deletions.
+ * Invariant 32: an object that was never deleted ends up on every node. */
 #include "absences.h"
 
 #include <stdio.h>
@@ -18,21 +16,21 @@
 #define WEEK_MS        (UINT64_C(7) * 24 * 3600 * 1000)
 #define CONVERGE_MS    120000
 #define WRITE_TRIES    300
-#define TOMBSTONES_MAX 8 /* young ones, and old ones */
+#define TOMBSTONES_MAX 8 /* Applies to young and old tombstones each. */
 
 struct tracked {
     char key[KEY_BYTES];
     uint8_t uid[16];
-    bool is_deleted; /* and all nodes that run know it */
-    bool is_doomed;  /* a user asked to delete it */
+    bool is_deleted; /* All running nodes know of the deletion. */
+    bool is_doomed;  /* A user requested its deletion. */
 };
 
 struct sim_absences {
     struct tracked *objects;
     size_t count, capacity;
-    uint32_t away;      /* has been away in this round; SIM_NO_MACHINE: none */
-    uint32_t seed;      /* the node that starting agents are told to join */
-    bool were_replaced; /* in this round */
+    uint32_t away;      /* This round's absent node, or `SIM_NO_NODE`. */
+    uint32_t seed;      /* The seed for starting agents. */
+    bool were_replaced; /* Nodes were replaced in this round. */
 };
 
 static uint64_t draw(struct sim *sim, uint64_t count)
@@ -76,13 +74,13 @@ void absences_check_object(struct sim *sim, const struct sim_machine *machine, c
         return;
     for (size_t i = 0; i < absences->count; i++)
         if (absences->objects[i].is_deleted && strcmp(absences->objects[i].key, key) == 0)
-            sim_break(sim, "invariant %d: the deleted %s is back on m%u",
+            sim_break(sim, "invariant %d: deleted object %s reappeared on m%u",
                       absences->were_replaced ? 31 : 30, key, machine->index);
 }
 
 /* ---- Users */
 
-/* Repeats the write until the node takes it. An empty body deletes. */
+/* Retries the write until the node accepts it. An empty body deletes. */
 static void write_object(struct sim *sim, struct sim_machine *machine, const char *key,
                          const char *body)
 {
@@ -163,7 +161,7 @@ static bool have_converged(const struct sim *sim, bool with_archives)
     return true;
 }
 
-/* Archives that never become equal break an invariant only through what follows from that. */
+/* Unequal archives are not a violation in themselves; only their consequences are checked. */
 static void converge(struct sim *sim, int invariant)
 {
     uint64_t until_ms = sim->now_ms + CONVERGE_MS;
@@ -171,8 +169,8 @@ static void converge(struct sim *sim, int invariant)
         if (have_converged(sim, true))
             break;
     if (!sim->result->broken && !have_converged(sim, false))
-        sim_break(sim, "invariant %d: the nodes do not reach the same state", invariant);
-    (void)sim_run_until(sim, sim->now_ms + 100); /* for the disks */
+        sim_break(sim, "invariant %d: the nodes do not converge", invariant);
+    (void)sim_run_until(sim, sim->now_ms + 100); /* Let the disks commit. */
     for (size_t i = 0; i < sim->absences->count; i++)
         sim->absences->objects[i].is_deleted = sim->absences->objects[i].is_doomed;
 }
@@ -185,7 +183,7 @@ static void power_on(struct sim *sim, struct sim_machine *machine)
     machine_boot(sim, machine);
 }
 
-/* Half of the time the node takes a write with it that no other node has. */
+/* Half of the time, the node leaves with a write that no other node has. */
 static void go_away(struct sim *sim, struct sim_machine *machine)
 {
     if (draw(sim, 2) == 0) {
@@ -268,7 +266,7 @@ static void play_round(struct sim *sim)
     absences->seed = draw_present(sim, SIM_NO_MACHINE)->index;
     power_on(sim, away);
     converge(sim, 30);
-    (void)sim_run_until(sim, sim->now_ms + 10000); /* for pods to stop */
+    (void)sim_run_until(sim, sim->now_ms + 10000); /* Let pods stop. */
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         check_node(sim, &sim->machines[i]);
     absences->away = SIM_NO_MACHINE;

@@ -1,4 +1,4 @@
-/* Long absences and node replacement (docs/simulator.md). */
+/* Simulates long absences and node replacement. */
 #ifndef SHOAL_SIM_ABSENCES_H
 #define SHOAL_SIM_ABSENCES_H
 
@@ -8,7 +8,7 @@
 
 /* Starts or restarts all nodes with small tombstone limits, and plays the rounds. */
 void absences_run(struct sim *sim, uint64_t rounds_count);
-/* These two do nothing outside absences_run. */
+/* These two do nothing outside `absences_run`. */
 void absences_configure(const struct sim *sim, const struct sim_machine *machine,
                         struct brain_config *config);
 void absences_check_object(struct sim *sim, const struct sim_machine *machine, const char *key);

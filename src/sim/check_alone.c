@@ -1,9 +1,6 @@
-/*
- * 14: losing all peers stops nothing. One machine is cut off from all others, or they lose power
- * all at once, for longer than suspicions and the isolation guard last: what it ran, it runs. It
- * may start more meanwhile, as an heir; when the others are back, who runs too much is another
- * matter. Pods of StatefulSets are excepted, as others may start under their names (members.c).
- */
+/* Invariant 14: losing all peers stops no pod. One node is isolated, or all others lose power, for
+ * longer than the suspicion timeout and the isolation guard. It may start more pods as a successor.
+ * StatefulSet pods are exempt, because other nodes may start pods with their names (members.c). */
 #include <string.h>
 
 #include "base/hash.h"
@@ -39,7 +36,8 @@ static void lose_peers(struct sim *sim, const struct sim_machine *machine, bool 
         else
             sim->side[i] = 1;
     }
-    sim_trace(sim, "m%u is alone: the others are %s", machine->index, power ? "off" : "cut off");
+    sim_trace(sim, "m%u is alone: the others are %s", machine->index,
+              power ? "off" : "partitioned");
 }
 
 static void get_peers_back(struct sim *sim)
@@ -59,7 +57,7 @@ void check_alone(struct sim *sim)
     prng_seed(&prng, hash64_pair(sim->options.seed, 17));
     struct sim_machine *machine = &sim->machines[prng_below(&prng, sim->options.nodes)];
     bool power = prng_below(&prng, 2) == 0;
-    if (sim->options.nodes < 2 || !sim_await_quiet(sim, "before a machine is alone"))
+    if (sim->options.nodes < 2 || !sim_await_quiet(sim, "before a node is isolated"))
         return;
     struct uids before = running(machine);
     lose_peers(sim, machine, power);
@@ -76,5 +74,5 @@ void check_alone(struct sim *sim)
     mem_free(before.items);
     mem_free(after.items);
     get_peers_back(sim);
-    (void)sim_await_quiet(sim, "after a machine was alone");
+    (void)sim_await_quiet(sim, "after a node was isolated");
 }

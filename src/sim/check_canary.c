@@ -1,5 +1,5 @@
-/* 24: a canary reaches its last step, and not before its pauses are over. A machine that is cut off
- * or restarts meanwhile does not stop it; a pod that fails its probe does. */
+/* Invariant 24: a canary reaches its last step, but not before its pauses have elapsed. A partition
+ * or restart does not stop it, but a pod that fails its probe does. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -9,16 +9,16 @@
 #define KEY         "ingresses.networking.k8s.io/default/canary"
 #define STEPS       "10:3s, 30:3s, 60"
 #define LAST_WEIGHT 60
-/* Both pauses, less what clocks may jump ahead. Clocks that drift are seconds apart by now, which
- * is longer than these pauses: then they are not judged. */
+/* Both pauses, minus a possible clock jump. Not checked with drift, which exceeds the pauses by
+ * now. */
 #define PAUSES_MS_MIN 4000
-/* Many times what healing and the steps take together. */
+/* Much longer than healing and all steps together. */
 #define WAIT_MS_MAX 60000
-/* A time without new pods in which the controller polls several times, and how often it is tried.
- */
+/* An interval without new pods that spans several controller polls, and how often to wait for
+ * one. */
 #define REST_MS   3000
 #define RESTS_MAX 20
-/* Of all seeds, one in so many: it takes half a minute of virtual time. */
+/* Runs for one seed in this many, because it takes 30 s of virtual time. */
 #define SEEDS_JUDGED 4
 
 struct seen {
@@ -54,7 +54,7 @@ static void write_canary(struct sim *sim, struct sim_machine *machine, uint32_t 
                    "metadata: {name: canary, annotations: {%scanary: 'true', %s: '%s'}}\n"
                    "spec: {defaultBackend: {service: {name: s%u, port: {number: 80}}}}\n",
                    SPEC_INGRESS_ANNOTATION, SPEC_ANNOTATION_CANARY_STEPS, STEPS, number);
-    sim_trace(sim, "user makes a canary of w%u at m%u", number, machine->index);
+    sim_trace(sim, "user creates a canary of w%u at m%u", number, machine->index);
     users_write_service(sim, machine, number);
     jobs_create(sim, machine, KEY, text);
 }
@@ -71,7 +71,7 @@ static void trouble(struct sim *sim, struct prng *prng)
     fault_heal(sim);
 }
 
-/* Runs until the canary is stopped or has that weight, for WAIT_MS_MAX at most. */
+/* Runs until the canary stops or reaches `weight`, for at most `WAIT_MS_MAX`. */
 static struct seen await(struct sim *sim, uint32_t weight)
 {
     uint64_t end_ms = sim->now_ms + WAIT_MS_MAX;
@@ -93,7 +93,7 @@ static void probe_all(struct sim *sim, const uint8_t workload_uid[static 16], bo
 
 static void check_failure(struct sim *sim, const uint8_t workload_uid[static 16])
 {
-    /* Pods must be seen Ready first, also those that move to a machine that is back. */
+    /* All pods must be seen Ready first, including those that move to a returning node. */
     uint64_t started_count = UINT64_MAX;
     for (int i = 0; i < RESTS_MAX && started_count != sim->result->pods_started; i++) {
         if (!sim_await_quiet(sim, "after the steps of a canary"))
@@ -103,7 +103,7 @@ static void check_failure(struct sim *sim, const uint8_t workload_uid[static 16]
     }
     probe_all(sim, workload_uid, false);
     if (!await(sim, UINT32_MAX).stopped)
-        sim_break(sim, "invariant 24: the pods of a canary fail, and it is not stopped");
+        sim_break(sim, "invariant 24: a canary with failing pods is not stopped");
     probe_all(sim, workload_uid, true);
     (void)sim_await_quiet(sim, "after a canary was stopped");
 }
@@ -122,12 +122,12 @@ void check_canary(struct sim *sim)
     write_canary(sim, machine, number);
     (void)sim_run_until(sim, sim->now_ms + prng_between(&prng, 1000, PAUSES_MS_MIN));
     if (look(sim).weight == LAST_WEIGHT && !sim_has_fault(sim, SIM_FAULT_DRIFT))
-        sim_break(sim, "invariant 24: a canary has its last step before its pauses are over");
+        sim_break(sim, "invariant 24: a canary reached its last step before its pauses elapsed");
     if (sim->options.faults != 0 && sim->options.nodes > 2)
         trouble(sim, &prng);
     struct seen seen = await(sim, LAST_WEIGHT);
     if (seen.stopped || seen.weight != LAST_WEIGHT)
-        sim_break(sim, "invariant 24: a canary whose pods work %s at the weight %u",
+        sim_break(sim, "invariant 24: a canary with healthy pods %s at weight %u",
                   seen.stopped ? "is stopped" : "stays", seen.weight);
     check_failure(sim, workload.uid);
 }

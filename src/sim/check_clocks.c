@@ -1,9 +1,7 @@
-/*
- * 36: a wrong clock does not outlive itself. Clocks are wrong by years: on one node, on a node that
- * is cut off, or on all. Every acknowledged write reaches all nodes. A node that its peers can
- * correct stamps nothing from its clock, and is reported. Once the clocks are right, so are
- * creation times, the later of two concurrent writes wins, and the CronJob runs (jobs.c).
- */
+/* Invariant 36: a wrong clock has no lasting effect. Clocks are set wrong by years on one node, an
+ * isolated node, or all nodes. Every acknowledged write must reach all nodes. A node whose peers
+ * can correct it must be reported and must not use its clock for versions. Once clocks are correct,
+ * so are creation times, the later of two concurrent writes wins, and the CronJob runs (jobs.c). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,13 +9,13 @@
 #include "base/hash.h"
 #include "sim_internal.h"
 
-/* One seed in so many. */
+/* Runs for one seed in this many. */
 #define SEEDS_JUDGED 2
 #define DAY_MS       (INT64_C(24) * 3600 * 1000)
 #define YEAR_MS      (365 * DAY_MS)
-/* Longer than a node waits before it uses a clock that nobody confirms. */
+/* Longer than a node waits before it uses an unconfirmed clock. */
 #define WRONG_MS 20000
-/* Times that differ by less are equal: clocks in the simulator drift. */
+/* The tolerance for comparing times, since simulated clocks drift. */
 #define NEAR_MS 60000
 
 /* The last two are 1970 and 2090. */
@@ -105,7 +103,7 @@ static void one_is_wrong(struct sim *sim, struct sim_machine *machine, struct pr
     expect_reported(sim, machine, true);
 }
 
-/* A jump of months is believed when nobody can be asked, and leaves versions in the future. */
+/* An isolated node trusts a jump of months, which leaves versions in the future. */
 static void one_is_wrong_alone(struct sim *sim, struct sim_machine *machine)
 {
     sim->side[machine->index] = 1;

@@ -1,8 +1,6 @@
-/*
- * 37: a copy of a disk does not start while its original runs. The identity check of a copy runs at
- * an address of its own against the real cores. It must let the node itself restart, and a copy
- * start once the original is dead, but not an original whose copy has run since.
- */
+/* Invariant 37: a copy of a disk does not start while its original runs. The copy's identity check
+ * runs at its own address against the real cores. It must allow a normal restart, and a copy whose
+ * original is dead, but not an original whose copy has run since. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -10,18 +8,18 @@
 #include "shoal/identity.h"
 #include "sim_internal.h"
 
-/* One seed in so many. */
+/* Runs for one seed in this many. */
 #define SEEDS_JUDGED 2
-/* The temporary identity of the check. Those of machines are odd. */
+/* The check's temporary node ID. Real simulated IDs are odd. */
 #define TEMPORARY_NODE 2
 #define CHECK_MS_MAX   15000
 
 struct sim_copy {
     struct identity_check *check;
     const struct sim_machine *original;
-    bool
-        is_outdated; /* the disk last ran at the copy's address, before the original's last start */
-    bool is_cut_off; /* from the original alone */
+    /* The disk last ran at the copy's address, before the original's last start. */
+    bool is_outdated;
+    bool is_cut_off; /* Cannot reach the original, but reaches its peers. */
 };
 
 bool copies_receive(struct sim *sim, uint32_t from, const struct effect *effect)
@@ -78,7 +76,7 @@ static void restore_member(struct sim *sim, struct bytes payload)
     wire_arena_fini(&arena);
 }
 
-/* Runs the check of the original's disk at the address of machine `at`. */
+/* Runs the identity check of the original's disk at the address of node `at`. */
 static void expect(struct sim *sim, struct sim_copy copy, uint32_t at,
                    enum identity_verdict expected, const char *who)
 {
@@ -101,7 +99,7 @@ static void expect(struct sim *sim, struct sim_copy copy, uint32_t at,
     sim->copy = NULL;
     identity_check_free(copy.check);
     effects_fini(&effects);
-    sim_trace(sim, "the identity check of %s ends with verdict %d", who, (int)result.verdict);
+    sim_trace(sim, "the identity check of %s returns verdict %d", who, (int)result.verdict);
     if (result.verdict != expected && !sim->result->broken)
         sim_break(sim, "invariant 37: %s of m%u gets the verdict %d, not %d", who,
                   copy.original->index, (int)result.verdict, (int)expected);
@@ -117,7 +115,7 @@ void check_copies(struct sim *sim)
     bool has_peers = sim->options.nodes > 1;
     if (prng_below(&prng, SEEDS_JUDGED) != 0 || !sim_await_quiet(sim, "before a disk is copied"))
         return;
-    sim->loss_ppm = 0; /* a node that is suspected by chance is not seen alive */
+    sim->loss_ppm = 0; /* Loss could make the original look suspect. */
     expect(sim, copy, elsewhere, IDENTITY_IN_USE, "a copy");
     if (has_peers)
         expect(sim, (struct sim_copy){.original = machine, .is_cut_off = true}, elsewhere,
@@ -125,7 +123,7 @@ void check_copies(struct sim *sim)
     machine_kill_agent(sim, machine);
     expect(sim, copy, machine->index, IDENTITY_FREE, "a restart");
     machine_power_off(sim, machine);
-    expect(sim, copy, elsewhere, IDENTITY_FREE, "a copy after the death");
+    expect(sim, copy, elsewhere, IDENTITY_FREE, "a copy of a dead node");
     if (has_peers)
         expect(sim, (struct sim_copy){.original = machine, .is_outdated = true}, elsewhere,
                IDENTITY_SUPERSEDED, "an outdated disk");

@@ -1,8 +1,6 @@
-/*
- * 25: a pod leaves the endpoints on every machine before it is asked to end, also while agents
- * restart. A machine whose agent is down, or has not caught up yet, still forwards by the table
- * that the last agent wrote into the kernel; so that table is what counts.
- */
+/* Invariant 25: a pod leaves the endpoints on every node before it is told to stop, even while
+ * agents restart. A node whose agent is down or not yet synced still forwards by the last table
+ * written to the kernel, so that table is checked. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -10,16 +8,16 @@
 #include "service/service.h"
 #include "sim_internal.h"
 
-/* One seed in so many is judged: it takes 10 s of virtual time. */
+/* Runs for one seed in this many, because it takes 10 s of virtual time. */
 #define SEEDS_JUDGED 4
 #define CHANGES      4
 #define REPLICAS_MAX 8
-/* An agent that stays away for 2 s counts as dead, and nobody waits for it (gossip.md 7.1). */
+/* An agent that is down for 2 s counts as dead, and is not waited for (proto/gossip.md 7.1). */
 #define DOWN_MS_MAX 1500
-/* In larger clusters not all members are asked (proto/placement.md 5.2). */
+/* Larger clusters do not query all members (proto/placement.md 5.2). */
 #define NODES_MAX_JUDGED 64
 
-/* The pods that get new connections at one machine. */
+/* The pods to which one node forwards new connections. */
 struct table {
     uint8_t (*pod_uids)[16];
     size_t count, capacity;
@@ -27,10 +25,10 @@ struct table {
 
 struct sim_drain {
     char service_name[16];
-    struct table *tables; /* of each machine */
+    struct table *tables; /* One per node. */
 };
 
-/* Brings the machine's table up to date, unless its agent is unable to. */
+/* Refreshes the node's table, unless its agent is down or not synced. */
 static const struct table *table_of(struct sim *sim, const struct sim_machine *machine)
 {
     struct table *table = &sim->drain->tables[machine->index];
@@ -60,7 +58,7 @@ void check_drained(struct sim *sim, const struct sim_machine *machine, const uin
     }
 }
 
-/* An agent restarts in the middle of a rollout. */
+/* Restarts an agent during a rollout. */
 static void change_and_restart(struct sim *sim, struct prng *prng, uint32_t number)
 {
     struct sim_machine *machine = &sim->machines[prng_below(prng, sim->options.nodes)];

@@ -1,17 +1,15 @@
-/*
- * 40: a PersistentVolumeClaim that is created more than once, and never deleted, has one volume.
- * The same manifests are applied on all nodes at once, or on both sides of a partition in either
- * order. Only one claim of each name ever gets data, and it is the current one afterwards. The
- * claims of those names that were deleted before do not come back.
- */
+/* Invariant 40: a PVC that is created several times and never deleted has one volume. The same
+ * manifests are applied on all nodes at once, or on both sides of a partition in either order. Only
+ * one PVC of each name gets data, and it ends up current. Previously deleted PVCs do not
+ * reappear. */
 #include <string.h>
 
 #include "base/hash.h"
 #include "sim_internal.h"
 
-/* One seed in so many is judged: it takes half a minute of virtual time. */
+/* Runs for one seed in this many, because it takes 30 s of virtual time. */
 #define SEEDS_JUDGED 2
-/* Long enough to bind a claim and start its pods. */
+/* Long enough to bind a PVC and start its pods. */
 #define BIND_MS 6000
 
 static void apply_on_side(struct sim *sim, uint32_t side, bool everywhere)
@@ -25,7 +23,7 @@ static void apply_on_side(struct sim *sim, uint32_t side, bool everywhere)
     }
 }
 
-/* Each of the few is alone, so that each of them creates a claim of its own. */
+/* Isolates one or two nodes individually, so that each creates its own PVC. */
 static void apply_in_partition(struct sim *sim, struct prng *prng)
 {
     uint32_t first = (uint32_t)prng_below(prng, sim->options.nodes);
@@ -47,7 +45,7 @@ static bool is_current(const struct sim_machine *machine, const struct sim_volum
            memcmp(claim.uid, volume->claim_uid, sizeof(claim.uid)) == 0;
 }
 
-/* Volumes from `first` on belong to claims that were never deleted. */
+/* Volumes from `first` on belong to PVCs that were never deleted. */
 static void judge(struct sim *sim, size_t first)
 {
     const struct sim_machine *machine = users_pick(sim);
@@ -55,8 +53,8 @@ static void judge(struct sim *sim, size_t first)
         const struct sim_volume *volume = &sim->volumes[i];
         bool current = is_current(machine, volume);
         if (current != (i >= first))
-            sim_break(sim, "invariant 40: %s %s the volume of claim %02x%02x", volume->claim_key,
-                      current ? "was deleted, and has again" : "was never deleted, and has lost",
+            sim_break(sim, "invariant 40: %s %s the volume of PVC %02x%02x", volume->claim_key,
+                      current ? "was deleted but regained" : "was never deleted but lost",
                       volume->claim_uid[0], volume->claim_uid[1]);
     }
 }
@@ -76,9 +74,9 @@ void check_duplicates(struct sim *sim)
     struct prng prng;
     prng_seed(&prng, hash64_pair(sim->options.seed, 40));
     struct sim_machine *machine = users_pick(sim);
-    /* With lost disks a majority of the voters may be lost for good. */
+    /* Lost disks may have destroyed the voter majority. */
     if (prng_below(&prng, SEEDS_JUDGED) != 0 || sim->options.nodes < 2 || machine == NULL ||
-        promises_broke_disks(sim) || !sim_await_quiet(sim, "before claims are deleted"))
+        promises_broke_disks(sim) || !sim_await_quiet(sim, "before PVCs are deleted"))
         return;
     if (!delete_claims(sim, machine) || !sim_run_until(sim, sim->now_ms + BIND_MS) ||
         !sim_await_quiet(sim, "before duplicate creation"))

@@ -1,4 +1,4 @@
-/* 11: a death moves only its own slots; nothing ping-pongs. */
+/* Invariant 11: a node's death moves only its own slots, and pods do not move back and forth. */
 #include <stdio.h>
 #include <string.h>
 
@@ -21,8 +21,7 @@ static bool note_placement(void *context, const struct wire_claim *claim)
     struct placements *placements = context;
     if (jobs_has(claim) || daemons_has(claim) || rules_has(claim) || claims_has(claim) ||
         members_has(claim))
-        return true; /* finished, bound to its node or to where others or its data are, or waits for
-                        a lease */
+        return true; /* These pods finish, have placement constraints, or wait for a lease. */
     MEM_GROW(placements->items, placements->count, placements->capacity);
     struct placement *placement = &placements->items[placements->count++];
     memcpy(&placement->workload_hash, claim->slot.workload_uid, sizeof(placement->workload_hash));
@@ -40,7 +39,7 @@ static uint64_t node_now(const struct placements *placements, const struct place
     return 0;
 }
 
-/* Empty when the slots of `dead` (0: nobody) have moved and no others have. */
+/* Leaves `reason` empty if exactly the slots of `dead`, which may be 0, have moved. */
 static void compare_placements(struct sim *sim, const struct placements *before, uint64_t dead,
                                char *reason)
 {
@@ -55,7 +54,7 @@ static void compare_placements(struct sim *sim, const struct placements *before,
                            before->items[i].ordinal, (unsigned long long)before->items[i].node,
                            (unsigned long long)node);
     }
-    /* Beside the heir's claim the dead one's stands until this peer, too, takes it for dead. */
+    /* The dead node's assignment stays visible until this node also considers it dead. */
     for (size_t i = 0; i < after.count && dead != 0 && reason[0] == '\0'; i++)
         if (after.items[i].node == dead)
             (void)snprintf(reason, SIM_REASON_BYTES, "slot %u is still on %016llx",
@@ -63,7 +62,7 @@ static void compare_placements(struct sim *sim, const struct placements *before,
     mem_free(after.items);
 }
 
-/* Waits until it is so, and that it stays so. */
+/* Waits for the expected placement, and checks that it is stable. */
 static void expect_placements(struct sim *sim, const struct placements *before, uint64_t dead,
                               const char *when)
 {
@@ -86,14 +85,14 @@ static bool count_running(void *context, const struct wire_claim *claim)
     return true;
 }
 
-/* A machine that comes back gets work, by 1.3 times the moves that its share takes at most: what
- * moves goes there, and then all stays where it is. */
+/* Checks that pods move only to the returning node, that it gets at most 1.3 times its share, and
+ * that placement is then stable. */
 static void expect_return(struct sim *sim, const struct placements *before, uint64_t back)
 {
     char reason[SIM_REASON_BYTES] = "";
     struct placements after = {.items = NULL};
     size_t moved_count = 0, pods_count = 0;
-    if (!sim_run_until(sim, sim->now_ms + 30000) || !sim_await_quiet(sim, "after a return"))
+    if (!sim_run_until(sim, sim->now_ms + 30000) || !sim_await_quiet(sim, "after a node returned"))
         return;
     brain_each_claim(sim_any_brain(sim, UINT32_MAX), note_placement, &after);
     brain_each_claim(sim_any_brain(sim, UINT32_MAX), count_running, &pods_count);
@@ -103,17 +102,18 @@ static void expect_return(struct sim *sim, const struct placements *before, uint
             continue;
         moved_count++;
         if (node != back)
-            sim_break(sim, "invariant 11: after a return, slot %u went from %016llx to %016llx",
+            sim_break(sim,
+                      "invariant 11: after a node returned, slot %u moved from %016llx to %016llx",
                       before->items[i].ordinal, (unsigned long long)before->items[i].node,
                       (unsigned long long)node);
     }
     if (10 * moved_count * sim->options.nodes > 13 * pods_count + 10 * sim->options.nodes)
-        sim_break(sim, "invariant 11: after a return, %zu of %zu pods moved to it", moved_count,
-                  pods_count);
+        sim_break(sim, "invariant 11: after a node returned, %zu of %zu pods moved to it",
+                  moved_count, pods_count);
     if (!sim->result->broken && sim_run_until(sim, sim->now_ms + 30000)) {
         compare_placements(sim, &after, 0, reason);
         if (reason[0] != '\0')
-            sim_break(sim, "invariant 11: long after a return, %s", reason);
+            sim_break(sim, "invariant 11: long after a node returned, %s", reason);
     }
     mem_free(after.items);
 }
@@ -126,14 +126,14 @@ void check_one_death(struct sim *sim)
     struct placements healed = {.items = NULL};
     if (sim->options.nodes < 3)
         return;
-    /* What came back during the faults has got its work by then. */
-    if (!sim_run_until(sim, sim->now_ms + 40000) || !sim_await_quiet(sim, "before a death"))
+    /* Wait for rebalancing onto nodes that returned during the faults. */
+    if (!sim_run_until(sim, sim->now_ms + 40000) || !sim_await_quiet(sim, "before a node dies"))
         return;
     uint32_t spread = check_spread_begin(sim);
     brain_each_claim(sim_any_brain(sim, victim), note_placement, &before);
     machine_power_off(sim, &sim->machines[victim]);
-    expect_placements(sim, &before, dead, "after a death");
-    check_spread(sim, spread, "after a death");
+    expect_placements(sim, &before, dead, "after a node died");
+    check_spread(sim, spread, "after a node died");
     brain_each_claim(sim_any_brain(sim, victim), note_placement, &healed);
     struct sim_event boot = {
         .kind = SIM_BOOT, .to = victim, .from = victim, .at_ms = sim->now_ms + 1};

@@ -1,10 +1,6 @@
-/*
- * 22: a pod that fits nowhere takes the place of pods of lower priority, and of no more of them
- * than it needs. When all is quiet, large pods of no priority fill the machines; then a few of a
- * high one come. They all run soon, and at no moment are more of the others gone than that.
- * Meanwhile users do nothing, and the pods of other workloads stay as they are: they are small, and
- * not in the way.
- */
+/* Invariant 22: a pod that fits nowhere preempts only as many lower-priority pods as it needs.
+ * Large pods without priority fill the nodes, and then a few high-priority pods are added, which
+ * must all run soon. Other workloads are small and stay untouched. */
 #include <stdio.h>
 #include <string.h>
 
@@ -15,7 +11,7 @@
 
 #define LOW  "deployments.apps/default/low"
 #define HIGH "deployments.apps/default/high"
-/* Two of them fit a machine, with room for some small ones. */
+/* Two of these fit on a node, along with some small pods. */
 #define POD_CPU_MILLI (SIM_CPU_MILLI * 2 / 5)
 #define PATIENCE_MS   60000
 
@@ -51,7 +47,7 @@ static void apply(struct sim *sim, const char *key, uint32_t replicas, const cha
     spec_issues_fini(&issues);
 }
 
-/* Ready pods of the workload that the machines run. */
+/* Counts the workload's Ready pods on all nodes. */
 static uint32_t count_ready(struct sim *sim, const char *key)
 {
     struct brain_object object;
@@ -66,13 +62,13 @@ static uint32_t count_ready(struct sim *sim, const char *key)
     return count;
 }
 
-/* Until so many are Ready; of the others there are never less than `low_min`. */
+/* Waits for `count` Ready pods, checking that at least `low_min` low-priority pods stay Ready. */
 static bool await_ready(struct sim *sim, const char *key, uint32_t count, uint32_t low_min)
 {
     uint64_t give_up_ms = sim->now_ms + PATIENCE_MS;
     while (count_ready(sim, key) != count) {
         if (sim->now_ms > give_up_ms) {
-            sim_break(sim, "invariant 22: %u pods of %s are Ready and not %u after %d s",
+            sim_break(sim, "invariant 22: %u pods of %s are Ready instead of %u after %d s",
                       count_ready(sim, key), key, count, PATIENCE_MS / 1000);
             return false;
         }
@@ -87,7 +83,7 @@ static bool await_ready(struct sim *sim, const char *key, uint32_t count, uint32
     return true;
 }
 
-/* How many of them fit beside what runs: with few machines, one may have many small pods. */
+/* Returns how many large pods fit next to the running pods. */
 static uint32_t count_places(const struct sim *sim)
 {
     uint32_t count = 0;

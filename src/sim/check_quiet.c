@@ -1,4 +1,5 @@
-/* 10 and 18: when the faults are over, all agree soon, with exactly one claim a slot. */
+/* Invariants 10 and 18: after the faults, all nodes soon agree, with exactly one assignment per
+ * slot. */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +11,7 @@ struct holders {
     struct sim *sim;
     const struct brain_object *object;
     struct spec_workload spec;
-    uint32_t *counts; /* per ordinal */
+    uint32_t *counts; /* Indexed by ordinal. */
     uint64_t *nodes;
     bool all_ready, all_current, extra;
     uint32_t extra_ordinal;
@@ -55,7 +56,7 @@ static void holders_fini(struct holders *holders)
     mem_free(holders->nodes);
 }
 
-/* 10, as one peer sees it: exactly one claim a slot, Ready, of the current template. */
+/* Returns true if this node sees exactly one Ready, current assignment per slot (invariant 10). */
 static bool workload_settled(struct sim *sim, struct brain *brain, const char *key, char *reason)
 {
     struct brain_object object;
@@ -67,17 +68,17 @@ static bool workload_settled(struct sim *sim, struct brain *brain, const char *k
         return false;
     for (uint32_t i = 0; i < holders.spec.replicas && settled; i++)
         if (holders.counts[i] != 1) {
-            (void)snprintf(reason, SIM_REASON_BYTES, "%s slot %u has %u claims", key, i,
+            (void)snprintf(reason, SIM_REASON_BYTES, "%s slot %u has %u assignments", key, i,
                            holders.counts[i]);
             settled = false;
         }
     if (settled && (!holders.all_ready || !holders.all_current || holders.extra)) {
         if (holders.extra)
-            (void)snprintf(reason, SIM_REASON_BYTES, "%s has a pod too many, of slot %u on %016llx",
+            (void)snprintf(reason, SIM_REASON_BYTES, "%s has an extra pod in slot %u on %016llx",
                            key, holders.extra_ordinal, (unsigned long long)holders.extra_node);
         else
             (void)snprintf(reason, SIM_REASON_BYTES, "%s has pods that are %s", key,
-                           !holders.all_ready ? "not Ready" : "of an old template");
+                           !holders.all_ready ? "not Ready" : "outdated");
         settled = false;
     }
     holders_fini(&holders);
@@ -93,9 +94,9 @@ static size_t pods_of(struct sim_machine *machine)
 }
 
 struct claim_count {
-    bool voters_lost; /* perhaps: volumes may never be bound */
+    bool voters_lost; /* The voter majority may be lost, so volumes may never bind. */
     size_t count, unsettled;
-    char example[128]; /* of an unsettled one */
+    char example[128]; /* Describes one unsettled pod. */
 };
 
 static bool count_claim(void *context, const struct wire_claim *claim)
@@ -113,10 +114,10 @@ static bool count_claim(void *context, const struct wire_claim *claim)
     return true;
 }
 
-/* A pod on a machine, or a claim, whose counterpart is looked for. */
+/* A search for a pod's assignment, or an assignment's pod. */
 struct counterpart {
     struct sim *sim;
-    const uint8_t *pod_uid; /* the claim of that pod is looked for */
+    const uint8_t *pod_uid; /* The pod whose assignment is wanted. */
     bool found;
     char *reason;
 };
@@ -137,13 +138,14 @@ static bool find_claim_without_pod(void *context, const struct wire_claim *claim
         has_pod = search->sim->machines[i].node == claim->node &&
                   sim_pods_find(&search->sim->machines[i], claim->pod_uid) != NULL;
     if (!has_pod)
-        (void)snprintf(search->reason, SIM_REASON_BYTES, "the claim of %.*s on %016llx has no pod",
+        (void)snprintf(search->reason, SIM_REASON_BYTES,
+                       "the assignment of %.*s on %016llx has no pod",
                        (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
                        (unsigned long long)claim->node);
     return has_pod;
 }
 
-/* Names a claim that has no pod, or a pod that has no claim. */
+/* Names an assignment that has no pod, or a pod that has no assignment. */
 static void explain_mismatch(struct sim *sim, struct brain *brain, char *reason)
 {
     struct counterpart search = {.sim = sim, .reason = reason};
@@ -154,7 +156,7 @@ static void explain_mismatch(struct sim *sim, struct brain *brain, char *reason)
             search.found = false;
             brain_each_claim(brain, find_claim_of_pod, &search);
             if (!search.found)
-                (void)snprintf(reason, SIM_REASON_BYTES, "pod %02x%02x on m%u has no claim",
+                (void)snprintf(reason, SIM_REASON_BYTES, "pod %02x%02x on m%u has no assignment",
                                pod->uid[0], pod->uid[1], i);
         }
     }
@@ -165,8 +167,8 @@ struct undecided {
     uint64_t node;
 };
 
-/* Until it has answered, or may be replaced, what it claims stands; also of one that is suspect and
- * gone for good, such as the former self of a machine that lost its disk. */
+/* Finds a member that is neither alive nor evictable. Its assignments still count, even if it is
+ * gone for good, like the old identity of a node that lost its disk. */
 static bool find_undecided(void *context, const struct brain_member *member)
 {
     struct undecided *undecided = context;
@@ -186,7 +188,7 @@ struct brain *sim_any_brain(const struct sim *sim, uint32_t but)
         brain = sim->machines[i].brain;
         brain_each_member(brain, find_undecided, &undecided);
         if (undecided.node == 0)
-            break; /* who has just started does not know yet who is dead */
+            break; /* Prefer it to a new node that does not know who is dead. */
     }
     return brain;
 }
@@ -207,18 +209,19 @@ bool check_quiet(struct sim *sim, char *reason)
         pods_count += pods_of(machine);
         if (any && stats.digest_root != first.digest_root) {
             (void)snprintf(reason, SIM_REASON_BYTES,
-                           "m%u has another state than the machines before it", i);
+                           "the state of m%u differs from that of the preceding nodes", i);
             return false;
         }
         struct undecided undecided = {.node = 0};
         brain_each_member(machine->brain, find_undecided, &undecided);
         if (undecided.node != 0) {
-            (void)snprintf(reason, SIM_REASON_BYTES, "m%u does not know yet what became of %016llx",
+            (void)snprintf(reason, SIM_REASON_BYTES, "m%u does not know the status of %016llx yet",
                            i, (unsigned long long)undecided.node);
             return false;
         }
         if (any && stats.members_alive != first.members_alive) {
-            (void)snprintf(reason, SIM_REASON_BYTES, "m%u sees %u members alive, another %u", i,
+            (void)snprintf(reason, SIM_REASON_BYTES,
+                           "m%u sees %u members alive, but another node sees %u", i,
                            stats.members_alive, first.members_alive);
             return false;
         }
@@ -238,13 +241,13 @@ bool check_quiet(struct sim *sim, char *reason)
     struct claim_count claims = {.voters_lost = promises_broke_disks(sim)};
     brain_each_claim(brain, count_claim, &claims);
     if (claims.unsettled > 0) {
-        (void)snprintf(reason, SIM_REASON_BYTES, "%zu pods start or stop: %s", claims.unsettled,
-                       claims.example);
+        (void)snprintf(reason, SIM_REASON_BYTES, "%zu pods are starting or stopping: %s",
+                       claims.unsettled, claims.example);
         return false;
     }
     if (claims.count != pods_count) {
-        (void)snprintf(reason, SIM_REASON_BYTES, "%zu claims stand for %zu pods", claims.count,
-                       pods_count);
+        (void)snprintf(reason, SIM_REASON_BYTES, "there are %zu assignments for %zu pods",
+                       claims.count, pods_count);
         explain_mismatch(sim, brain, reason);
         return false;
     }

@@ -1,15 +1,11 @@
-/*
- * 9: during a rollout, in one component, Ready >= desired - maxUnavailable and total <= desired +
- * maxSurge. Looked at whenever a pod starts, is Ready, stops or is gone, by what the machines run,
- * not by what anybody believes. The cluster is settled when a rollout begins; news may come late
- * during it (a stall, a slow disk) or be lost (loss, a short cut), but nobody dies: as soon as a
- * member is taken for dead, heirs start pods of their own, and the rollout is not judged any more.
- * Up to two templates that do not work come before the one that does, and are repaired by it.
- * Scaled at the same time, the slots that are there before and after are counted. Where the claim
- * of a new pod is lost, or comes 100 ms after the end of the old one, an heir fills a slot that is
- * not vacant, until it hears of it: how many are too many is judged only where nothing is lost or
- * so late.
- */
+/* Invariant 9: during a rollout without a partition, Ready >= desired - maxUnavailable and total <=
+ * desired + maxSurge. The pods that actually run are counted at every pod transition. If the
+ * workload is also scaled, only slots that exist before and after count. Up to two broken templates
+ * precede the working one.
+ *
+ * Updates may be late or lost, but the check stops once a member is considered dead, because
+ * successors then start their own pods. A successor also fills a slot if the new assignment is lost
+ * or arrives 100 ms late, so the surge is checked only when updates arrive promptly. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -18,7 +14,7 @@
 #include "spec/workload.h"
 
 #define ROLLOUTS 2
-/* Above, every look at all pods would take most of the run. */
+/* In a larger cluster, counting all pods would dominate the run time. */
 #define NODES_MAX_JUDGED 100
 
 static const char *const strategies[] = {
@@ -28,7 +24,7 @@ static const char *const strategies[] = {
     "{\"rollingUpdate\":{\"maxSurge\":\"25%\",\"maxUnavailable\":\"25%\"}}",
 };
 
-/* It stops, or goes on for a moment only, until its clients know. */
+/* Returns true if the pod is stopping or draining. */
 static bool is_stopping(const struct sim_machine *machine, const struct sim_pod *pod)
 {
     const struct wire_claim *claim =
@@ -60,10 +56,10 @@ void check_rollout(struct sim *sim)
         return;
     count_pods(sim, &ready, &total);
     if (ready + rollout->unavailable < rollout->desired)
-        sim_break(sim, "invariant 9: %u of %u pods are Ready, and only %u may be missing", ready,
+        sim_break(sim, "invariant 9: %u of %u pods are Ready, but maxUnavailable is %u", ready,
                   rollout->desired, rollout->unavailable);
     if (!rollout->news_lost && total > rollout->desired + rollout->surge)
-        sim_break(sim, "invariant 9: %u pods for %u slots, and only %u may be too many", total,
+        sim_break(sim, "invariant 9: %u pods for %u slots, but maxSurge is %u", total,
                   rollout->desired, rollout->surge);
 }
 
@@ -72,12 +68,13 @@ void check_rollout_member(struct sim *sim, const struct sim_machine *machine, ui
     struct brain_member member;
     if (sim->rollout.judged && brain_member(machine->brain, node, &member) &&
         (member.status == BRAIN_MEMBER_DEAD || member.status == BRAIN_MEMBER_LEFT)) {
-        sim_trace(sim, "m%u takes a member for dead: the rollout is not judged", machine->index);
+        sim_trace(sim, "m%u considers a member dead, so the rollout is not checked",
+                  machine->index);
         sim->rollout.judged = false;
     }
 }
 
-/* What makes news come late, and kills nobody. */
+/* Injects a fault that delays updates but kills no node. */
 static void trouble(struct sim *sim, struct prng *prng)
 {
     struct sim_machine *machine = &sim->machines[prng_below(prng, sim->options.nodes)];
@@ -104,7 +101,7 @@ static void trouble(struct sim *sim, struct prng *prng)
     }
 }
 
-/* The next template of a workload, and how it is to come. */
+/* A workload's next template and rollout strategy. */
 struct change {
     uint32_t number, replicas;
     const char *strategy;

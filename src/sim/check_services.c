@@ -1,7 +1,5 @@
-/*
- * 20: when the faults are over, all peers come to the same Services: addresses, ports and
- * endpoints, and no two Services have one address. On purpose all of them ask for the same one.
- */
+/* Invariant 20: after the faults, all nodes agree on the addresses, ports and endpoints of
+ * Services, and no two Services share an address. All of them deliberately request the same one. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -18,7 +16,7 @@ static void apply(struct sim *sim, struct sim_machine *machine, const char *key,
     machine_step(sim, machine, &event);
 }
 
-/* An address beside the pods, as a user writes it. */
+/* Writes a user-managed EndpointSlice. */
 static void write_slice(struct sim *sim, struct sim_machine *machine, uint32_t number)
 {
     char key[64], body[512];
@@ -64,7 +62,7 @@ static void mix(struct summary *summary, const void *data, size_t size_bytes)
 static bool visit(void *context, const struct service *service)
 {
     struct summary *summary = context;
-    /* A gang's Service is only a name. */
+    /* A gang's Service is headless. */
     if (service->cluster_ip != 0 &&
         (services_at(summary->services, service->cluster_ip) != service ||
          services_at_port(summary->services, SPEC_PROTOCOL_TCP, service->node_ports[0]) != service))
@@ -92,8 +90,7 @@ void check_services(struct sim *sim)
             .sim = sim, .services = brain_services(sim->machines[i].brain), .machine = i};
         services_each(summary.services, NULL, visit, &summary);
         if (any && (summary.hash != first.hash || summary.count != first.count))
-            sim_break(sim, "invariant 20: m%u and m%u come to different Services", first.machine,
-                      i);
+            sim_break(sim, "invariant 20: m%u and m%u disagree about Services", first.machine, i);
         first = summary;
         any = true;
     }

@@ -1,9 +1,6 @@
-/*
- * 19: replicas of one workload are spread over machines, when they are placed and when they are
- * healed: no machine holds two more than one that has room. A workload of its own is made for this
- * when all is quiet, because after many deaths and returns the others need not be spread: claims
- * are sticky.
- */
+/* Invariant 19: a workload's replicas are spread after placement and after healing, so that no node
+ * has two more than a node with free capacity. The check uses a new workload, because assignments
+ * are sticky and older ones may be uneven. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,7 +8,7 @@
 #include "base/memory.h"
 #include "sim_internal.h"
 
-/* What one pod of users.c asks for. */
+/* The requests of a pod from users.c. */
 #define POD_CPU_MILLI    100
 #define POD_MEMORY_BYTES (UINT64_C(128) << 20)
 
@@ -55,7 +52,7 @@ void check_spread(struct sim *sim, uint32_t number, const char *when)
                   most, sim->workloads[number].key, least_at, least);
 }
 
-/* A machine whose disk is stuck takes no pods. */
+/* Waits for stalled disks, because their nodes accept no pods. */
 static void await_disks(struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)

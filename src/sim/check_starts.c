@@ -1,4 +1,5 @@
-/* Invariants that hold at every pod start: 1 admitted <= allocatable, 8 generations never fall. */
+/* Invariants checked at every pod start: admitted <= allocatable (1), and generations never
+ * decrease (8). */
 #include <string.h>
 
 #include "base/memory.h"
@@ -43,8 +44,8 @@ void check_pod_cut_off(struct sim_machine *machine, const struct sim_pod *pod)
         memcpy(slot->cut_off_uid, pod->uid, sizeof(slot->cut_off_uid));
 }
 
-/* 8: on a machine, over everything that its agent and its power may do; no other's disk matters,
- * because a machine starts nothing that its own does not know. */
+/* Checks invariant 8 per node, across crashes and power losses. A node starts only what is on its
+ * own disk, so other disks do not matter. */
 static void check_generation(struct sim *sim, struct sim_machine *machine,
                              const struct wire_claim *claim)
 {
@@ -62,7 +63,7 @@ void check_pod_started(struct sim *sim, struct sim_machine *machine, const struc
 {
     if (machine->used_cpu_milli > SIM_CPU_MILLI ||
         machine->used_memory_bytes > machine_memory_bytes(machine->index))
-        sim_break(sim, "invariant 1: m%u runs pods for more cpu or memory than it has",
+        sim_break(sim, "invariant 1: the pods on m%u request more CPU or memory than it has",
                   machine->index);
     if (jobs_has(claim))
         jobs_pod_started(sim, machine, claim);

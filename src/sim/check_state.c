@@ -1,5 +1,5 @@
-/* What the machines know: 4 the same versions give the same state, 5 what was acknowledged is there
- * (promises.c), 7 what was deleted is not. */
+/* Invariants of replicated state: equal versions give equal state (4), acknowledged writes persist
+ * (5, promises.c), and deleted objects stay deleted (7). */
 #include <string.h>
 
 #include "base/memory.h"
@@ -35,9 +35,9 @@ void check_forget(struct sim_machine *machine)
     }
 }
 
-/* 7: a deleted UID never returns. Called when a name's object changed in this machine's eyes. What
- * vanished without anybody's wish had only been older than the deletion of another UID of the name,
- * and may return with a newer write. */
+/* Checks that a deleted UID never returns (invariant 7). Call it when a key changes on this node. A
+ * UID that vanished without a deletion request was only older than another UID's deletion, and may
+ * return with a newer write. */
 void check_object(struct sim *sim, struct sim_machine *machine, const char *key)
 {
     struct brain_object object;
@@ -66,7 +66,7 @@ void check_object(struct sim *sim, struct sim_machine *machine, const char *key)
     }
 }
 
-/* ---- when all is quiet */
+/* ---- Checks after convergence */
 
 struct newer {
     const struct sim *sim;
@@ -82,18 +82,17 @@ static bool look_for_news(void *context, const struct brain_member *member)
     return true;
 }
 
-/* Unknown fields survive on peers that do not know them (design 4). */
+/* Checks that older nodes preserve unknown fields. */
 static void check_news(struct sim *sim, const struct sim_machine *machine)
 {
     struct newer newer = {.sim = sim};
     if (sim_has_fault(sim, SIM_FAULT_VERSIONS))
         brain_each_member(machine->brain, look_for_news, &newer);
     if (newer.lost)
-        sim_break(sim, "unknown fields: m%u lost those of a newer machine", machine->index);
+        sim_break(sim, "m%u lost the unknown fields of a newer node", machine->index);
 }
 
-/* 4: equal digests mean equal objects. 5: what was acknowledged is there. 7: what was deleted is
- * not. */
+/* Checks invariants 4, 5 and 7 on one node. */
 static void check_machine(struct sim *sim, struct sim_machine *machine, struct brain *reference)
 {
     brain_validate(machine->brain);

@@ -1,4 +1,4 @@
-/* A template that does not work is taken back where that is asked for, also when a machine dies
+/* Checks that a broken template is rolled back automatically on request, even if a node dies
  * meanwhile. */
 #include <jansson.h>
 #include <stdlib.h>
@@ -12,9 +12,9 @@
 #include "spec/workload.h"
 
 #define DEADLINE_SECONDS 10
-/* Until it is written down that the template before is complete. */
+/* Time for the previous template to be recorded as complete. */
 #define RECORDED_MS 15000
-/* Of all seeds, one in so many: it takes a minute of virtual time. */
+/* Runs for one seed in this many, because it takes a minute of virtual time. */
 #define SEEDS_JUDGED 4
 
 static bool template_of(struct sim *sim, uint32_t number, uint64_t *ret_hash,
@@ -32,7 +32,7 @@ static bool template_of(struct sim *sim, uint32_t number, uint64_t *ret_hash,
     return true;
 }
 
-/* Another template, which asks to be taken back. Freed with mem_free. */
+/* Returns a new template with automatic rollback enabled. The caller frees it. */
 static char *next_body(struct sim *sim, uint32_t number, uint32_t replicas)
 {
     struct error error = ERROR_INIT;
@@ -78,5 +78,5 @@ void check_undo(struct sim *sim)
     (void)sim_run_until(sim, sim->now_ms + 3 * DEADLINE_SECONDS * 1000);
     if (sim_await_quiet(sim, "after a rollout that failed") &&
         template_of(sim, number, &after, &replicas) && after != before)
-        sim_break(sim, "a rollout of %s failed, and was not undone", sim->workloads[number].key);
+        sim_break(sim, "a failed rollout of %s was not rolled back", sim->workloads[number].key);
 }

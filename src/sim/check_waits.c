@@ -1,9 +1,7 @@
-/*
- * One node is unreachable for a known time, with nothing else going wrong.
- * 47: a pod waits for it as long as its toleration says, visibly and not ready, and no longer; its
- * deletion ends the wait. A run-once Pod waits for 300 s and then fails. Its outcome outlives its
- * node and a restart of all others.
- */
+/* Invariant 47: a pod on an unreachable node stays visible and not ready for exactly as long as its
+ * toleration allows, or until it is deleted. A run-once Pod waits for 300 s and then fails. Its
+ * outcome survives the loss of its node and a restart of all others. No other faults are
+ * injected. */
 #include <stdio.h>
 #include <string.h>
 
@@ -19,7 +17,7 @@
 
 struct census {
     uint32_t count, ready_count;
-    uint64_t node; /* of the last one */
+    uint64_t node; /* The node of the last pod counted. */
     uint8_t pod_uid[16];
     char pod_key[128];
 };
@@ -45,7 +43,7 @@ static struct census census_of(const struct sim_machine *machine, const char *ke
     return census;
 }
 
-/* Wall clocks are kept in step as NTP would: a node that has drifted ahead rejects writes. */
+/* Keeps wall clocks synchronized as NTP would, because a node that drifts ahead rejects writes. */
 static void pass(struct sim *sim, uint64_t ms)
 {
     uint64_t end_ms = sim->now_ms + ms;
@@ -64,7 +62,7 @@ static void expect(struct sim *sim, bool holds, const char *what)
         sim_break(sim, "invariant 47: %s", what);
 }
 
-/* The one pod of a workload, its machine, and another machine. */
+/* A workload's only pod, its node, and another node. */
 struct subject {
     const char *key;
     struct census before;
@@ -85,7 +83,7 @@ static struct subject subject_of(struct sim *sim, const char *key)
 
 static void cut_off(struct sim *sim, const struct subject *subject, uint64_t ms)
 {
-    sim_trace(sim, "m%u is cut off", subject->holder->index);
+    sim_trace(sim, "m%u is isolated", subject->holder->index);
     sim->side[subject->holder->index] = 1;
     pass(sim, ms);
 }
@@ -96,7 +94,7 @@ static void reconnect(struct sim *sim)
     pass(sim, 2 * SLACK_MS);
 }
 
-/* Returns true if the other machine shows the same pod as before, and no second one. */
+/* Returns true if the other node shows the same pod as before, and no second one. */
 static bool is_shown(const struct subject *subject, bool ready)
 {
     const struct census now = census_of(subject->other, subject->key);
@@ -139,9 +137,9 @@ static void check_toleration(struct sim *sim)
     pass(sim, SLACK_MS);
     struct subject subject = subject_of(sim, DEPLOYMENT_KEY);
     cut_off(sim, &subject, TOLERATED_MS - 1000);
-    expect(sim, is_shown(&subject, false), "a pod does not wait as long as it tolerates");
+    expect(sim, is_shown(&subject, false), "a pod is replaced before its toleration expires");
     pass(sim, SLACK_MS);
-    expect(sim, is_replaced(&subject), "a pod waits longer than it tolerates");
+    expect(sim, is_replaced(&subject), "a pod is not replaced after its toleration expires");
     reconnect(sim);
 
     subject = subject_of(sim, DEPLOYMENT_KEY);
@@ -160,12 +158,12 @@ static void check_running_pod(struct sim *sim)
     (void)snprintf(key, sizeof(key), "pods/default/o%u", number);
     pass(sim, SLACK_MS);
     const struct subject subject = subject_of(sim, key);
-    /* The node that is cut off itself must not give up on the others. */
+    /* An isolated node must not fail the Pods of other nodes. */
     const struct subject bystander = {.holder = subject.other};
     if (sim->options.nodes > 2) {
         cut_off(sim, &bystander, ONCE_MS + SLACK_MS);
         reconnect(sim);
-        expect(sim, is_shown(&subject, true), "a node that was cut off failed the Pod of another");
+        expect(sim, is_shown(&subject, true), "an isolated node failed the Pod of another node");
     }
     cut_off(sim, &subject, ONCE_MS - SLACK_MS);
     expect(sim, is_shown(&subject, false), "a run-once Pod does not wait for its node");

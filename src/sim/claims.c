@@ -1,9 +1,6 @@
-/*
- * A PersistentVolumeClaim and a Deployment that uses it, and a StatefulSet whose members have
- * claims of their own, which users make, change and delete while faults happen. 23: all pods of a
- * claim start on one machine, whatever dies, is cut off or comes back; when all is quiet, they run
- * there.
- */
+/* A PVC with a Deployment that uses it, and a StatefulSet with a PVC per replica, which users
+ * create, change and delete during faults. Invariant 23: all pods of a PVC start on one node
+ * despite any fault, and run there after convergence. */
 #include <stdio.h>
 #include <string.h>
 
@@ -18,7 +15,7 @@
 #define KEY        "deployments.apps/default/v"
 #define PODS_COUNT 2
 #define SET_KEY    "statefulsets.apps/default/w"
-#define SET_CLAIM  "persistentvolumeclaims/default/v-w-" /* and the member's number */
+#define SET_CLAIM  "persistentvolumeclaims/default/v-w-" /* Followed by the ordinal. */
 #define SET_MAX    3
 
 static bool is_of(const struct wire_claim *claim, const char *key)
@@ -32,7 +29,7 @@ bool claims_has(const struct wire_claim *claim)
     return is_of(claim, KEY) || is_of(claim, SET_KEY);
 }
 
-/* Of the PersistentVolumeClaim that the pod uses. */
+/* Returns the key of the PVC that the pod uses. */
 static const char *claim_key(const struct wire_claim *claim, char text[static 64])
 {
     if (is_of(claim, SET_KEY))
@@ -106,7 +103,7 @@ static void apply_set(struct sim *sim, struct sim_machine *machine, uint32_t rep
 void claims_write(struct sim *sim, struct sim_machine *machine)
 {
     uint64_t choice = prng_below(&sim->claim_prng, 12);
-    if (choice == 0) /* one with another uid follows */
+    if (choice == 0) /* It is then re-created with a new UID. */
         request(sim, machine, BRAIN_DELETE, CLAIM_KEY, NULL);
     if (choice < 4)
         apply_claim(sim, machine);
@@ -114,7 +111,7 @@ void claims_write(struct sim *sim, struct sim_machine *machine)
         apply_deployment(sim, machine, ++sim->claim_users_count);
 }
 
-/* Each member has a claim, whether users delete claims, or the set and make it anew. */
+/* Each replica must have a PVC, even if users delete PVCs or re-create the set. */
 void claims_write_set(struct sim *sim, struct sim_machine *machine)
 {
     uint64_t choice = prng_below(&sim->claim_prng, 12);
@@ -139,7 +136,7 @@ void claims_delete_all(struct sim *sim, struct sim_machine *machine)
     char key[64];
     request(sim, machine, BRAIN_DELETE, KEY, NULL);
     request(sim, machine, BRAIN_DELETE, SET_KEY, NULL);
-    if (!sim_await_quiet(sim, "after the users of claims were deleted"))
+    if (!sim_await_quiet(sim, "after the workloads with PVCs were deleted"))
         return;
     request(sim, machine, BRAIN_DELETE, CLAIM_KEY, NULL);
     for (uint32_t i = 0; i < SET_MAX; i++) {
@@ -154,8 +151,7 @@ void claims_pod_started(struct sim *sim, const struct sim_machine *machine,
     struct brain_object object;
     char key[64];
     if (!brain_object(machine->brain, claim_key(claim, key), &object)) {
-        sim_break(sim, "invariant 23: m%u starts a pod whose claim it does not know",
-                  machine->index);
+        sim_break(sim, "invariant 23: m%u starts a pod whose PVC it does not know", machine->index);
         return;
     }
     for (size_t i = 0; i < sim->volumes_count; i++) {
@@ -163,11 +159,10 @@ void claims_pod_started(struct sim *sim, const struct sim_machine *machine,
         if (memcmp(volume->claim_uid, object.uid, sizeof(object.uid)) != 0)
             continue;
         if (volume->node != machine->node)
-            sim_break(sim,
-                      "invariant 23: m%u starts a pod whose claim %02x%02x has its data on "
-                      "node %016llx",
-                      machine->index, object.uid[0], object.uid[1],
-                      (unsigned long long)volume->node);
+            sim_break(
+                sim,
+                "invariant 23: m%u starts a pod whose PVC %02x%02x has its data on node %016llx",
+                machine->index, object.uid[0], object.uid[1], (unsigned long long)volume->node);
         return;
     }
     MEM_GROW(sim->volumes, sim->volumes_count, sim->volumes_capacity);
@@ -177,13 +172,14 @@ void claims_pod_started(struct sim *sim, const struct sim_machine *machine,
     volume->node = machine->node;
 }
 
-/* The pods of one claim. */
+/* Counts the pods of one PVC. */
 struct tally {
     const struct sim *sim;
     const char *claim_key;
-    uint64_t node; /* that has the data */
+    uint64_t node; /* The node that has the data. */
     uint32_t there, elsewhere, idle;
-    uint32_t earlier; /* of `elsewhere`: where the data of an earlier claim of the name is */
+    /* The part of `elsewhere` that is with the data of an earlier PVC of this name. */
+    uint32_t earlier;
 };
 
 static bool had_data(const struct sim *sim, const char *claim_key, uint64_t node)
@@ -207,7 +203,7 @@ static bool note_pod(void *context, const struct wire_claim *claim)
     return true;
 }
 
-/* `replaced`: pods may go on with the data of an earlier claim of the name, which users deleted. */
+/* With `replaced`, pods may keep using the data of a deleted PVC of the same name. */
 static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint32_t pods_count,
                        bool replaced, char *reason)
 {
@@ -220,25 +216,26 @@ static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint
     bool bound = made && spec_binding_key(key, claim.uid, binding_key) &&
                  brain_object(brain, binding_key, &object) &&
                  spec_binding_read(object.body, &binding);
-    bool lives = false; /* a machine that lost its disk is another node */
+    bool lives = false; /* A node that lost its disk has a new ID. */
     tally.node = binding.node;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         lives = lives || (sim->machines[i].brain != NULL && sim->machines[i].node == binding.node);
     brain_each_claim(brain, note_pod, &tally);
-    /* With lost disks a majority of the voters may be lost for good, as in leases_check. */
+    /* Lost disks may have destroyed the voter majority. */
     if (!bound && promises_broke_disks(sim))
         return true;
     if (bound && tally.idle == 0 && tally.there == (lives ? pods_count : 0))
         return true;
-    /* Pods of an earlier claim may go on where the write that was to replace them lost. */
+    /* Pods of an earlier PVC may keep running if the write that would replace them lost a
+     * conflict. */
     if (made && (replaced || tally.elsewhere == tally.earlier) && tally.idle == 0 &&
         tally.there + tally.elsewhere == pods_count)
         return true;
     (void)snprintf(reason, SIM_REASON_BYTES,
-                   "%s has %u pods where its data is, %u elsewhere, %u not Ready, as m%u sees it; "
-                   "it is %s",
+                   "%s has %u pods on the node with its data, %u elsewhere and %u not Ready "
+                   "according to m%u; it is %s",
                    key, tally.there, tally.elsewhere, tally.idle, observer,
-                   !made    ? "not there"
+                   !made    ? "missing"
                    : !bound ? "not bound"
                    : lives  ? "bound"
                             : "lost with a disk");
@@ -270,7 +267,7 @@ bool claims_settled(struct sim *sim, char *reason)
         struct brain_object object;
         if (brain == NULL)
             continue;
-        /* Pods go on with the data of a claim that was deleted. */
+        /* Pods keep running with the data of a deleted PVC. */
         bool wanted = brain_object(brain, KEY, &object) && brain_object(brain, CLAIM_KEY, &object);
         if (wanted && !is_settled(sim, i, CLAIM_KEY, PODS_COUNT, false, reason))
             return false;

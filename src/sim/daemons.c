@@ -1,8 +1,5 @@
-/*
- * A DaemonSet, which users make, change and delete while faults happen. 10, for workloads with one
- * pod on each node: when all is quiet, each machine that its selector names runs exactly one, of
- * the current template, and no other machine has any.
- */
+/* A DaemonSet that users create, change and delete during faults. Invariant 10: after convergence,
+ * each selected node runs exactly one pod of the current template, and no other node runs any. */
 #include <stdio.h>
 #include <string.h>
 
@@ -27,7 +24,8 @@ static void request(struct sim *sim, struct sim_machine *machine, enum brain_ver
                                       .verb = verb,
                                       .key = KEY,
                                       .body = body,
-                                      .foreground = sim->daemons_count % 3 > 0}}; /* of deletions */
+                                      /* Applies only to deletions. */
+                                      .foreground = sim->daemons_count % 3 > 0}};
     machine_step(sim, machine, &event);
 }
 
@@ -71,10 +69,10 @@ void daemons_write(struct sim *sim, struct sim_machine *machine)
 
 struct daemons {
     struct sim *sim;
-    const struct brain_object *object; /* NULL: there is none */
+    const struct brain_object *object; /* NULL if there is none. */
     struct spec_workload spec;
     uint32_t counts[SIM_NODES_MAX];
-    bool stale; /* some pod is of another object or template, or not Ready */
+    bool stale; /* A pod is not Ready, or has another UID or template. */
 };
 
 static bool note_pod(void *context, const struct wire_claim *claim)
@@ -105,14 +103,14 @@ static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
     brain_each_claim(brain, note_pod, &daemons);
     bool settled = !daemons.stale;
     if (daemons.stale)
-        (void)snprintf(reason, SIM_REASON_BYTES, "%s has a stale pod as m%u sees it", KEY,
+        (void)snprintf(reason, SIM_REASON_BYTES, "%s has a stale pod according to m%u", KEY,
                        observer);
     for (uint32_t i = 0; i < sim->options.nodes && settled; i++) {
         bool wanted =
             daemons.object != NULL && sim->machines[i].brain != NULL && (!fast || sim_is_fast(i));
         settled = daemons.counts[i] == wanted;
         if (!settled)
-            (void)snprintf(reason, SIM_REASON_BYTES, "%s has %u pods on m%u as m%u sees it", KEY,
+            (void)snprintf(reason, SIM_REASON_BYTES, "%s has %u pods on m%u according to m%u", KEY,
                            daemons.counts[i], i, observer);
     }
     spec_workload_fini(&daemons.spec);

@@ -1,4 +1,5 @@
-/* A machine's disk: a batch travels as one event and is applied whole, or lost with the agent. */
+/* The simulated disk. A batch is one event, which is applied atomically or lost when the agent
+ * crashes. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -19,7 +20,7 @@ static int compare_records(const struct sim_record *a, const struct sim_record *
 
 TREE_GENERATE(sim_records, sim_record, link, compare_records)
 
-/* The same record is on all disks: it is kept once. */
+/* Interns a record, because all disks hold the same ones. */
 static const void *hold(struct sim *sim, struct bytes bytes)
 {
     bool is_new = false;
@@ -112,8 +113,8 @@ void sim_disk_commit(struct sim *sim, struct sim_machine *machine, struct buf *b
     sim_schedule(sim, &event);
 }
 
-/* A commit under way when the agent dies is on disk, whole, or not at all; those behind it are
- * lost. The disk of the next life is free. */
+/* The commit in progress is applied completely or not at all, and later ones are lost. The next
+ * agent starts with an idle disk. */
 void sim_disk_die(struct sim *sim, struct sim_machine *machine)
 {
     struct sim_event *first = NULL;
@@ -146,7 +147,7 @@ void machine_lose_disk(struct sim *sim, struct sim_machine *machine)
     struct sim_record *record = NULL;
     while ((record = RB_ROOT(&machine->disk)) != NULL)
         drop_record(sim, machine, record);
-    check_free(machine); /* what it knew of the past */
+    check_free(machine); /* The check history is lost too. */
 }
 
 void sim_disk_each(struct sim *sim, struct sim_machine *machine, enum effect_table table,
@@ -165,5 +166,5 @@ void sim_disk_restore(struct sim *sim, struct sim_machine *machine)
     RB_FOREACH (record, sim_records, &machine->disk)
         if (brain_restore(machine->brain, record->table, intern_key(record->key),
                           intern_key(record->payload), &error) < 0)
-            sim_break(sim, "machine %u cannot restore: %s", machine->index, error.message);
+            sim_break(sim, "m%u cannot restore its state: %s", machine->index, error.message);
 }

@@ -1,4 +1,4 @@
-/* What goes wrong, and when, from the seed. */
+/* Injects faults at times drawn from the seed. */
 #include "base/assert.h"
 #include "sim_internal.h"
 
@@ -23,7 +23,7 @@ static uint64_t draw(struct sim *sim, uint64_t low, uint64_t high)
     return prng_between(&sim->fault_prng, low, high < low ? low : high);
 }
 
-/* ---- the network */
+/* ---- Network faults */
 
 void fault_heal(struct sim *sim)
 {
@@ -59,17 +59,17 @@ static void partition(struct sim *sim, enum sim_fault kind)
 void fault_flap(struct sim *sim)
 {
     if (sim->flap_until_ms == 0)
-        return; /* healed meanwhile */
+        return; /* Already healed. */
     if (sim->now_ms >= sim->flap_until_ms) {
         fault_heal(sim);
         return;
     }
     sim->cut = !sim->cut;
-    sim_trace(sim, "the network is %s", sim->cut ? "cut" : "whole for a moment");
+    sim_trace(sim, "the network is %s", sim->cut ? "partitioned" : "briefly healed");
     schedule(sim, SIM_FLAP, 0, sim->mix.flap_ms);
 }
 
-/* ---- machines */
+/* ---- Node faults */
 
 void fault_stall(struct sim *sim, struct sim_machine *machine, uint64_t for_ms)
 {
@@ -95,7 +95,7 @@ static void restart_many(struct sim *sim)
             fault_crash(sim, &sim->machines[i], draw(sim, 1, 3000));
 }
 
-/* Clocks that are far ahead are another matter: their writes are refused (proto/state.md 3). */
+/* Forward jumps are small, because writes from far ahead are rejected (proto/state.md 3). */
 static void jump_clock(struct sim *sim, struct sim_machine *machine)
 {
     bool back = draw(sim, 0, 1) == 0;
@@ -167,7 +167,7 @@ static void strike(struct sim *sim, enum sim_fault kind, struct sim_machine *mac
     case SIM_FAULT_DRIFT:
     case SIM_FAULT_MASS_START:
     case SIM_FAULT_VERSIONS:
-        return; /* there all the time */
+        return; /* These are always active. */
     }
     UNREACHABLE();
 }
@@ -179,7 +179,7 @@ void faults_next(struct sim *sim)
     struct sim_machine *machine = &sim->machines[draw(sim, 0, sim->options.nodes - 1)];
     enum sim_fault kind = (enum sim_fault)draw(sim, 0, SIM_FAULTS_COUNT);
     if (kind == SIM_FAULTS_COUNT || draw(sim, 0, 7) == 0) {
-        sim_trace(sim, "the network is whole again");
+        sim_trace(sim, "the network is healed");
         fault_heal(sim);
     } else if (sim_has_fault(sim, kind)) {
         sim->result->faults++;

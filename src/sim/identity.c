@@ -1,5 +1,5 @@
-/* Who a machine is: its record, its signature, and what a newer one says that others do not know.
- */
+/* A simulated node's configuration, record and signature, and the unknown fields of a newer
+ * node. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,8 +11,8 @@ static struct bytes text_bytes(const char *text)
     return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
 }
 
-/* Signatures without mathematics: a hash that only the simulator makes, and a liar can ask it only
- * for its own. A real one costs 60 us. */
+/* Fakes a signature with a hash, because a real one costs 60 us. The malicious node signs only as
+ * itself. */
 static uint64_t signature_of(uint64_t node, struct bytes statement)
 {
     return hash64_pair(hash64(statement.data, statement.size_bytes, 78), node);
@@ -39,7 +39,7 @@ static bool verify(const void *context, uint64_t node, struct bytes public_key,
            memcmp(signature.data, &expected, sizeof(expected)) == 0;
 }
 
-/* A field and a message of a later version of the protocol: 60000: 1, and [60001, {1: 1}]. */
+/* A field and a message from a future protocol version: 60000: 1, and [60001, {1: 1}]. */
 static const uint8_t unknown_field[] = {0xcd, 0xea, 0x60, 0x01};
 static const uint8_t unknown_message[] = {0x92, 0xcd, 0xea, 0x61, 0x81, 0x01, 0x01};
 
@@ -64,7 +64,7 @@ uint64_t machine_memory_bytes(uint32_t index)
             .name = TEXT("disk"), .value = TEXT("fast")                                            \
         }                                                                                          \
     }
-/* Of each zone; the second label only where the disk is fast. */
+/* Labels by zone. The second applies only to nodes with a fast disk. */
 static struct wire_pair labels[][2] = {LABELS("a"), LABELS("b"), LABELS("c")};
 
 void machine_configure(struct sim *sim, struct sim_machine *machine, char name[static 16],
@@ -92,7 +92,7 @@ void machine_configure(struct sim *sim, struct sim_machine *machine, char name[s
     config->self.labels = labels[sim_zone(machine->index)];
     config->self.labels_count = sim_is_fast(machine->index) ? 2 : 1;
     config->joining = sim->options.nodes > 1 && machine->index != 0;
-    /* Seeds: the first machine, and another by chance; machine 0 starts the cluster. */
+    /* Node 0 starts the cluster. The others use it and one random node as seeds. */
     if (sim->no_seeds)
         return;
     if (machine->index != 0)

@@ -1,8 +1,6 @@
-/*
- * Jobs, whose pods end: users make some while faults happen. 13: when all have seen a Job finished,
- * nobody runs any of it again, whatever dies or starts. A CronJob, whose Jobs have no pods, misses
- * no time of its schedule for long.
- */
+/* Jobs that users create during faults. Invariant 13: once all nodes have seen a Job finish, no
+ * part of it runs again. A CronJob, whose Jobs have no pods, must also keep up with its
+ * schedule. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,9 +14,9 @@
 #define CRONJOB_KEY    "cronjobs.batch/default/c"
 #define CRONJOB_PREFIX "jobs.batch/default/c-"
 #define MINUTE_MS      60000
-/* So late a Job may be: the first nodes of its chain have died, or their writes fail. */
+/* A Job may be this late if the first nodes of its preference list died or cannot write. */
 #define LATE_MS 20000
-/* So often a pod of one completion fails at most: each failure makes the next one wait longer. */
+/* Limits the failures per index, because each one increases the backoff. */
 #define FAILURES_MAX 2
 
 bool jobs_has(const struct wire_claim *claim)
@@ -55,7 +53,7 @@ static void write_cronjob(struct sim *sim, struct sim_machine *machine)
     if (sim->has_cronjob)
         return;
     sim->has_cronjob = true;
-    sim_trace(sim, "user makes %s at m%u", CRONJOB_KEY, machine->index);
+    sim_trace(sim, "user creates %s at m%u", CRONJOB_KEY, machine->index);
     jobs_create(
         sim, machine, CRONJOB_KEY,
         "{\"apiVersion\":\"batch/v1\",\"kind\":\"CronJob\",\"metadata\":{\"name\":\"c\"},\"spec\":{"
@@ -94,7 +92,7 @@ void jobs_write(struct sim *sim, struct sim_machine *machine)
         expires ? "\"ttlSecondsAfterFinished\":5," : "");
     ASSERT(size > 0 && (size_t)size < sizeof(text));
     sim->jobs[sim->jobs_count++].gang = gang ? (uint8_t)completions : 0;
-    sim_trace(sim, "user makes %s at m%u: %u completions", key, machine->index,
+    sim_trace(sim, "user creates %s at m%u: %u completions", key, machine->index,
               (unsigned)completions);
     jobs_create(sim, machine, key, text);
 }
@@ -105,7 +103,7 @@ static bool note_place(void *context, const struct wire_claim *claim)
     return true;
 }
 
-/* "0,2-3" */
+/* Parses a list such as "0,2-3" into a bit mask. */
 static uint32_t indexes_of(const char *text)
 {
     uint32_t set = 0;
@@ -118,7 +116,7 @@ static uint32_t indexes_of(const char *text)
     return set;
 }
 
-/* 16: as the machine knows it, each of the others has a place, or has done its part. */
+/* Invariant 16: in this node's view, every pod of the gang is assigned or complete. */
 static void check_gang(struct sim *sim, const struct sim_machine *machine,
                        const struct wire_claim *claim, uint32_t size)
 {
@@ -129,7 +127,8 @@ static void check_gang(struct sim *sim, const struct sim_machine *machine,
     places |= indexes_of(done != NULL ? done : "");
     json_decref(status);
     if (places != (1U << size) - 1)
-        sim_break(sim, "invariant 16: m%u starts pod %u of the gang %.*s, whose places are %x",
+        sim_break(sim,
+                  "invariant 16: m%u starts pod %u of gang %.*s, whose assigned mask is only %x",
                   machine->index, claim->slot.ordinal, (int)claim->workload_key.size_bytes,
                   (const char *)claim->workload_key.data, places);
 }
@@ -140,8 +139,8 @@ void jobs_pod_started(struct sim *sim, const struct sim_machine *machine,
     if (job_of(sim, claim)->gang > 0)
         check_gang(sim, machine, claim, job_of(sim, claim)->gang);
     if (job_of(sim, claim)->seen)
-        sim_break(sim, "invariant 13: m%u runs index %u of %.*s again, which has finished",
-                  machine->index, claim->slot.ordinal, (int)claim->workload_key.size_bytes,
+        sim_break(sim, "invariant 13: m%u reruns index %u of finished %.*s", machine->index,
+                  claim->slot.ordinal, (int)claim->workload_key.size_bytes,
                   (const char *)claim->workload_key.data);
 }
 
@@ -169,7 +168,7 @@ static bool is_complete(struct brain *brain, const uint8_t uid[static 16])
 }
 
 struct newest_job {
-    uint64_t minute, minute_max; /* later ones were created by a wrong clock */
+    uint64_t minute, minute_max; /* Later Jobs were created by a wrong clock. */
 };
 
 static bool note_minute(void *context, const struct brain_object *object)
@@ -181,7 +180,7 @@ static bool note_minute(void *context, const struct brain_object *object)
     return true;
 }
 
-/* By the slowest clock, which the others may follow. */
+/* Uses the slowest clock, which the other nodes may follow. */
 static bool cronjob_settled(struct sim *sim, char *reason)
 {
     wall_ms_t wall_ms = UINT64_MAX;
@@ -221,7 +220,7 @@ bool jobs_settled(struct sim *sim, char *reason)
             if (brain == NULL || !brain_object(brain, key, &object) ||
                 is_complete(brain, object.uid))
                 continue;
-            (void)snprintf(reason, SIM_REASON_BYTES, "%s is not complete as m%u sees it", key, k);
+            (void)snprintf(reason, SIM_REASON_BYTES, "%s is not complete according to m%u", key, k);
             return false;
         }
     for (uint32_t i = 0; i < sim->jobs_count; i++)

@@ -1,9 +1,7 @@
-/*
- * Clients of strong registers, on some of the machines: they take, renew and release leases, and
- * compare and set a plain register, through the whole brain. Invariant 2 is checked whenever
- * somebody begins to believe in a lease, invariant 6 at the end, over the histories. The trials
- * (trial.h) do the same to module `register` alone, far more often.
- */
+/* Register clients that acquire, renew and release leases, and compare-and-set a plain register,
+ * through the full core. Invariant 2 (exclusive leases) is checked at each grant, and invariant 6
+ * (linearizability) at the end. Trials (trial.h) run many more histories on the register module
+ * alone. */
 #include <stdio.h>
 #include <string.h>
 
@@ -14,14 +12,15 @@
 #include "sim_internal.h"
 
 #define CLIENTS_MAX 6
-#define KEYS_COUNT  3 /* the first is plain, the others are leases */
+#define KEYS_COUNT  3 /* One plain register, followed by leases. */
 #define THINK_MS    600
-/* One read after all is well: a roster may still be changed, and an operation waits 5 s. */
+/* The final read may meet a roster change, and an operation waits for 5 s. */
 #define LOOK_MS 8000
 
 struct lease_client {
     uint32_t machine;
-    uint64_t request, life; /* under way, asked in that life of the agent; 0: none */
+    /* The request in progress, or 0, and the agent incarnation that got it. */
+    uint64_t request, life;
     uint32_t key;
     size_t history;
     struct brain_register_request strong;
@@ -70,11 +69,11 @@ void leases_fini(struct sim *sim)
 void leases_power_off(struct sim *sim, const struct sim_machine *machine)
 {
     for (uint32_t i = 0; i < sim->leases->clients_count; i++)
-        if (sim->leases->clients[i].machine == machine->index) /* it is dead too */
+        if (sim->leases->clients[i].machine == machine->index) /* The client dies with its node. */
             memset(sim->leases->clients[i].believes, 0, sizeof(sim->leases->clients[i].believes));
 }
 
-/* ---- asking */
+/* ---- Requests */
 
 static void ask(struct sim *sim, struct lease_client *client, uint32_t key)
 {
@@ -118,11 +117,11 @@ static void choose(struct sim *sim, struct lease_client *client, uint32_t key)
         client->strong.verb = BRAIN_LEASE_ACQUIRE;
     } else {
         client->strong.verb = choice < 8 ? BRAIN_LEASE_RENEW : BRAIN_LEASE_RELEASE;
-        client->believes[key] = choice < 8; /* it lets go before it asks */
+        client->believes[key] = choice < 8; /* Stop relying on the lease before releasing it. */
     }
 }
 
-/* What it asked of an agent that is dead will not be answered; a read told nothing. */
+/* Abandons a request to a dead agent. A read is removed from the history. */
 static void give_up(struct sim *sim, struct lease_client *client)
 {
     if (client->strong.verb == BRAIN_REGISTER_READ)
@@ -152,7 +151,7 @@ void leases_act(struct sim *sim, uint64_t number)
     ask(sim, client, key);
 }
 
-/* ---- answers */
+/* ---- Responses */
 
 static bool believes(const struct sim *sim, const struct lease_client *client, uint32_t key)
 {
@@ -174,7 +173,7 @@ static void begin_to_believe(struct sim *sim, struct lease_client *client,
     if (!believes(sim, client, key))
         return;
     if (token < leases->token_max[key] || (token == leases->token_max[key] && !renewed))
-        sim_break(sim, "invariant 2: a token of %s did not rise", keys[key]);
+        sim_break(sim, "invariant 2: the token of %s did not increase", keys[key]);
     leases->token_max[key] = token;
     for (uint32_t i = 0; i < leases->clients_count; i++)
         if (&leases->clients[i] != client && believes(sim, &leases->clients[i], key))
@@ -192,13 +191,14 @@ static void note(struct sim *sim, struct lease_client *client, enum error_code c
     if (code == ERROR_TIMEOUT)
         return;
     if (code != ERROR_NONE && code != ERROR_CONFLICT) {
-        client->strong.verb = BRAIN_REGISTER_READ; /* certainly nothing happened */
+        client->strong.verb = BRAIN_REGISTER_READ; /* The request had no effect. */
         give_up(sim, client);
         return;
     }
     if (code == ERROR_CONFLICT && client->key == 0 && operation->checks &&
         operation->expected == (found ? value->sequence : 0))
-        sim_break(sim, "invariant 6: %s is refused although its condition held", client->holder);
+        sim_break(sim, "invariant 6: %s got a conflict although its precondition held",
+                  client->holder);
     operation->kind = reads ? LINEAR_READ : LINEAR_WRITE;
     operation->return_us = sim->now_ms;
     operation->sequence = found ? value->sequence : 0;
@@ -235,7 +235,7 @@ bool leases_reply(struct sim *sim, const struct effect *effect)
     return true;
 }
 
-/* ---- the end */
+/* ---- Final checks */
 
 void leases_check(struct sim *sim)
 {
@@ -249,14 +249,13 @@ void leases_check(struct sim *sim)
             continue;
         client->strong = (struct brain_register_request){.verb = BRAIN_REGISTER_READ};
         ask(sim, client, i % KEYS_COUNT);
-        /* With lost disks a majority of the voters may be lost for good, and only an operator can
-         * say so. */
+        /* Lost disks may have destroyed the voter majority, which only an operator can reset. */
         uint64_t until_ms = sim->now_ms + LOOK_MS;
         while (sim->now_ms < until_ms && leases->done == done_before &&
                sim_run_until(sim, sim->now_ms + LOOK_MS / 20))
             ;
         if (!sim->result->broken && leases->done == done_before && !promises_broke_disks(sim))
-            sim_break(sim, "strong registers: m%u cannot read %s although all is well",
+            sim_break(sim, "registers: m%u cannot read %s after the faults have ended",
                       client->machine, keys[i % KEYS_COUNT]);
     }
     for (uint32_t key = 0; key < KEYS_COUNT && !sim->result->broken; key++)

@@ -1,14 +1,11 @@
-/*
- * A member that lies, besides doing what members do: it holds the cluster's key, so it sends what
- * it likes in anybody's name; it cannot sign as others. What it must not achieve
- * (proto/gossip.md 3.6) is looked at with every lie; and all invariants of the run hold as they do
- * without it.
- */
+/* A malicious member. It has the cluster key and sends messages under any node's ID, but cannot
+ * forge signatures. The limits of proto/gossip.md 3.6 are checked at every attack, and all other
+ * invariants must still hold. */
 #include <string.h>
 
 #include "sim_internal.h"
 
-/* No honest member gets there: it rises by one for each accusation or update. */
+/* No honest member reaches this, since each accusation or update adds only one. */
 #define INCARNATION_HONEST_MAX 1000000u
 #define LIE_MS_MAX             150
 
@@ -24,7 +21,7 @@ static struct sim_machine *anybody(struct sim *sim)
     return &sim->machines[prng_below(&sim->liar_prng, sim->options.nodes)];
 }
 
-/* A newer record of the subject, with the liar's signature or the old one's. */
+/* Forges a newer record of the subject, with the attacker's signature or the old record's. */
 static void forge_record(struct sim *sim, const struct brain_member *subject, struct buf *lie)
 {
     const struct sim_machine *liar = &sim->machines[sim->options.nodes - 1];
@@ -72,7 +69,8 @@ static void accuse(struct sim *sim, const struct brain_member *subject, struct b
         wire_put_accuse(lie, &accusation);
 }
 
-/* "My claims of all generations before are over", in the name of a generation that never was. */
+/* Forges a complete status of a nonexistent generation, which would invalidate all of the subject's
+ * assignments. */
 static void forge_status(const struct brain_member *subject, struct buf *lie)
 {
     const struct wire_node_status status = {.node = subject->node,
@@ -90,8 +88,9 @@ static bool check(void *context, const struct brain_member *member)
             (member->record->generation > sim->machines[i].generation + INCARNATION_HONEST_MAX ||
              member->record->incarnation > INCARNATION_HONEST_MAX ||
              (member->record->status == WIRE_MEMBER_STATUS_LEFT)))
-            sim_break(sim, "a lie about m%u is believed: generation %llu, incarnation %u", i,
-                      (unsigned long long)member->record->generation, member->record->incarnation);
+            sim_break(sim, "a forged record of m%u was accepted: generation %llu, incarnation %u",
+                      i, (unsigned long long)member->record->generation,
+                      member->record->incarnation);
     return !sim->result->broken;
 }
 
@@ -105,7 +104,7 @@ void liar_lie(struct sim *sim)
     struct brain_member member;
     struct buf lie = BUF_INIT;
     liar_next(sim);
-    uint32_t liar = sim->options.nodes - 1; /* about itself it may say what it likes */
+    uint32_t liar = sim->options.nodes - 1; /* It may forge anything about itself. */
     if (victim->brain == NULL || name == victim || victim->index == liar || subject->index == liar)
         return;
     brain_each_member(victim->brain, check, sim);

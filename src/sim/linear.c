@@ -8,21 +8,21 @@
 
 #define STATES_MAX ((size_t)1 << 20)
 
-/* Or'ed to a state's sequence, which is then only a lower bound of the numbers to come: there is no
- * value; there is one whose number nobody has seen yet. */
+/* Flags in a state's sequence, which is then only a lower bound: there is no value, or its sequence
+ * has not been observed yet. */
 #define ABSENT     (UINT64_C(1) << 63)
 #define UNNUMBERED (UINT64_C(1) << 62)
 
 struct state {
-    uint64_t done;     /* bit i: operation i has happened */
-    uint64_t sequence; /* of the value; its tag follows from it, see numbers_agree */
+    uint64_t done;     /* Bit i is set if operation i has happened. */
+    uint64_t sequence; /* Determines the value's tag; see `numbers_agree`. */
 };
 
 struct search {
     const struct linear_operation *operations;
     size_t count;
-    uint64_t wanted; /* those with an answer: all of them must happen */
-    bool jumps;      /* see LINEAR_JUMP_MIN */
+    uint64_t wanted; /* The completed operations, all of which must happen. */
+    bool jumps;      /* See `LINEAR_JUMP_MIN`. */
     struct state *seen;
     size_t seen_count, seen_capacity;
 };
@@ -44,11 +44,12 @@ static struct state *new_table(size_t capacity)
 {
     struct state *table = MEM_NEW_ARRAY(struct state, capacity);
     for (size_t i = 0; i < capacity; i++)
-        table[i].done = UINT64_MAX; /* never searched on: it is the end */
+        /* Marks an empty slot. The search stops before it reaches this state. */
+        table[i].done = UINT64_MAX;
     return table;
 }
 
-/* False: it was there before. */
+/* Returns false if the state was already visited. */
 static bool remember(struct search *search, const struct state *state)
 {
     size_t mask = search->seen_capacity - 1;
@@ -74,7 +75,7 @@ static bool is_maybe(const struct linear_operation *operation)
     return operation->kind == LINEAR_MAYBE || operation->kind == LINEAR_MAYBE_DELETE;
 }
 
-/* Whether the value can have that sequence (0: there is none); from then on it does. */
+/* Returns true if the value can have `sequence` (0 for no value), and then fixes it. */
 static bool shows(struct state *state, uint64_t sequence)
 {
     if ((state->sequence & ABSENT) != 0)
@@ -92,7 +93,7 @@ static void advance(struct state *state, bool jumps)
         state->sequence = jumps ? (state->sequence & ~ABSENT) | UNNUMBERED : 1;
 }
 
-/* The register's own rules: false when the operation cannot happen in this state. */
+/* Applies an operation to the model. Returns false if it is impossible in this state. */
 static bool apply(const struct linear_operation *operation, struct state *state, bool jumps)
 {
     if (operation->kind == LINEAR_READ)
@@ -108,7 +109,7 @@ static bool apply(const struct linear_operation *operation, struct state *state,
     return present;
 }
 
-/* What may happen next must have been called before the first answer that is still to come. */
+/* Returns the earliest pending return. The next operation must have been called before it. */
 static uint64_t first_return(const struct search *search, uint64_t done)
 {
     uint64_t first_us = LINEAR_NO_ANSWER;
@@ -118,8 +119,8 @@ static uint64_t first_return(const struct search *search, uint64_t done)
     return first_us;
 }
 
-/* Of writes that are alike but for the time of their call, and have no end, the one that was called
- * first can stand for any other: trying them all would double the states with each of them. */
+/* Among equivalent writes with unknown outcomes, only the earliest needs to be tried. Each of the
+ * others would double the states. */
 static bool has_elder(const struct search *search, uint64_t done, size_t index)
 {
     const struct linear_operation *operation = &search->operations[index];
@@ -141,7 +142,7 @@ struct stack {
     size_t count, capacity;
 };
 
-/* What can happen next: of the kinds asked for. */
+/* Pushes the possible next operations, either those with unknown outcomes or the completed ones. */
 static void push_next(struct search *search, struct stack *stack, const struct state *state,
                       bool maybes)
 {
@@ -173,8 +174,7 @@ static enum linear_verdict run(struct search *search)
             verdict = LINEAR_HOLDS;
         else if (search->seen_count > STATES_MAX)
             verdict = LINEAR_TOO_LARGE;
-        /* What is known to have happened is tried first: the others are only needed to explain it.
-         */
+        /* Try completed operations first. The others are needed only to explain them. */
         push_next(search, &stack, &state, true);
         push_next(search, &stack, &state, false);
     }
@@ -182,8 +182,7 @@ static enum linear_verdict run(struct search *search)
     return verdict;
 }
 
-/* A value has one number and a number one value, whatever the order: cheap, and it needs no search.
- */
+/* Checks that sequences and tags correspond one to one, which needs no search. */
 static bool numbers_agree(const struct linear_operation *operations, size_t count)
 {
     for (size_t i = 0; i < count; i++)

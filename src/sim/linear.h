@@ -1,9 +1,7 @@
-/*
- * Is a history of one register linearizable? After Wing & Gong 1993, with Lowe's memory of what was
- * tried (2017), as in Porcupine. The register: nothing at first (sequence 0), then values that are
- * numbered 1, 2, 3 ... and have a tag of their own. Once registers can have been freed
- * (proto/registers.md 6.3), a value that follows none may have any number above all earlier ones.
- */
+/* A linearizability checker for the history of one register: Wing and Gong 1993 with Lowe's
+ * memoization (2017), as in Porcupine. The register starts empty (sequence 0), and its values have
+ * consecutive sequences and unique tags. After a register may have been freed (proto/registers.md
+ * 6.3), its first value may have any sequence above all earlier ones. */
 #ifndef SHOAL_SIM_LINEAR_H
 #define SHOAL_SIM_LINEAR_H
 
@@ -12,35 +10,37 @@
 #include <stdint.h>
 
 #define LINEAR_OPERATIONS_MAX 64
-/* The smallest ballot counter. A history with no such number and no deletion must count from 1. */
+/* The smallest ballot counter. A history without such a sequence or a deletion must count from
+ * 1. */
 #define LINEAR_JUMP_MIN  (UINT64_C(1) << 40)
 #define LINEAR_NO_ANSWER UINT64_MAX
 
 enum linear_kind {
-    LINEAR_READ,   /* saw (sequence, tag), by asking or because it was refused */
-    LINEAR_WRITE,  /* made (sequence, tag) from sequence - 1 */
-    LINEAR_MAYBE,  /* a write whose end nobody knows: it may have happened at any time since its
-                      call, once, or never */
-    LINEAR_DELETE, /* removed the value */
-    LINEAR_MAYBE_DELETE, /* a deletion whose end nobody knows */
+    LINEAR_READ,  /* Observed (`sequence`, `tag`) through a read or a conflict. */
+    LINEAR_WRITE, /* Wrote (`sequence`, `tag`) over `sequence` - 1. */
+    /* A write with an unknown outcome. It happened at most once, at any time after its call. */
+    LINEAR_MAYBE,
+    LINEAR_DELETE,       /* Removed the value. */
+    LINEAR_MAYBE_DELETE, /* A deletion with an unknown outcome. */
 };
 
 struct linear_operation {
     enum linear_kind kind;
-    uint64_t call_us, return_us; /* LINEAR_NO_ANSWER: of a LINEAR_MAYBE */
-    uint64_t sequence, tag;      /* not of a LINEAR_MAYBE */
-    bool checks;                 /* LINEAR_MAYBE and deletions: only from this sequence */
+    uint64_t call_us, return_us; /* `LINEAR_NO_RESPONSE` if the outcome is unknown. */
+    uint64_t sequence, tag;      /* Unused for `LINEAR_MAYBE`. */
+    bool checks; /* A `LINEAR_MAYBE` or deletion requires the sequence `expected`. */
     uint64_t expected;
 };
 
 enum linear_verdict {
     LINEAR_HOLDS,
     LINEAR_BROKEN,
-    LINEAR_TOO_LARGE, /* more states than the limit: not decided */
+    LINEAR_TOO_LARGE, /* Undecided, because the search exceeded its limit. */
 };
 
-/* At most LINEAR_OPERATIONS_MAX (asserted). Exponential in the number of operations with an answer
- * that overlap, bounded by 2^20 states; those without one cost a factor of their number. */
+/* Checks at most `LINEAR_OPERATIONS_MAX` operations. The cost is exponential in the number of
+ * overlapping completed operations, up to 2^20 states, and linear in those with unknown
+ * outcomes. */
 enum linear_verdict linear_check(const struct linear_operation *operations, size_t count);
 
 #endif

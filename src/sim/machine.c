@@ -1,5 +1,5 @@
-/* One machine: power, an agent's brain, a disk that forgets what was not synced, pods that survive
- * the agent. */
+/* A simulated node: its power, its agent's core, a disk that loses unsynced writes, and pods that
+ * outlive the agent. */
 #include <string.h>
 
 #include "absences.h"
@@ -14,7 +14,7 @@ static uint64_t drifted_ms(const struct sim_machine *machine, uint64_t now_ms)
     return (uint64_t)((int64_t)now_ms + (int64_t)now_ms * machine->drift_ppm / 1000000);
 }
 
-/* The first moment at which the machine's clock shows `boot_ms`. */
+/* Returns the first virtual time at which the node's clock shows `boot_ms`. */
 static uint64_t undrifted_ms(const struct sim_machine *machine, boot_ms_t boot_ms)
 {
     if (machine->drift_ppm == 0)
@@ -78,13 +78,14 @@ static void carry_out(struct sim *sim, struct sim_machine *machine, const struct
         notice(sim, machine, effect);
         return;
     case EFFECT_FATAL:
-        sim_break(sim, "machine %u says: %s", machine->index, (const char *)effect->text.data);
+        sim_break(sim, "node %u reports a fatal error: %s", machine->index,
+                  (const char *)effect->text.data);
         return;
     case EFFECT_SERVICES:
         (void)brain_services(machine->brain);
         return;
-    case EFFECT_TRACK: /* there is no such server */
-    case EFFECT_KEYS:  /* its network seals nothing */
+    case EFFECT_TRACK: /* There is no simulated server to track. */
+    case EFFECT_KEYS:  /* The simulated network is not encrypted. */
         return;
     case EFFECT_TRACE:
         sim_trace(sim, "m%u %s", machine->index, (const char *)effect->text.data);
@@ -136,9 +137,8 @@ void machine_step(struct sim *sim, struct sim_machine *machine, const struct eve
     sim_disk_commit(sim, machine, &batch, sequence);
     buf_fini(&batch);
     plan_wake(sim, machine);
-    /* Everything is checked often enough to catch a break near its cause, and seldom enough to
-     * finish. */
-    if (sim->options.cron_runs == 0 && /* soak.c does it at each sample */
+    /* Validate often enough to catch a violation near its cause, but rarely enough to stay fast. */
+    if (sim->options.cron_runs == 0 && /* soak.c validates at each sample. */
         sim->result->steps % (sim->options.nodes <= SIM_SMALL_NODES ? 997 : 99991) == 0)
         brain_validate(machine->brain);
 }
@@ -157,7 +157,7 @@ void machine_boot(struct sim *sim, struct sim_machine *machine)
     soak_configure(sim, config);
     machine->brain = brain_new(config, machine_now(sim, machine));
     mem_free(config);
-    sim_trace(sim, "m%u the agent starts, generation %u", machine->index,
+    sim_trace(sim, "m%u starts its agent, generation %u", machine->index,
               (unsigned)machine->generation);
     sim_disk_restore(sim, machine);
     machine_step(sim, machine, &(struct event){.kind = EVENT_START});
@@ -174,7 +174,7 @@ void machine_kill_agent(struct sim *sim, struct sim_machine *machine)
 {
     if (machine->brain == NULL)
         return;
-    sim_trace(sim, "m%u the agent is killed", machine->index);
+    sim_trace(sim, "m%u: the agent is killed", machine->index);
     brain_free(machine->brain);
     machine->brain = NULL;
     machine->stalled = false;
@@ -185,7 +185,7 @@ void machine_kill_agent(struct sim *sim, struct sim_machine *machine)
         sim_hang_up(sim, machine);
     memset(machine->is_shown, 0, sizeof(machine->is_shown));
     for (size_t i = 0; i < machine->parked_count; i++) {
-        /* Pods go on without the agent. */
+        /* Pods keep running without the agent. */
         if (is_about_pod(machine->parked[i].kind))
             sim_pods_deliver(sim, machine, &machine->parked[i]);
         sim_release(machine->parked[i].payload);
@@ -215,7 +215,7 @@ static void resume(struct sim *sim, struct sim_machine *machine)
     machine->parked = NULL;
     machine->parked_count = machine->parked_capacity = 0;
     machine->stalled = false;
-    sim_trace(sim, "m%u runs again", machine->index);
+    sim_trace(sim, "m%u resumes", machine->index);
     machine->wake_at_ms = BOOT_MS_NEVER;
     machine_step(sim, machine, &(struct event){.kind = EVENT_TIMER});
     for (size_t i = 0; i < parked_count; i++)
@@ -267,7 +267,7 @@ void machine_deliver(struct sim *sim, struct sim_machine *machine, const struct 
         sim_pods_expire(sim, machine, event);
     } else if (event->kind == SIM_BOOT) {
         if (event->life != machine->life)
-            return; /* it was started otherwise meanwhile */
+            return; /* It has been started in the meantime. */
         machine->powered = true;
         machine_boot(sim, machine);
     } else if (event->kind == SIM_RESUME) {

@@ -1,4 +1,4 @@
-/* `shoal sim`: flags, many seeds, one line of verdict. */
+/* The `shoal sim` command: parses options, runs each seed, and prints the result. */
 #include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
@@ -11,41 +11,34 @@
 #include "trial.h"
 
 static const char usage[] =
-    "Usage: shoal sim [--nodes N] [--seed S | --first-seed S --seeds COUNT] [options]\n"
-    "\n"
-    "Runs clusters of the very brain that the agent runs, in virtual time, with users who write "
-    "and faults that\n"
-    "happen, and checks the invariants of the design after every step.\n"
-    "\n"
-    "  --nodes N           machines in the cluster (default 5, at most 10000)\n"
-    "  --seed S            what decides everything (default 1)\n"
-    "  --first-seed S      with --seeds: the first of them\n"
-    "  --seeds COUNT       so many runs, one seed after the other\n"
-    "  --duration SECONDS  of writes and faults, virtual, before things must settle (default 30)\n"
-    "  --loss PERCENT      datagrams lost, all the time (default 1)\n"
-    "  --faults WHAT       swarm: some kinds, drawn from the seed (default); all; none; or a list "
-    "of\n"
+    "Usage: shoal sim [--nodes N] [--seed S | --first-seed S --seeds COUNT] [options]\n\n"
+    "Simulates a cluster in virtual time, using the same core as the agent. Injects user writes "
+    "and faults,\n"
+    "and checks the system's invariants throughout.\n\n"
+    "  --nodes N           number of nodes (default 5, at most 10000)\n"
+    "  --seed S            random seed, which determines the whole run (default 1)\n"
+    "  --first-seed S      with --seeds, the first seed\n"
+    "  --seeds COUNT       run this many consecutive seeds\n"
+    "  --duration SECONDS  virtual time with writes and faults (default 30)\n"
+    "  --loss PERCENT      constant datagram loss (default 1)\n"
+    "  --faults KINDS      swarm (a random subset, the default), all, none, or a list of\n"
     "                      "
     "loss,duplicate,reorder,partition,one-way,bridge,flap,stall,clock,drift,\n"
     "                      "
     "slow-disk,full-disk,crash,power,lost-disk,restart,all-restart,mass-start,versions\n"
-    "  --no-faults         the same as --faults none\n"
-    "  --liar              one member lies: forged records, accusations, in everybody's name\n"
-    "  --writes COUNT      at most so many writes of users (default: one in 0.3 to 3 s)\n"
-    "  --run-once          users create only Pods and CronJobs that must not run twice\n"
-    "  --cron-runs COUNT   one CronJob runs each minute, without faults; memory must stay flat\n"
-    "  --cron-forbids      with --cron-runs: its concurrencyPolicy is Forbid, not Allow\n"
-    "  --scenario FILE     carry out the statements of FILE (docs/simulator.md); with --seeds, "
-    "many "
-    "times\n"
-    "  --csv FILE          every measurement: seed, virtual ms, line, name, value\n"
-    "  --svg FILE          members alive over time and latencies, of the last seed\n"
-    "  --no-shrink         do not look for a smaller run that breaks the same\n"
-    "  --trace             print what happens\n"
-    "  --quiet             no line for each seed that held\n"
-    "\n"
-    "Exit status: 0 all held, 1 an invariant broke (the command that replays it is printed), 2 "
-    "usage.\n";
+    "  --no-faults         same as --faults none\n"
+    "  --liar              add a malicious node that forges records and accusations\n"
+    "  --writes COUNT      limit user writes (default: one every 0.3 to 3 s)\n"
+    "  --run-once          create only Pods and CronJobs that must not run twice\n"
+    "  --cron-runs COUNT   run a CronJob COUNT times without faults and check for leaks\n"
+    "  --cron-forbids      with --cron-runs, use concurrencyPolicy Forbid instead of Allow\n"
+    "  --scenario FILE     run the scenario in FILE (docs/simulator.md), once per seed\n"
+    "  --csv FILE          write all measurements: seed, virtual ms, line, name, value\n"
+    "  --svg FILE          plot live members and latencies for the last seed\n"
+    "  --no-shrink         do not search for a smaller failing run\n"
+    "  --trace             print every event\n"
+    "  --quiet             do not print seeds that pass\n\n"
+    "Exit status: 0 success, 1 invariant violated (a replay command is printed), 2 usage error.\n";
 
 struct command {
     struct sim_options options;
@@ -66,8 +59,10 @@ static bool parse_number(const char *text, uint64_t max, uint64_t *ret_number)
 
 static int bad_value(const char *option, const char *value)
 {
-    (void)fprintf(stderr, "shoal sim: --%s: '%s' is not a number in range; see shoal sim --help\n",
-                  option, value);
+    (void)fprintf(
+        stderr,
+        "shoal sim: --%s: '%s' is not a number in the allowed range; see shoal sim --help\n",
+        option, value);
     return 2;
 }
 
@@ -158,7 +153,7 @@ static bool parse_faults(struct command *command, const char *text)
     return faults != 0;
 }
 
-/* -1: go on; otherwise the exit code. */
+/* Returns -1 to continue, otherwise the exit status. */
 static int take_option(struct command *command, int id, const char *value)
 {
     uint64_t number = 0;
@@ -278,7 +273,7 @@ static void print_held(const struct sim_options *options, const struct sim_resul
                  result->datagrams, result->settled_ms / 1000, result->trace_hash);
 }
 
-/* A scenario, or a run whose course is drawn: in this process, where the measurements are. */
+/* Runs in this process, which keeps the measurements for scenarios, CSV files and plots. */
 static bool run_measured(const struct command *command, struct sim_options options)
 {
     struct sim_result result;
@@ -311,7 +306,7 @@ static bool run_one(const struct command *command, struct sim_options options)
     else if (!command->quiet)
         print_held(&options, &result);
     if (broken && !command->no_shrink && !options.trace) {
-        (void)puts("looking for less that breaks the same ...");
+        (void)puts("searching for a smaller failing run ...");
         (void)fflush(stdout);
         sim_shrink(&options, &result);
         print_broken(&options, &result);
@@ -342,13 +337,13 @@ int sim_main(int argc, char **argv)
             return result;
     }
     if (optind < argc) {
-        (void)fprintf(stderr, "shoal sim: '%s' is not an option; see shoal sim --help\n",
+        (void)fprintf(stderr, "shoal sim: unexpected argument '%s'; see shoal sim --help\n",
                       argv[optind]);
         return 2;
     }
     if (command.options.script != NULL) {
         command.options.nodes = command.options.script->nodes;
-        command.options.loss_ppm = 0; /* the scenario says it */
+        command.options.loss_ppm = 0; /* The scenario sets the loss. */
     }
     if (command.options.csv != NULL)
         (void)fputs("seed,virtual_ms,line,name,value\n", command.options.csv);

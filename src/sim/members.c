@@ -1,8 +1,6 @@
-/*
- * A StatefulSet, which users make, scale, change and delete while faults happen. 3: whatever the
- * network does and whoever dies, no two of its pods with one name ever run at once. 10: when all is
- * quiet, each member has one pod, Ready and of the current template.
- */
+/* A StatefulSet that users create, scale, change and delete during faults. Invariant 3: two pods
+ * with the same name never run at once. Invariant 10: after convergence, each ordinal has one Ready
+ * pod of the current template. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,7 +11,7 @@
 
 #define KEY         "statefulsets.apps/default/s"
 #define MEMBERS_MAX 4
-/* After the faults: agents start, clocks are compared again, and what users wrote reaches all. */
+/* Time after the faults for agents to start, compare clocks and receive all writes. */
 #define SPREAD_MS 5000
 
 bool members_has(const struct wire_claim *claim)
@@ -67,8 +65,8 @@ void members_write(struct sim *sim, struct sim_machine *machine)
     }
 }
 
-/* With lost disks a majority of the voters for leases may be lost for good, and no pod of the set
- * may start then. So the user deletes it, once all machines know its newest version. */
+/* Lost disks may have destroyed the voter majority, so that no pod of the set can start. The user
+ * then deletes the set, once all nodes know its newest version. */
 void members_faults_end(struct sim *sim)
 {
     struct sim_machine *machine =
@@ -92,10 +90,10 @@ void members_pod_started(struct sim *sim, const struct sim_machine *machine,
 }
 
 struct members {
-    const struct brain_object *object; /* NULL: there is none */
+    const struct brain_object *object; /* NULL if there is none. */
     struct spec_workload spec;
     uint32_t counts[MEMBERS_MAX];
-    /* A pod of another object or template, not Ready, or too many; "": there is none. */
+    /* Describes a pod that is outdated, not Ready or unwanted; "" if there is none. */
     char stale[SIM_REASON_BYTES / 2];
 };
 
@@ -134,11 +132,11 @@ static bool is_settled(struct sim *sim, uint32_t observer, char *reason)
     brain_each_claim(brain, note_pod, &members);
     bool settled = members.stale[0] == '\0';
     if (!settled)
-        (void)snprintf(reason, SIM_REASON_BYTES, "as m%u sees it, %s", observer, members.stale);
+        (void)snprintf(reason, SIM_REASON_BYTES, "according to m%u, %s", observer, members.stale);
     for (uint32_t i = 0; i < members.spec.replicas && settled; i++) {
         settled = members.counts[i] == 1;
         if (!settled)
-            (void)snprintf(reason, SIM_REASON_BYTES, "s-%u has %u pods as m%u sees it", i,
+            (void)snprintf(reason, SIM_REASON_BYTES, "s-%u has %u pods according to m%u", i,
                            members.counts[i], observer);
     }
     spec_workload_fini(&members.spec);

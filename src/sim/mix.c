@@ -1,5 +1,5 @@
-/* The faults of a run and how hard they are, drawn from the seed. Every draw is made whatever kinds
- * are chosen, so that leaving one out changes nothing of the others. */
+/* Draws a run's fault kinds and intensities from the seed. All values are always drawn, so that
+ * disabling one kind does not change the others. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -71,7 +71,7 @@ void mix_init(struct sim *sim)
     if (!sim_has_fault(sim, SIM_FAULT_DUPLICATE))
         mix->duplicate_ppm = 2000;
     if (!sim_has_fault(sim, SIM_FAULT_REORDER)) {
-        mix->late_ppm = 20000; /* order is nothing to rely on in any network */
+        mix->late_ppm = 20000; /* Every network reorders some packets. */
         mix->late_max_ms = 40;
     }
     for (uint32_t i = 0; i < sim->options.nodes; i++) {

@@ -1,4 +1,5 @@
-/* Latency, loss, duplication, reordering (by latency), partitions; streams are reliable or fail. */
+/* The simulated network: latency, loss, duplication, reordering and partitions. A stream is either
+ * delivered or fails. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -7,9 +8,9 @@
 
 #define LATENCY_MIN_MS 0
 #define LATENCY_MAX_MS 3
-/* Behind a full datagram there is no room for a newer machine's own messages. */
+/* A newer node appends its unknown message only to payloads up to this size. */
 #define NEWS_BELOW_BYTES 1100
-/* A connection attempt into nothing. */
+/* How long a connection attempt to an unreachable node takes. */
 #define CONNECT_TIMEOUT_MS 3000
 
 struct address sim_address(uint32_t machine)
@@ -85,7 +86,7 @@ void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effe
     bool twice = prng_chance_ppm(&sim->prng, sim->mix.duplicate_ppm);
     if (lost || !sim_reaches(sim, from, to))
         return;
-    if (sim->machines[to].brain == NULL) { /* the host answers for the agent that is not there */
+    if (sim->machines[to].brain == NULL) { /* The host reports the closed port. */
         if (sim_reaches(sim, to, from)) {
             struct sim_event refused = event_to(sim, SIM_REFUSED, to, from, latency_ms(sim));
             sim_schedule(sim, &refused);
@@ -139,7 +140,8 @@ void sim_watch(struct sim *sim, struct sim_machine *machine, const struct effect
                    both ? latency_ms(sim) : CONNECT_TIMEOUT_MS);
 }
 
-/* What does not get through now is not told later: good enough, since nobody relies on it. */
+/* An unreachable watcher is never notified, which is acceptable because watches are only an
+ * optimization. */
 void sim_hang_up(struct sim *sim, const struct sim_machine *machine)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++) {

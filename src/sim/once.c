@@ -1,8 +1,6 @@
-/*
- * Work that must not run twice, created while faults happen.
- * 45: a Pod with restartPolicy Never starts at most once, and ends.
- * 46: under concurrencyPolicy Forbid, pods of two runs never run at once, nor two pods of one slot.
- */
+/* Work that must not run twice, created during faults. Invariant 45: a Pod with restartPolicy Never
+ * starts at most once, and terminates. Invariant 46: with concurrencyPolicy Forbid, neither two
+ * runs nor two pods of one slot overlap. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +15,7 @@
 #define RUN_PREFIX  "jobs.batch/default/f-"
 #define CRONJOB_KEY "cronjobs.batch/default/f"
 #define PODS_MAX    256
-/* Kept for check_waits.c. */
+/* Reserved for check_waits.c. */
 #define PODS_SPARE 8
 /* A lost node is awaited for 300 s. A run takes up to 80 s, and the next one starts a minute later.
  */
@@ -26,7 +24,7 @@
 struct sim_once {
     uint32_t pods_count;
     bool has_started[PODS_MAX], is_endless[PODS_MAX];
-    uint64_t run_started_ms; /* of the newest pod of the CronJob */
+    uint64_t run_started_ms; /* Start of the CronJob's newest pod. */
 };
 
 static struct sim_once *once_of(struct sim *sim)
@@ -36,7 +34,7 @@ static struct sim_once *once_of(struct sim *sim)
     return sim->once;
 }
 
-/* ---- users */
+/* ---- Users */
 
 static void apply_pod(struct sim *sim, struct sim_machine *machine, uint32_t number, uint64_t image)
 {
@@ -108,7 +106,7 @@ void once_write(struct sim *sim)
         (void)once_create(sim, machine, true);
 }
 
-/* ---- pods that start */
+/* ---- Pod starts */
 
 static bool has_prefix(struct bytes key, const char *prefix)
 {
@@ -151,13 +149,13 @@ uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod, const struct wir
     return sim->once->is_endless[number] ? 0 : prng_between(&sim->job_prng, 300, 15000);
 }
 
-/* ---- after the faults */
+/* ---- After the faults */
 
 bool once_has_ended(struct sim_machine *machine, uint32_t number, const char *phase)
 {
     struct brain_object object;
     if (!find_pod(machine, number, &object))
-        return phase == NULL; /* it was lost before it reached a disk */
+        return phase == NULL; /* It was lost before it reached a disk. */
     json_t *status = brain_workload_status(machine->brain, object.uid);
     const char *shown = field_text(status, "phase");
     bool ended = phase != NULL ? strcmp(shown, phase) == 0
@@ -174,11 +172,12 @@ static bool is_settled(struct sim *sim, uint64_t since_ms, char *reason)
             if (sim->machines[i].brain == NULL ||
                 !once_has_ended(&sim->machines[i], number, NULL)) {
                 (void)snprintf(reason, SIM_REASON_BYTES,
-                               "invariant 45: Pod o%u has not ended as m%u sees it", number, i);
+                               "invariant 45: Pod o%u has not terminated according to m%u", number,
+                               i);
                 return false;
             }
-    (void)snprintf(reason, SIM_REASON_BYTES, "invariant 46: the CronJob does not run any more");
-    /* With lost disks, a majority of the voters may be gone for good. */
+    (void)snprintf(reason, SIM_REASON_BYTES, "invariant 46: the CronJob no longer runs");
+    /* Lost disks may have destroyed the voter majority. */
     return sim->once->run_started_ms > since_ms || promises_broke_disks(sim) ||
            !brain_object(sim->machines[0].brain, CRONJOB_KEY, &object);
 }

@@ -1,4 +1,4 @@
-/* One SVG: how many members the machines see alive over time, and how long updates took. */
+/* Plots live members over time, and update latencies, as an SVG file. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,7 +80,8 @@ static void draw_members(const struct sim *sim, FILE *file)
                           .x_max = (double)sim->now_ms / 1000,
                           .y_max = (double)sim->options.nodes};
     frame(&panel,
-          "members: running (grey), seen alive at least (red) and at most (blue) by any that runs",
+          "members: running (gray), and the minimum (red) and maximum (blue) that any node sees "
+          "alive",
           "s");
     draw_samples(&panel, sim->stats, running_of, "#999");
     draw_samples(&panel, sim->stats, least_of, "#c22");
@@ -102,7 +103,7 @@ static void draw_latencies(const struct sim *sim, FILE *file)
     qsort(sorted, count, sizeof(*sorted), compare);
     struct panel panel = {
         .file = file, .top = TOP + HEIGHT + GAP, .x_max = sorted[count - 1] + 1.0, .y_max = 100};
-    frame(&panel, "updates: share of (write, machine) that have it, in percent", "ms");
+    frame(&panel, "updates: percentage of (write, node) pairs delivered", "ms");
     (void)fputs("<polyline fill=\"none\" stroke=\"#22c\" points=\"", file);
     for (size_t i = 0; i <= 500; i++) {
         size_t at = (count - 1) * i / 500;

@@ -1,4 +1,5 @@
-/* The pretended runtime: pods take a while to be Ready and to go, and survive the agent. */
+/* The simulated container runtime. Pods take time to become Ready and to stop, and outlive the
+ * agent. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -58,7 +59,8 @@ void sim_pods_start(struct sim *sim, struct sim_machine *machine, const struct e
     wire_arena_init(&arena, (size_t)1 << 20);
     ASSERT(wire_claim_decode(effect->payload, &arena, &claim) == WIRE_OK);
     if (sim_pods_find(machine, effect->pod_uid) != NULL) {
-        sim_break(sim, "machine %u is asked to start a pod that it runs", machine->index);
+        sim_break(sim, "node %u gets a request to start a pod that is already running",
+                  machine->index);
     } else {
         struct sim_pod *pod = MEM_NEW(struct sim_pod);
         memcpy(pod->uid, effect->pod_uid, sizeof(pod->uid));
@@ -211,15 +213,15 @@ void sim_pods_expire(struct sim *sim, struct sim_machine *machine, const struct 
     struct sim_pod *pod = sim_pods_find(machine, event->pod_uid);
     if (pod == NULL || pod->finished || pod->until_boot_ms > machine_now(sim, machine).boot_ms)
         return;
-    sim_trace(sim, "m%u the keeper ends pod %02x%02x, whose time is over", machine->index,
-              pod->uid[0], pod->uid[1]);
+    sim_trace(sim, "m%u: the shim stops pod %02x%02x at its deadline", machine->index, pod->uid[0],
+              pod->uid[1]);
     if (machine->brain == NULL || pod->stopping) {
         drop_pod(machine, pod);
         return;
     }
     pod->late = true;
     pod->ready = false;
-    schedule_pod(sim, machine, pod->uid, SIM_POD_READY, 1); /* the agent hears that it is not */
+    schedule_pod(sim, machine, pod->uid, SIM_POD_READY, 1); /* Reports it as not ready. */
 }
 
 void sim_pods_adopt(struct sim *sim, struct sim_machine *machine)

@@ -1,8 +1,6 @@
-/*
- * 5: acknowledged writes survive the failures that their ack level promises. With the fault
- * lost-disk, disks are lost for good: fewer than half of them, and users ask for a majority or all.
- * Without it every disk survives, so that any level must do.
- */
+/* Invariant 5: acknowledged writes survive the failures that their acknowledgment level covers.
+ * With the lost-disk fault, a minority of disks is erased, and users request majority or all.
+ * Otherwise every level must be durable. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -10,14 +8,14 @@
 #include "base/memory.h"
 #include "sim_internal.h"
 
-/* A deletion that was asked for, answered or not: what it may have ended. */
+/* A requested deletion, acknowledged or not. */
 struct sim_doom {
     uint8_t uid[16];
-    uint64_t hlc; /* the deletion is not newer */
+    uint64_t hlc; /* An upper bound on the deletion's version. */
 };
 
 struct sim_promise {
-    struct wire_version version; /* newest acknowledged; hlc 0: none */
+    struct wire_version version; /* The newest acknowledged version; `hlc` is 0 if none. */
     uint8_t uid[16];
     struct sim_doom *dooms;
     size_t dooms_count, dooms_capacity;
@@ -49,8 +47,8 @@ enum brain_ack promises_level(struct sim *sim)
     return (enum brain_ack)prng_below(&sim->write_prng, 3);
 }
 
-/* The machine comes back as another member: its key was on that disk, too. The first one stays as
- * it is: nobody would tell it whom to join. */
+/* The node returns with a new ID, because its key was on the disk. Node 0 is exempt, because it has
+ * no seed to rejoin through. */
 void promises_lose_disk(struct sim *sim, struct sim_machine *machine)
 {
     struct sim_promises *promises = sim->promises;
@@ -106,7 +104,7 @@ void promises_acknowledged(struct sim *sim, uint32_t workload, const struct wire
     memcpy(promise->uid, object->uid, sizeof(promise->uid));
 }
 
-/* It is there, or something newer is, or a user asked for a deletion that ended it. */
+/* Checks that the acknowledged version or a newer one exists, unless a user deleted it. */
 void promises_check(struct sim *sim, const struct sim_machine *machine, uint32_t workload)
 {
     const struct sim_promise *promise = &sim->promises->of[workload];
@@ -118,6 +116,6 @@ void promises_check(struct sim *sim, const struct sim_machine *machine, uint32_t
         kept = kept || promise->dooms[i].hlc >= promise->version.hlc ||
                memcmp(promise->dooms[i].uid, promise->uid, sizeof(promise->uid)) == 0;
     if (!kept)
-        sim_break(sim, "invariant 5: m%u lost the acknowledged %s", machine->index,
+        sim_break(sim, "invariant 5: m%u lost an acknowledged write of %s", machine->index,
                   sim->workloads[workload].key);
 }

@@ -1,10 +1,11 @@
-/* Invariants that hold at any time, whoever is asked: 12 hard constraints, 17 reasons. */
+/* Invariants that hold on every node at all times: hard constraints (12) and reasons for pending
+ * slots (17). */
 #include <string.h>
 
 #include "sim_internal.h"
 #include "spec/workload.h"
 
-/* Every third workload wants the machines with a fast disk: those with even numbers. */
+/* Every third workload selects nodes with a fast disk, which are the even ones. */
 bool sim_wants_fast(uint32_t workload)
 {
     return workload % 3 == 2;
@@ -15,7 +16,7 @@ bool sim_is_fast(uint32_t machine)
     return machine % 2 == 0;
 }
 
-/* 12: hard constraints are never violated. */
+/* Invariant 12: hard constraints are never violated. */
 void check_constraints(struct sim *sim, const struct sim_machine *machine,
                        const struct wire_claim *claim)
 {

@@ -1,9 +1,7 @@
-/*
- * Deployments with rules about other pods, which users make, change and delete while faults happen.
- * 21: when all is quiet, and the network whole, the required ones hold: no two pods of `apart` are
- * in one zone, none of `together` is alone in its zone, and zones differ by at most one pod of
- * `even`. Every third machine is in the same zone.
- */
+/* Deployments with pod affinity and topology spread rules, which users create, change and delete
+ * during faults. Invariant 21: after convergence, no two pods of `apart` share a zone, no pod of
+ * `together` is alone in its zone, and zones differ by at most one pod of `even`. A node's zone is
+ * its index modulo 3. */
 #include <stdio.h>
 #include <string.h>
 
@@ -66,7 +64,7 @@ static void request(struct sim *sim, struct sim_machine *machine, enum brain_ver
     machine_step(sim, machine, &event);
 }
 
-/* With a rule by which a new pod fits nowhere beside the old ones, a rollout has to stop one. */
+/* Sets maxUnavailable, because a rule may leave no place for a new pod until an old one stops. */
 static void apply(struct sim *sim, struct sim_machine *machine, enum ruled ruled, uint32_t replicas)
 {
     char text[1024], key[64];
@@ -113,9 +111,9 @@ void rules_write(struct sim *sim, struct sim_machine *machine)
 struct placed {
     struct sim *sim;
     struct spec_workload spec;
-    uint32_t counts[SLOTS_MAX]; /* claims of each slot */
+    uint32_t counts[SLOTS_MAX]; /* Assignments per slot. */
     uint32_t zones[ZONES_COUNT];
-    bool stale; /* some pod is not Ready, of another template, or too many */
+    bool stale; /* A pod is not Ready, outdated or unwanted. */
 };
 
 static bool note_pod(void *context, const struct wire_claim *claim)
@@ -165,8 +163,8 @@ static bool is_settled(struct sim *sim, uint32_t observer, enum ruled ruled, cha
     bool right = holds(sim, ruled, &placed);
     if (!settled || !right)
         (void)snprintf(reason, SIM_REASON_BYTES,
-                       "%s %s as m%u sees it: %u replicas, %u, %u and %u pods in the zones", key,
-                       settled ? "breaks its rule (invariant 21)" : "is not settled", observer,
+                       "%s %s according to m%u: %u replicas, with %u, %u and %u pods per zone", key,
+                       settled ? "violates its rule (invariant 21)" : "is not settled", observer,
                        placed.spec.replicas, placed.zones[0], placed.zones[1], placed.zones[2]);
     spec_workload_fini(&placed.spec);
     return settled && right;

@@ -1,7 +1,5 @@
-/*
- * Runs of pipelines: two steps, the second of which waits for the first. Their Jobs have the names
- * and invariants of jobs.c; and once the faults have stopped, every run ends.
- */
+/* Pipeline runs with two sequential steps. Their Jobs share the names and invariants of jobs.c, and
+ * every run must finish after the faults. */
 #include <stdio.h>
 #include <string.h>
 
@@ -25,7 +23,7 @@ void runs_write(struct sim *sim, struct sim_machine *machine, uint32_t number)
                    "\"name\":\"j%u\"},\"spec\":{\"steps\":[" STEP(
                        "b", "\"after\":[\"a\"],") "," STEP("a", "") "]}}",
                    number);
-    sim_trace(sim, "user makes %s at m%u", key, machine->index);
+    sim_trace(sim, "user creates %s at m%u", key, machine->index);
     jobs_create(sim, machine, key, text);
 }
 
@@ -45,7 +43,7 @@ bool runs_settled(const struct sim_machine *machine, uint32_t number, char *reas
     bool succeeded = strcmp(field_text(json, "status.phase"), "Succeeded") == 0;
     json_decref(json);
     if (!succeeded)
-        (void)snprintf(reason, SIM_REASON_BYTES, KEY_PREFIX "%u has not succeeded as m%u sees it",
+        (void)snprintf(reason, SIM_REASON_BYTES, KEY_PREFIX "%u has not succeeded according to m%u",
                        number, machine->index);
     return succeeded;
 }

@@ -18,9 +18,9 @@ struct reader {
     struct script *script;
     struct script_statement *statement;
     char *words[WORDS_MAX];
-    size_t words_count, at; /* the next word */
+    size_t words_count, at; /* `at` is the next word. */
     uint32_t line;
-    uint32_t open[DEPTH_MAX]; /* statements `repeat` that have no end yet */
+    uint32_t open[DEPTH_MAX]; /* Unclosed `repeat` statements. */
     size_t open_count;
     bool failed;
 };
@@ -32,7 +32,7 @@ static void complain(struct reader *reader, const char *format, ...)
 {
     va_list arguments;
     if (reader->failed)
-        return; /* the first is the one to look at */
+        return; /* Report only the first error. */
     reader->failed = true;
     (void)fprintf(stderr, "%s:%u: ", reader->script->path, reader->line);
     va_start(arguments, format);
@@ -41,13 +41,13 @@ static void complain(struct reader *reader, const char *format, ...)
     (void)fputc('\n', stderr);
 }
 
-/* ---- words */
+/* ---- Words */
 
 static const char *take(struct reader *reader, const char *what)
 {
     if (reader->at < reader->words_count)
         return reader->words[reader->at++];
-    complain(reader, "%s is missing at the end", what);
+    complain(reader, "expected %s at the end of the line", what);
     return "";
 }
 
@@ -62,7 +62,7 @@ static void take_word(struct reader *reader, const char *word)
 {
     const char *found = take(reader, word);
     if (strcmp(found, word) != 0)
-        complain(reader, "'%s' stands where '%s' belongs", found, word);
+        complain(reader, "found '%s', expected '%s'", found, word);
 }
 
 static double parse(struct reader *reader, const char *word, const char **ret_unit)
@@ -97,7 +97,7 @@ static uint64_t take_time(struct reader *reader)
     return reader->failed ? 0 : (uint64_t)(number * (unit[0] == 's' ? 1000 : 1) + 0.5);
 }
 
-/* m3 or m3-m7 */
+/* Parses a range such as m3 or m3-m7. */
 static bool parse_range(struct reader *reader, const char *word, struct script_set *set)
 {
     char *end = NULL;
@@ -112,7 +112,7 @@ static bool parse_range(struct reader *reader, const char *word, struct script_s
     if (*end != '\0' && *end != ',')
         return false;
     if (first > last || last >= reader->script->nodes)
-        complain(reader, "'%s' is outside of m0 to m%u", word, reader->script->nodes - 1);
+        complain(reader, "'%s' is outside the range m0 to m%u", word, reader->script->nodes - 1);
     set->ranges[set->ranges_count].first = (uint32_t)first;
     set->ranges[set->ranges_count++].last = (uint32_t)last;
     return *end == '\0' || parse_range(reader, end + 1, set);
@@ -126,19 +126,20 @@ static void take_set(struct reader *reader)
         return;
     }
     struct script_set *set = &statement->sets[statement->sets_count++];
-    const char *word = take(reader, "a set of machines");
+    const char *word = take(reader, "a set of nodes");
     if (strcmp(word, "all") == 0)
         set->all = true;
     else if (strcmp(word, "same") == 0)
         set->same = true;
     else if (strcmp(word, "random") == 0)
         set->random_count =
-            (uint32_t)take_count(reader, "a number of machines", reader->script->nodes);
+            (uint32_t)take_count(reader, "a number of nodes", reader->script->nodes);
     else if (!parse_range(reader, word, set))
-        complain(reader, "'%s' is not all, same, random COUNT, or machines such as m3,m5-m9", word);
+        complain(reader, "'%s' is not all, same, random COUNT, or a list of nodes such as m3,m5-m9",
+                 word);
 }
 
-/* ---- statements */
+/* ---- Statements */
 
 static void read_sides(struct reader *reader)
 {
@@ -155,11 +156,11 @@ static void read_sides(struct reader *reader)
 
 static void read_loss(struct reader *reader)
 {
-    const char *word = take(reader, "a share such as 10%");
+    const char *word = take(reader, "a percentage such as 10%");
     const char *unit = "";
     double percent = parse(reader, word, &unit);
     if (strcmp(unit, "%") != 0 || percent > 100)
-        complain(reader, "'%s' is not a share such as 10%%", word);
+        complain(reader, "'%s' is not a percentage such as 10%%", word);
     reader->statement->number = (uint64_t)(percent * 10000 + 0.5);
 }
 
@@ -181,7 +182,7 @@ static void read_await(struct reader *reader)
         number++;
     if (number == CONDITIONS_COUNT) {
         complain(reader,
-                 "'%s' is no condition: agreed, first-dead, all-dead, restart-seen, "
+                 "unknown condition '%s'; use agreed, first-dead, all-dead, restart-seen, "
                  "delivered or settled",
                  word);
         return;
@@ -211,7 +212,7 @@ static void read_expect(struct reader *reader)
     while (stats_metric_names[known] != NULL && strcmp(stats_metric_names[known], metric) != 0)
         known++;
     if (stats_metric_names[known] == NULL) {
-        complain(reader, "'%s' is no metric; docs/simulator.md lists them", metric);
+        complain(reader, "unknown metric '%s'; see docs/simulator.md", metric);
         return;
     }
     (void)snprintf(statement->metric, sizeof(statement->metric), "%s", metric);
@@ -241,9 +242,9 @@ static void read_updates(struct reader *reader)
 
 static void read_repeat(struct reader *reader)
 {
-    reader->statement->count = take_count(reader, "a number of times", 100000);
+    reader->statement->count = take_count(reader, "a repeat count", 100000);
     if (reader->open_count == DEPTH_MAX)
-        complain(reader, "repeat inside of repeat %d deep", DEPTH_MAX + 1);
+        complain(reader, "repeat is nested %d deep, which is too deep", DEPTH_MAX + 1);
     else
         reader->open[reader->open_count++] = reader->script->statements_count;
 }
@@ -319,10 +320,10 @@ static void read_statement(struct reader *reader)
         number++;
     if (strcmp(word, "nodes") == 0) {
         if (script->statements_count > 0)
-            complain(reader, "nodes stands after a statement: it belongs before all");
-        script->nodes = (uint32_t)take_count(reader, "a number of machines", SIM_NODES_MAX);
+            complain(reader, "nodes must come before all other statements");
+        script->nodes = (uint32_t)take_count(reader, "a number of nodes", SIM_NODES_MAX);
     } else if (number == VERBS_COUNT) {
-        complain(reader, "'%s' is no statement; docs/simulator.md lists them", word);
+        complain(reader, "unknown statement '%s'; see docs/simulator.md", word);
     } else if (script->statements_count == SCRIPT_STATEMENTS_MAX) {
         complain(reader, "more than %d statements", SCRIPT_STATEMENTS_MAX);
     } else {
@@ -333,7 +334,7 @@ static void read_statement(struct reader *reader)
         script->statements_count++;
     }
     if (reader->at < reader->words_count)
-        complain(reader, "'%s' is too much", reader->words[reader->at]);
+        complain(reader, "unexpected word '%s'", reader->words[reader->at]);
 }
 
 static void read_line(struct reader *reader, char *text)
@@ -370,7 +371,7 @@ struct script *script_load(const char *path)
         bool whole = strchr(text, '\n') != NULL || feof(file);
         read_line(&reader, text);
         if (!whole)
-            complain(&reader, "longer than %d bytes", LINE_BYTES_MAX - 2);
+            complain(&reader, "line is longer than %d bytes", LINE_BYTES_MAX - 2);
     }
     (void)fclose(file);
     if (reader.open_count > 0) {
@@ -392,7 +393,7 @@ void script_free(struct script *script)
     mem_free(script);
 }
 
-/* ---- the report */
+/* ---- Report */
 
 static int compare(const void *a, const void *b)
 {

@@ -1,7 +1,6 @@
-/*
- * Scenario files (docs/simulator.md): a list of statements, one a line, carried out one after the
- * other; virtual time passes in `run` and `await` only. Parsed once, run for many seeds.
- */
+/* Scenario files, which have one statement per line. Virtual time passes only in `run` and `await`.
+ * A file is parsed once and run for many seeds. The comment on each verb lists the fields that it
+ * uses. */
 #ifndef SHOAL_SIM_SCRIPT_H
 #define SHOAL_SIM_SCRIPT_H
 
@@ -31,17 +30,17 @@ enum script_verb {
     SCRIPT_APPLY,   /* count: replicas */
     SCRIPT_RESET,
     SCRIPT_EXPECT, /* metric, comparison, value */
-    SCRIPT_REPEAT, /* count; jump: its end */
-    SCRIPT_END,    /* jump: its repeat */
+    SCRIPT_REPEAT, /* count; jump: the matching end */
+    SCRIPT_END,    /* jump: the matching repeat */
 };
 
 enum script_condition {
-    SCRIPT_AGREED,       /* every machine that runs sees exactly those that run alive */
-    SCRIPT_FIRST_DEAD,   /* somebody takes all of the set for dead */
-    SCRIPT_ALL_DEAD,     /* everybody else does */
-    SCRIPT_RESTART_SEEN, /* everybody else knows the present life of the set */
-    SCRIPT_DELIVERED,    /* every running machine has every update */
-    SCRIPT_SETTLED,      /* the same state everywhere, one claim a slot, all Ready */
+    SCRIPT_AGREED,       /* Every running node sees exactly the running nodes alive. */
+    SCRIPT_FIRST_DEAD,   /* Some node considers the whole set dead. */
+    SCRIPT_ALL_DEAD,     /* All other nodes consider the set dead. */
+    SCRIPT_RESTART_SEEN, /* All other nodes know the set's current generations. */
+    SCRIPT_DELIVERED,    /* Every running node has every update. */
+    SCRIPT_SETTLED,      /* All nodes agree, with one Ready pod per slot. */
 };
 
 struct script_set {
@@ -49,8 +48,8 @@ struct script_set {
         uint32_t first, last;
     } ranges[SCRIPT_RANGES_MAX];
     uint32_t ranges_count;
-    uint32_t random_count; /* so many by chance; 0: the ranges */
-    bool all, same;        /* same: as the last that were drawn by chance */
+    uint32_t random_count; /* The number of random nodes, or 0 to use the ranges. */
+    bool all, same;        /* `same` repeats the last random set. */
 };
 
 struct script_statement {
@@ -62,10 +61,10 @@ struct script_statement {
     uint64_t ms, median_ms;
     uint64_t count, number;
     char metric[32];
-    char comparison; /* '<', '>', '=' : at most, at least, equal */
+    char comparison; /* '<' at most, '>' at least, '=' equal. */
     double value;
     uint32_t jump;
-    /* What was measured in all runs: of await, milliseconds; of expect, the metric. */
+    /* Results of all runs: milliseconds for `await`, or the metric for `expect`. */
     double *measures;
     size_t measures_count, measures_capacity;
 };
@@ -77,10 +76,10 @@ struct script {
     uint32_t statements_count;
 };
 
-/* NULL after "FILE:LINE: what is wrong" on stderr. */
+/* Returns NULL after printing "FILE:LINE: error" to stderr. */
 struct script *script_load(const char *path);
 void script_free(struct script *script);
-/* What was measured, a line a statement. False: a median is above its limit. */
+/* Prints the measurements of each statement. Returns false if a median exceeds its limit. */
 bool script_report(struct script *script);
 
 struct sim;

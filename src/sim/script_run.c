@@ -1,4 +1,4 @@
-/* Carries a scenario out. */
+/* Runs a scenario. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,19 +10,19 @@
 #include "stats.h"
 
 #define POLL_MS 10
-/* How often machines are asked whom they would replace, where that is not too much. */
+/* How often small clusters are checked for false evictions. */
 #define EVICTIONS_PERIOD_MS 250
 
 struct player {
     struct sim *sim;
     struct script *script;
     struct script_statement *statement;
-    bool *chosen;   /* by the set that is looked at */
-    uint32_t *list; /* the same as a list */
+    bool *chosen;   /* Membership in the current set, by node. */
+    uint32_t *list; /* The current set as a list. */
     uint32_t list_count;
-    bool *drawn;       /* the last set by chance */
-    uint64_t acted_ms; /* of the last statement that did something: times count from there */
-    uint64_t left[SCRIPT_STATEMENTS_MAX]; /* of repeat */
+    bool *drawn;       /* The last random set. */
+    uint64_t acted_ms; /* Time of the last action, from which waits are measured. */
+    uint64_t left[SCRIPT_STATEMENTS_MAX]; /* Remaining iterations of each `repeat`. */
 };
 
 static bool runs(const struct sim_machine *machine)
@@ -30,7 +30,7 @@ static bool runs(const struct sim_machine *machine)
     return machine->brain != NULL && !machine->stalled;
 }
 
-/* ---- sets */
+/* ---- Sets */
 
 static void draw_set(struct player *player, uint32_t count)
 {
@@ -46,7 +46,7 @@ static void draw_set(struct player *player, uint32_t count)
     }
 }
 
-/* Leaves in player->chosen who is in the set. */
+/* Stores the set's nodes in `player->chosen` and `player->list`. */
 static void choose(struct player *player, const struct script_set *set)
 {
     for (uint32_t i = 0; i < player->sim->options.nodes; i++)
@@ -64,7 +64,7 @@ static void choose(struct player *player, const struct script_set *set)
             player->list[player->list_count++] = i;
 }
 
-/* ---- time */
+/* ---- Time */
 
 static bool pass(struct player *player, uint64_t until_ms)
 {
@@ -82,7 +82,7 @@ static bool pass(struct player *player, uint64_t until_ms)
     return true;
 }
 
-/* ---- conditions */
+/* ---- Conditions */
 
 static bool is_agreed(const struct player *player)
 {
@@ -193,8 +193,8 @@ static void await(struct player *player)
         uint64_t from_ms =
             waits && sim->updated_ms > player->acted_ms ? sim->updated_ms : player->acted_ms;
         if (sim->now_ms >= from_ms + statement->ms && sim->updates_left == 0) {
-            sim_break(sim, "%s:%u: not within %.4g s", player->script->path, statement->line,
-                      (double)statement->ms / 1000);
+            sim_break(sim, "%s:%u: condition not met within %.4g s", player->script->path,
+                      statement->line, (double)statement->ms / 1000);
             return;
         }
         if (!pass(player, sim->now_ms + POLL_MS))
@@ -221,7 +221,7 @@ static void expect(struct player *player)
                   statement->metric, value);
 }
 
-/* ---- actions */
+/* ---- Actions */
 
 static void act_on(struct player *player, struct sim_machine *machine)
 {
@@ -248,8 +248,7 @@ static void act_on(struct player *player, struct sim_machine *machine)
     }
 }
 
-/* Everybody of the set to everybody: what a start of all of them at once would end in, without its
- * N x N packets. */
+/* Makes all nodes of the set know each other, without the N x N packets of a real mass start. */
 static void introduce(struct player *player)
 {
     const struct sim *sim = player->sim;
@@ -302,7 +301,7 @@ static void plan_updates(struct player *player)
     }
 }
 
-/* The statement after it. */
+/* Runs one statement and returns the index of the next. */
 static uint32_t act(struct player *player, uint32_t at)
 {
     struct sim *sim = player->sim;

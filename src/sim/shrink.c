@@ -1,5 +1,5 @@
-/* Less that breaks the same: delta debugging (Zeller, Hildebrandt 2002) over the options of a run,
- * since everything else follows from them. */
+/* Shrinks a failing run by delta debugging (Zeller and Hildebrandt 2002) over its options, which
+ * determine everything else. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,16 +10,16 @@
 #include "sim/sim.h"
 
 #define RUNS_MAX 200
-/* Any change moves all chances after it, so each attempt is made with a few seeds. */
+/* Any change shifts all later random draws, so each attempt tries a few seeds. */
 #define SEEDS_EACH 3
 
-/* ---- a run apart */
+/* ---- Running in a child process */
 
 static void died(struct sim_result *result, int status)
 {
     *result = (struct sim_result){.broken = true};
     (void)snprintf(result->invariant, sizeof(result->invariant),
-                   "an assertion of the brain (%s %d; its text stands above)",
+                   "an assertion failed in the core (%s %d; see the message above)",
                    WIFSIGNALED(status) ? "signal" : "exit status",
                    WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 }
@@ -45,7 +45,7 @@ void sim_run_apart(const struct sim_options *options, struct sim_result *ret_res
     int status = 0;
     (void)fflush(NULL);
     pid_t child = pipe(ends) == 0 ? fork() : -1;
-    if (child < 0) { /* no room for a process: then here */
+    if (child < 0) { /* Fall back to this process. */
         sim_run(options, ret_result);
         return;
     }
@@ -53,7 +53,8 @@ void sim_run_apart(const struct sim_options *options, struct sim_result *ret_res
         (void)close(ends[0]);
         sim_run(options, ret_result);
         (void)fflush(NULL);
-        ssize_t written = write(ends[1], ret_result, sizeof(*ret_result)); /* less than a page */
+        /* The result is smaller than a page. */
+        ssize_t written = write(ends[1], ret_result, sizeof(*ret_result));
         _exit(written == (ssize_t)sizeof(*ret_result) ? 0 : 1);
     }
     (void)close(ends[1]);
@@ -65,7 +66,7 @@ void sim_run_apart(const struct sim_options *options, struct sim_result *ret_res
         died(ret_result, status);
 }
 
-/* ---- shrinking */
+/* ---- Shrinking */
 
 struct search {
     struct sim_options best;
@@ -73,7 +74,7 @@ struct search {
     uint32_t runs;
 };
 
-/* "invariant 7", "machine 3 says": what stands before the details. */
+/* Compares two violations up to their first digit or colon. */
 static bool same_kind(const char *a, const char *b)
 {
     return strncmp(a, b, strcspn(a, ":0123456789")) == 0 &&

@@ -9,11 +9,11 @@
 #include "script.h"
 #include "stats.h"
 
-/* When everything must have settled after the last fault (design 10, 18): the isolation guard, a
- * suspicion without confirmations, the start hold, declines (15 s) and probing of the dead, one
- * after the other. */
+/* The time allowed for convergence after the last fault (invariants 10 and 18). It covers, in
+ * sequence, the isolation guard, an unconfirmed suspicion, the startup delay, declines (15 s) and
+ * probing of dead nodes. */
 #define SETTLE_MS_MAX 120000
-/* How often one machine is asked why slots are pending. */
+/* How often a node is checked for the reasons of pending slots. */
 #define LOOK_PERIOD_MS 250
 
 static void plan(struct sim *sim)
@@ -79,7 +79,7 @@ bool sim_await_quiet(struct sim *sim, const char *when)
             return true;
         if (sim->now_ms > give_up_ms + SIM_BACK_OFF_MS_MAX ||
             (sim->now_ms > give_up_ms && !sim_backs_off(sim)))
-            sim_break(sim, "invariants 10 and 18: not settled %d s %s: %s", SETTLE_MS_MAX / 1000,
+            sim_break(sim, "invariants 10 and 18: not converged %d s %s: %s", SETTLE_MS_MAX / 1000,
                       when, reason);
     }
     return false;
@@ -142,7 +142,7 @@ static void run_scenario(struct sim *sim)
             brain_validate(sim->machines[i].brain);
 }
 
-/* Users and faults, then quiet. */
+/* Runs user writes and faults, and then the final checks. */
 static void run_swarm(struct sim *sim)
 {
     uint64_t end_ms = sim->now_ms + sim->options.duration_ms;

@@ -1,7 +1,5 @@
-/*
- * 48: a CronJob that runs each minute misses no run, and leaves nothing behind in memory or on disk
- * except tombstones, whose number stops growing.
- */
+/* Invariant 48: a CronJob that runs every minute misses no run, and leaks nothing in memory or on
+ * disk. Only tombstones remain, and their number is bounded. */
 #include <inttypes.h>
 #include <malloc.h>
 
@@ -9,14 +7,14 @@
 
 #define MINUTE_MS     60000
 #define SAMPLES_COUNT 8
-/* Buffers and tables that grow and shrink with what is under way. */
+/* Allows for buffers and tables that vary with the work in progress. */
 #define HEAP_SLACK_BYTES (UINT64_C(384) << 10)
-/* One run more or less: its objects with their versions, and its claim. */
+/* Allows for one run's objects, versions and assignment. */
 #define RECORDS_SLACK 16
-/* Each run leaves two tombstones. After half of this, a node has as many as it keeps. */
+/* Each run leaves two tombstones, so a node reaches its limit after half this many runs. */
 #define TOMBSTONES_FLAT_RUNS 80000
 
-/* Sums over all machines. */
+/* Totals over all nodes. */
 struct usage {
     uint64_t heap_bytes, disk_bytes, disk_records, objects, claims, tombstones;
 };
@@ -27,7 +25,7 @@ static struct usage measure(struct sim *sim)
     for (uint32_t i = 0; i < sim->options.nodes; i++) {
         struct sim_machine *machine = &sim->machines[i];
         struct brain_stats stats;
-        check_starts_free(machine); /* the simulator's own record of every slot */
+        check_starts_free(machine); /* Exclude the simulator's own per-slot history. */
         brain_validate(machine->brain);
         brain_stats(machine->brain, &stats);
         struct brain_member self;
@@ -58,7 +56,7 @@ static void judge(struct sim *sim, const struct usage *half, const struct usage 
     uint64_t nodes = sim->options.nodes, slack = RECORDS_SLACK * nodes;
     expect_flat(sim, "tombstones", half->tombstones, end->tombstones, slack);
     expect_flat(sim, "objects", half->objects, end->objects, slack);
-    expect_flat(sim, "claims", half->claims, end->claims, slack);
+    expect_flat(sim, "assignments", half->claims, end->claims, slack);
     expect_flat(sim, "records on disk", half->disk_records, end->disk_records, slack);
     expect_flat(sim, "bytes of heap", half->heap_bytes, end->heap_bytes,
                 half->heap_bytes / 50 + HEAP_SLACK_BYTES * nodes);
@@ -89,7 +87,8 @@ void soak_run(struct sim *sim)
         usage = measure(sim);
         half = sample == SAMPLES_COUNT / 2 ? usage : half;
         (void)printf("%" PRIu64 " runs: heap %" PRIu64 " KiB, disk %" PRIu64 " KiB in %" PRIu64
-                     " records, %" PRIu64 " objects, %" PRIu64 " claims, %" PRIu64 " tombstones\n",
+                     " records, %" PRIu64 " objects, %" PRIu64 " assignments, %" PRIu64
+                     " tombstones\n",
                      sim->result->pods_started, usage.heap_bytes >> 10, usage.disk_bytes >> 10,
                      usage.disk_records, usage.objects, usage.claims, usage.tombstones);
         (void)fflush(stdout);

@@ -46,7 +46,7 @@ void stats_reset(struct sim *sim)
         sim->machines[i].disturbed = sim->machines[i].brain == NULL || sim->machines[i].stalled;
 }
 
-/* ---- members */
+/* ---- Members */
 
 void stats_member(struct sim *sim, const struct sim_machine *machine, uint64_t node)
 {
@@ -104,7 +104,7 @@ void stats_sample(struct sim *sim)
     stats->samples[stats->samples_count++] = sample;
 }
 
-/* ---- updates */
+/* ---- Updates */
 
 uint32_t stats_update(struct sim *sim, char key[static 64])
 {
@@ -126,7 +126,7 @@ void stats_object(struct sim *sim, const struct sim_machine *machine, const char
         return;
     unsigned long number = strtoul(key + strlen(UPDATE_PREFIX), NULL, 10);
     if (number < stats->updates[0].number)
-        return; /* of an earlier window */
+        return; /* It belongs to an earlier window. */
     struct stats_update *update = &stats->updates[number - stats->updates[0].number];
     uint8_t bit = (uint8_t)(1U << machine->index % 8);
     if ((update->seen[machine->index / 8] & bit) != 0)
@@ -147,7 +147,7 @@ bool stats_delivered(const struct sim *sim)
     return true;
 }
 
-/* ---- metrics */
+/* ---- Metrics */
 
 static int compare_latencies(const void *a, const void *b)
 {

@@ -1,5 +1,5 @@
-/* What a run measures: who was taken for dead and when, how long news took, what it cost. A window
- * begins with stats_reset. Invariant: latencies_count is the sum of what all updates were seen. */
+/* Measurements of a run: failure detection, update latency and traffic. `stats_reset` starts a new
+ * window. Invariant: `latencies_count` is the sum of all `seen_count` values. */
 #ifndef SHOAL_SIM_STATS_H
 #define SHOAL_SIM_STATS_H
 
@@ -8,14 +8,14 @@
 #define STATS_UPDATES_MAX 4096
 #define STATS_SAMPLE_MS   100
 
-/* One write of a key of its own, so that none takes the place of another. */
+/* One write, to a unique key so that none supersedes another. */
 struct stats_update {
     uint64_t at_ms;
-    uint32_t number, seen_count; /* machines that have it */
-    uint8_t *seen;               /* bit a machine; owned */
+    uint32_t number, seen_count; /* `seen_count` nodes have it. */
+    uint8_t *seen;               /* One bit per node; owned. */
 };
 
-/* How many members the machines that run see alive: the least and the most that any sees. */
+/* The minimum and maximum number of members that any running node sees alive. */
 struct stats_sample {
     uint64_t at_ms;
     uint32_t running_count, alive_min, alive_max;
@@ -23,15 +23,16 @@ struct stats_sample {
 
 struct stats {
     uint64_t begin_ms, begin_datagrams, begin_datagram_bytes, begin_streams, begin_stream_bytes;
-    uint64_t deaths;                /* verdicts, by any member about any other */
-    uint64_t false_positives;       /* about machines that nothing happened to */
-    uint64_t false_positives_minus; /* of those, by machines that nothing happened to */
-    uint64_t false_evictions;       /* such machines whose claims may be taken over */
+    uint64_t deaths;          /* Times that any member declared another dead. */
+    uint64_t false_positives; /* Deaths of nodes that had no fault. */
+    /* False positives declared by nodes that had no fault either. */
+    uint64_t false_positives_minus;
+    uint64_t false_evictions; /* Nodes without a fault that became evictable. */
     uint64_t pods_started, pods_stopped;
     struct stats_update *updates;
     size_t updates_count, updates_capacity;
     uint32_t updates_numbered;
-    uint32_t *latencies_ms; /* from a write to a machine's knowing it, one a machine and write */
+    uint32_t *latencies_ms; /* Delivery time for each (write, node) pair. */
     size_t latencies_count, latencies_capacity;
     struct stats_sample *samples;
     size_t samples_count, samples_capacity;
@@ -40,22 +41,22 @@ struct stats {
 void stats_init(struct sim *sim);
 void stats_free(struct sim *sim);
 void stats_reset(struct sim *sim);
-/* A machine's view of a member or of an object changed. */
+/* Call when a node's view of a member or an object changes. */
 void stats_member(struct sim *sim, const struct sim_machine *machine, uint64_t node);
 void stats_object(struct sim *sim, const struct sim_machine *machine, const char *key);
-/* A new key is written just now; its number. */
+/* Starts tracking a write to a new key, and returns its number. */
 uint32_t stats_update(struct sim *sim, char key[static 64]);
-/* Every running machine has every update of the window. */
+/* Returns true if every running node has every update of the window. */
 bool stats_delivered(const struct sim *sim);
 void stats_sample(struct sim *sim);
-/* Counts healthy machines that somebody would replace. */
+/* Counts healthy nodes that some node considers evictable. */
 void stats_look_for_evictions(struct sim *sim);
 
-/* False: no metric is called so. Times in milliseconds. */
+/* Returns false for an unknown metric. Times are in milliseconds. */
 bool stats_metric(struct sim *sim, const char *name, double *ret_value);
-extern const char *const stats_metric_names[]; /* ends with NULL */
+extern const char *const stats_metric_names[]; /* NULL-terminated. */
 
-/* ---- plot.c: the samples and the latencies of a run, as one picture. */
+/* ---- plot.c */
 void plot_write(const struct sim *sim, FILE *file);
 
 #endif

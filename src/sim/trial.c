@@ -9,12 +9,12 @@
 #include "base/memory.h"
 #include "trial_internal.h"
 
-/* After the last fault: a lease of 5 s runs out, an operation that waits gives up, and rounds take
- * their back-off. */
+/* Time after the last fault for a 5 s lease to expire, operations to time out, and backoffs to
+ * end. */
 #define SETTLE_US UINT64_C(15000000)
-/* For one read after that: it may meet a change of the roster. */
+/* Time for one final read, which may meet a roster change. */
 #define LOOK_US UINT64_C(6000000)
-/* Many passes of the collectors: each fails when a voter is wrongly taken for dead. */
+/* Allows many collector passes, since one fails whenever a voter is wrongly considered dead. */
 #define FREE_US UINT64_C(600000000)
 
 void trial_break(struct trial *trial, const char *format, ...)
@@ -41,7 +41,7 @@ void trial_trace(const struct trial *trial, const char *format, ...)
                  trial->now_us % 1000000, text);
 }
 
-/* ---- the future: a binary heap by (time, order) */
+/* ---- Event queue: a binary heap by (time, order) */
 
 static bool earlier(const struct trial_event *a, const struct trial_event *b)
 {
@@ -80,7 +80,7 @@ static bool next_event(struct trial *trial, struct trial_event *ret_event)
     return true;
 }
 
-/* ---- faults */
+/* ---- Faults */
 
 static void part(struct trial *trial)
 {
@@ -88,7 +88,7 @@ static void part(struct trial *trial)
     trial->one_way = prng_below(&trial->prng, 4) == 0;
     for (uint32_t i = 0; i < trial->nodes_count; i++)
         trial->side[i] = (uint32_t)prng_below(&trial->prng, sides);
-    trial_trace(trial, "the network parts%s", trial->one_way ? ", one way" : "");
+    trial_trace(trial, "the network is partitioned%s", trial->one_way ? ", one way" : "");
 }
 
 static void heal(struct trial *trial)
@@ -102,7 +102,7 @@ static void pause_node(struct trial *trial, struct trial_node *node)
     if (node->registers == NULL || node->paused)
         return;
     node->paused = true;
-    trial_trace(trial, "n%u stands still", node->index);
+    trial_trace(trial, "n%u is paused", node->index);
     trial_schedule(trial, (struct trial_event){.kind = TRIAL_RESUME,
                                                .at_us = trial->now_us +
                                                         prng_between(&trial->prng, 100000, 7000000),
@@ -119,7 +119,7 @@ static void crash_node(struct trial *trial, struct trial_node *node)
                                                .to = node->index});
 }
 
-/* Those who lose their vote are a minority, or nobody could take it from them. */
+/* Removes at most a minority of voters, so that a quorum remains to decide the change. */
 static void change_voters(struct trial *trial)
 {
     struct trial_node *node = &trial->nodes[prng_below(&trial->prng, trial->nodes_count)];
@@ -128,7 +128,7 @@ static void change_voters(struct trial *trial)
         gone_count += trial->nodes[i].gone;
     if (node->gone || 2 * (gone_count + 1) < trial->nodes_count)
         node->gone = !node->gone;
-    trial_trace(trial, "n%u %s", node->index, node->gone ? "is to lose its vote" : "may vote");
+    trial_trace(trial, "n%u %s", node->index, node->gone ? "should lose its vote" : "may vote");
 }
 
 static void fault(struct trial *trial)
@@ -148,7 +148,7 @@ static void fault(struct trial *trial)
     case 3:
         change_voters(trial);
         break;
-    case 4: /* all at once: what was not synced is nowhere */
+    case 4: /* Crash all nodes, so that unsynced writes are lost everywhere. */
         for (uint32_t i = 0; i < trial->nodes_count; i++)
             crash_node(trial, &trial->nodes[i]);
         break;
@@ -164,7 +164,7 @@ static void fault(struct trial *trial)
                                                                   4000000 / trial->fault_rate)});
 }
 
-/* ---- the run */
+/* ---- Running a trial */
 
 static void handle(struct trial *trial, struct trial_event *event)
 {
@@ -208,7 +208,7 @@ static void disarm(struct trial *trial)
     }
 }
 
-/* Deleted registers take no room in the end: no voter has a tombstone or a mere promise on disk. */
+/* Returns true for a tombstone or a bare promise, which must eventually be freed. */
 static bool is_left_over(struct trial *trial, const struct trial_write *write)
 {
     struct wire_register_record record;
@@ -243,14 +243,14 @@ static void finish(struct trial *trial)
     run_until(trial, trial->now_us + SETTLE_US);
     for (uint32_t i = 0; i < trial->clients_count; i++)
         if (trial->clients[i].request != 0)
-            trial_break(trial, "%s still waits for an answer", trial->clients[i].holder);
+            trial_break(trial, "%s is still waiting for a response", trial->clients[i].holder);
     uint64_t done_before = trial->result->done;
     for (uint32_t i = 0; i < trial->clients_count && !trial->result->broken; i++)
         for (uint32_t key = 0; key < TRIAL_KEYS && !trial->result->broken; key++) {
             client_look(trial, &trial->clients[i], key);
             run_until(trial, trial->now_us + LOOK_US);
             if (trial->result->done != ++done_before)
-                trial_break(trial, "%s cannot read although all is well again",
+                trial_break(trial, "%s cannot read after the faults have ended",
                             trial->clients[i].holder);
         }
     await_freeing(trial);

@@ -1,4 +1,4 @@
-/* Clients: one operation at a time each, at the agent of their own machine. */
+/* The clients of a trial. Each sends one operation at a time to the agent on its own node. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -24,7 +24,7 @@ static void act_again(struct trial *trial, const struct trial_client *client, ui
                                     .number = client->index});
 }
 
-/* ---- leases: who believes in what */
+/* ---- Leases */
 
 static bool believes_now(const struct trial *trial, const struct trial_client *client)
 {
@@ -32,7 +32,7 @@ static bool believes_now(const struct trial *trial, const struct trial_client *c
            node_clock_ms(trial, &trial->nodes[client->node]) < client->believes_until_ms;
 }
 
-/* Invariant 2. Beliefs only begin here, so an overlap would begin here. */
+/* Checks invariant 2. A client starts holding a lease only here, so any overlap starts here too. */
 static void begin_to_believe(struct trial *trial, struct trial_client *client,
                              const struct register_result *result)
 {
@@ -40,7 +40,7 @@ static void begin_to_believe(struct trial *trial, struct trial_client *client,
     bool renewed = token == trial->token_max && trial->token_holder == client->index &&
                    client->verb != REGISTER_ACQUIRE;
     if (client->verb == REGISTER_RENEW && !client->believes)
-        return; /* it has let go of it meanwhile */
+        return; /* It has released the lease in the meantime. */
     client->believes = true;
     client->believes_until_ms = result->holds_until_boot_ms;
     client->token = token;
@@ -51,7 +51,7 @@ static void begin_to_believe(struct trial *trial, struct trial_client *client,
     trial_trace(trial, "%s holds the lease with token %llu", client->holder,
                 (unsigned long long)token);
     if (token < trial->token_max || (token == trial->token_max && !renewed))
-        trial_break(trial, "invariant 2: a token did not rise: %llu after %llu",
+        trial_break(trial, "invariant 2: a token did not increase: %llu after %llu",
                     (unsigned long long)token, (unsigned long long)trial->token_max);
     trial->token_max = token;
     trial->token_holder = client->index;
@@ -61,7 +61,7 @@ static void begin_to_believe(struct trial *trial, struct trial_client *client,
                         trial->clients[i].holder);
 }
 
-/* ---- asking */
+/* ---- Requests */
 
 static void choose_plain(struct trial *trial, struct trial_client *client,
                          struct register_request *request)
@@ -95,7 +95,7 @@ static void choose_lease(struct trial *trial, struct trial_client *client,
         request->sequence = client->lease_sequence;
     }
     if (request->verb == REGISTER_RELEASE || request->verb == REGISTER_DELETE)
-        client->believes = false; /* before it asks */
+        client->believes = false; /* Stop relying on the lease first. */
     else if (request->verb != REGISTER_READ && prng_below(&trial->prng, 4) == 0)
         request->verb = REGISTER_REPLACE;
 }
@@ -117,7 +117,7 @@ static void ask(struct trial *trial, struct trial_client *client, struct registe
         .checks = request->check_sequence,
         .expected = request->sequence};
     trial->result->operations++;
-    trial_trace(trial, "%s at n%u asks for %d of %s", client->holder, client->node,
+    trial_trace(trial, "%s at n%u requests verb %d on %s", client->holder, client->node,
                 (int)request->verb, keys[client->key]);
     node_submit(trial, node, request);
 }
@@ -133,7 +133,7 @@ void client_act(struct trial *trial, struct trial_client *client)
         return;
     }
     client->key = (uint32_t)prng_below(&trial->prng, TRIAL_KEYS);
-    /* Room is kept for everybody's last look. */
+    /* Reserve space for each client's final read. */
     if (trial->history_count[client->key] >= LINEAR_OPERATIONS_MAX - TRIAL_CLIENTS_MAX)
         return;
     if (trial->now_us < trial->key_from_us[client->key]) {
@@ -170,9 +170,9 @@ bool client_is_obsolete(struct trial *trial, const struct register_idle *idle)
     return true;
 }
 
-/* ---- answers */
+/* ---- Responses */
 
-/* An operation that certainly did nothing, and told nothing, is no part of the history. */
+/* Removes an operation that had no effect and observed nothing from the history. */
 static void forget(struct trial *trial, const struct trial_client *client)
 {
     struct linear_operation *operation = &trial->history[client->key][client->history];
@@ -216,7 +216,8 @@ static void note(struct trial *trial, struct trial_client *client,
         return;
     }
     if (!reads && !is_own_value(client, result, client->request))
-        trial_break(trial, "%s is told that it wrote what it did not write", client->holder);
+        trial_break(trial, "%s got a successful result with a value that it did not write",
+                    client->holder);
     operation->kind = reads ? LINEAR_READ : LINEAR_WRITE;
     operation->return_us = trial->now_us;
     operation->sequence = result->has_value ? result->value.sequence : 0;
@@ -224,10 +225,10 @@ static void note(struct trial *trial, struct trial_client *client,
     if (result->outcome == REGISTER_CONFLICT && operation->checks &&
         operation->sequence == operation->expected &&
         (client->verb != REGISTER_DELETE || result->has_value))
-        trial_break(trial, "%s is refused although its condition held", client->holder);
+        trial_break(trial, "%s got a conflict although its precondition held", client->holder);
     if (result->outcome == REGISTER_DONE && !reads && operation->checks &&
         operation->expected != 0 && operation->sequence != operation->expected + 1)
-        trial_break(trial, "%s wrote although its condition did not hold", client->holder);
+        trial_break(trial, "%s wrote although its precondition did not hold", client->holder);
     if (client->key == KEY_PLAIN)
         client->seen_sequence = operation->sequence;
 }
@@ -240,7 +241,7 @@ static void count(struct trial *trial, enum register_outcome outcome)
     trial->result->unavailable += outcome == REGISTER_UNAVAILABLE;
 }
 
-/* One who waits for a lease asks again in the moment when it may be free. */
+/* A client that waits for a lease sometimes retries exactly when it expires. */
 static void act_after(struct trial *trial, const struct trial_client *client,
                       const struct register_result *result)
 {
@@ -285,7 +286,7 @@ void client_reply(struct trial *trial, const struct register_result *result)
 void client_lost(struct trial *trial, struct trial_client *client, bool power)
 {
     if (power)
-        client->believes = false; /* it is dead too */
+        client->believes = false; /* The client dies with its node. */
     if (client->request == 0)
         return;
     client->request = 0;
@@ -294,7 +295,7 @@ void client_lost(struct trial *trial, struct trial_client *client, bool power)
     act_again(trial, client, trial->think_us * 2);
 }
 
-/* ---- the verdict */
+/* ---- Final check */
 
 void client_check(struct trial *trial)
 {

@@ -1,4 +1,4 @@
-/* What the rooms of the trials share. */
+/* Internal state of trials, which simulate the register module on its own. */
 #ifndef SHOAL_SIM_TRIAL_INTERNAL_H
 #define SHOAL_SIM_TRIAL_INTERNAL_H
 
@@ -9,17 +9,17 @@
 
 #define TRIAL_NODES_MAX   9
 #define TRIAL_CLIENTS_MAX 6
-#define TRIAL_KEYS        2 /* a plain register and a lease */
+#define TRIAL_KEYS        2 /* A plain register and a lease. */
 #define TRIAL_EPOCH_MS    UINT64_C(1760000000000)
 
 enum trial_event_kind {
-    TRIAL_MESSAGE, /* to, from, payload */
-    TRIAL_SYNCED,  /* the disk of `to` has everything up to `number` */
-    TRIAL_WAKE,    /* the deadline of `to` */
-    TRIAL_START,   /* `to` boots or its process comes back */
-    TRIAL_RESUME,  /* a pause ends */
-    TRIAL_CLIENT,  /* client `number` acts */
-    TRIAL_CRASH,   /* of `to`, in the middle of a sync */
+    TRIAL_MESSAGE, /* Uses `to`, `from` and `payload`. */
+    TRIAL_SYNCED,  /* The disk of `to` has synced up to `number`. */
+    TRIAL_WAKE,    /* The deadline of `to`. */
+    TRIAL_START,   /* `to` boots or restarts. */
+    TRIAL_RESUME,  /* A pause ends. */
+    TRIAL_CLIENT,  /* Client `number` acts. */
+    TRIAL_CRASH,   /* `to` crashes during a sync. */
     TRIAL_FAULT,
 };
 
@@ -27,14 +27,14 @@ struct trial_event {
     uint64_t at_us, order;
     enum trial_event_kind kind;
     uint32_t to, from;
-    uint64_t life; /* of `to`; an event of an earlier life is void */
+    uint64_t life; /* The incarnation of `to`. Stale events are dropped. */
     uint64_t number;
-    struct bytes payload; /* owned */
+    struct bytes payload; /* Owned. */
 };
 
-/* One put or delete; a disk keeps the synced ones in order of their keys' first writing. */
+/* One put or delete. A disk orders synced writes by each key's first write. */
 struct trial_write {
-    struct bytes key, payload; /* owned; empty payload: delete */
+    struct bytes key, payload; /* Owned. An empty payload deletes. */
     uint64_t sequence;
 };
 
@@ -42,14 +42,14 @@ struct trial_node {
     uint32_t index;
     uint64_t id;
     uint64_t life;
-    struct registers *registers; /* NULL: it does not run */
+    struct registers *registers; /* NULL while the node is down. */
     bool paused;
-    bool gone;               /* its vote is to go to another */
-    int64_t drift_ppm;       /* of its boot clock */
-    uint64_t clock_base_ms;  /* what the clock showed ... */
-    uint64_t clock_since_us; /* ... at this moment: power came back */
+    bool gone;               /* Should lose its vote. */
+    int64_t drift_ppm;       /* Drift of its boot clock. */
+    uint64_t clock_base_ms;  /* The clock's reading at `clock_since_us`. */
+    uint64_t clock_since_us; /* When power last returned. */
     uint64_t disk_busy_us, wake_us, persist_sequence;
-    struct trial_write *disk; /* synced */
+    struct trial_write *disk; /* Synced writes. */
     size_t disk_count, disk_capacity;
     struct trial_write *unsynced;
     size_t unsynced_count, unsynced_capacity;
@@ -59,16 +59,16 @@ struct trial_node {
 
 struct trial_client {
     uint32_t index, node;
-    uint64_t request; /* under way; 0: none */
-    size_t history;   /* index of its operation */
+    uint64_t request; /* The request in progress, or 0. */
+    size_t history;   /* Index of its operation in the history. */
     uint32_t key;
     enum register_verb verb;
     char holder[8];
-    bool believes; /* in its lease, until believes_until_ms on its node's clock */
+    bool believes; /* Valid until `holds_until_ms` on its node's clock. */
     uint64_t believes_until_ms;
     uint64_t token;
-    uint64_t seen_sequence;  /* of the plain register */
-    uint64_t lease_sequence; /* of its last grant or renewal */
+    uint64_t seen_sequence;  /* Last sequence seen of the plain register. */
+    uint64_t lease_sequence; /* Sequence of its last grant or renewal. */
 };
 
 struct trial {
@@ -85,20 +85,21 @@ struct trial {
     uint32_t side[TRIAL_NODES_MAX];
     bool one_way;
     uint32_t loss_ppm, duplicate_ppm, late_ppm;
-    uint32_t torn_ppm;    /* syncs in the middle of which the node crashes */
-    uint64_t sync_us_max; /* of a disk */
-    uint64_t think_us;    /* the longest pause of a client; faults keep pace with it */
-    uint32_t fault_rate;  /* 0: none, to 3 */
-    uint32_t delete_ppm;  /* of the operations; 0: nothing is deleted, by the voters neither */
+    uint32_t torn_ppm;    /* Probability of a crash during a sync. */
+    uint64_t sync_us_max; /* The slowest disk sync. */
+    uint64_t think_us;    /* A client's longest pause, which also paces faults. */
+    uint32_t fault_rate;  /* From 0 (none) to 3. */
+    uint32_t delete_ppm;  /* Share of deletions. 0 also disables the voters' garbage collection. */
     bool quiet;
     struct linear_operation history[TRIAL_KEYS][LINEAR_OPERATIONS_MAX];
     size_t history_count[TRIAL_KEYS];
-    uint64_t key_from_us[TRIAL_KEYS]; /* nobody uses it before: the roster may have changed since */
+    /* When clients start using each key, so that the roster can change first. */
+    uint64_t key_from_us[TRIAL_KEYS];
     uint64_t token_max;
-    uint32_t token_holder; /* the client that got it */
+    uint32_t token_holder; /* The client that got `token_max`. */
     uint64_t requests;
     struct register_member members[TRIAL_NODES_MAX];
-    uint32_t acting; /* the node whose step it is */
+    uint32_t acting; /* The node whose step is running. */
     struct wire_arena arena;
     struct register_output output;
 };
@@ -108,32 +109,33 @@ void trial_break(struct trial *trial, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void trial_trace(const struct trial *trial, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-void trial_schedule(struct trial *trial, struct trial_event event); /* takes the payload */
+/* Takes ownership of the payload. */
+void trial_schedule(struct trial *trial, struct trial_event event);
 
 /* ---- trial_node.c */
 uint64_t node_clock_ms(const struct trial *trial, const struct trial_node *node);
-/* When that clock will show it. */
+/* Returns the virtual time at which the node's clock shows `clock_ms`. */
 uint64_t node_when_us(const struct trial *trial, const struct trial_node *node, uint64_t clock_ms);
 void node_start(struct trial *trial, struct trial_node *node);
-/* power: the machine, with its clock and its clients; otherwise only the process. */
+/* Crashes the process or, with `power`, the whole host with its clock and clients. */
 void node_crash(struct trial *trial, struct trial_node *node, bool power);
 void node_deliver(struct trial *trial, struct trial_node *node, struct trial_event *event);
 void node_submit(struct trial *trial, struct trial_node *node,
                  const struct register_request *request);
 void node_write(struct trial_node *node, struct bytes key, struct bytes payload);
-/* Within a hundredth of true time, often at the edge of it. */
+/* Returns a drift of up to 1%, often the maximum. */
 int64_t trial_drift_ppm(struct trial *trial);
 void node_fini(struct trial_node *node);
 void node_output_init(struct trial *trial);
 
 /* ---- trial_client.c */
 void client_act(struct trial *trial, struct trial_client *client);
-/* Reads, when all is well again: it must get an answer. */
+/* Reads a key after the faults have ended, which must succeed. */
 void client_look(struct trial *trial, struct trial_client *client, uint32_t key);
 void client_reply(struct trial *trial, const struct register_result *result);
-/* Its node has crashed: what it asked for is in doubt. */
+/* Marks the client's request as indeterminate after its node crashed. */
 void client_lost(struct trial *trial, struct trial_client *client, bool power);
-/* Decides for a voter whether it deletes an idle register, which is then part of the history. */
+/* Decides whether a voter deletes an idle register, and adds the deletion to the history. */
 bool client_is_obsolete(struct trial *trial, const struct register_idle *idle);
 void client_check(struct trial *trial);
 

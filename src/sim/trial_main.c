@@ -1,4 +1,4 @@
-/* `shoal sim --registers`: many histories, one line of verdict. */
+/* The `shoal sim --registers` command: runs many trials and prints a summary. */
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,21 +9,17 @@
 #include "trial.h"
 
 static const char usage[] =
-    "Usage: shoal sim --registers [--seed S] [--histories COUNT] [--trace] [--quiet]\n"
-    "\n"
-    "Runs the strong registers alone (leases, compare and set), on a few nodes whose clocks drift "
-    "and which crash,\n"
-    "stand still, lose their votes and each other. Checks that every history is linearizable and "
-    "that nobody believes\n"
-    "in a lease while another does.\n"
-    "\n"
-    "  --seed S           what decides everything; with --histories the first of them (default 1)\n"
-    "  --histories COUNT  so many, one seed after the other (default 1)\n"
-    "  --trace            print what happens\n"
-    "  --quiet            no line for each seed\n"
-    "\n"
-    "Exit status: 0 all held, 1 an invariant broke (the command that replays it is printed), 2 "
-    "usage.\n";
+    "Usage: shoal sim --registers [--seed S] [--histories COUNT] [--trace] [--quiet]\n\n"
+    "Simulates only the registers (leases and compare-and-set) on a few nodes with clock drift, "
+    "crashes, pauses,\n"
+    "partitions and voter changes. Checks that every history is linearizable and that no two "
+    "clients hold a lease\n"
+    "at once.\n\n"
+    "  --seed S           random seed; with --histories, the first seed (default 1)\n"
+    "  --histories COUNT  run this many consecutive seeds (default 1)\n"
+    "  --trace            print every event\n"
+    "  --quiet            do not print seeds that pass\n\n"
+    "Exit status: 0 success, 1 invariant violated (a replay command is printed), 2 usage error.\n";
 
 enum option_id { REGISTERS = 1, SEED, HISTORIES, TRACE, QUIET, HELP };
 
@@ -56,7 +52,7 @@ static bool parse_number(const char *text, uint64_t *ret_number)
     return text[0] >= '0' && text[0] <= '9' && *end == '\0';
 }
 
-/* -1: go on; otherwise the exit code. */
+/* Returns -1 to continue, otherwise the exit status. */
 static int take_option(struct command *command, int id, const char *value)
 {
     bool numeric = id == SEED || id == HISTORIES;
@@ -147,7 +143,7 @@ int trial_main(int argc, char **argv)
     }
     if (optind < argc) {
         (void)fprintf(stderr,
-                      "shoal sim: '%s' is not an option; see shoal sim --registers --help\n",
+                      "shoal sim: unexpected argument '%s'; see shoal sim --registers --help\n",
                       argv[optind]);
         return 2;
     }

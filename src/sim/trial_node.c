@@ -1,4 +1,4 @@
-/* A node of a trial: its clock, its disk, its life, and what it sends. */
+/* A node in a trial: its clock, disk, network and lifecycle. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -21,7 +21,7 @@ static void disown(struct bytes bytes)
     mem_free(data);
 }
 
-/* ---- clock */
+/* ---- Clock */
 
 uint64_t node_clock_ms(const struct trial *trial, const struct trial_node *node)
 {
@@ -54,7 +54,7 @@ int64_t trial_drift_ppm(struct trial *trial)
     }
 }
 
-/* ---- disk */
+/* ---- Disk */
 
 static bool same_key(struct bytes a, struct bytes b)
 {
@@ -100,7 +100,7 @@ static uint64_t take_persist(void *context, struct bytes key, struct bytes paylo
     return node->persist_sequence;
 }
 
-/* One sync for all that a step wrote; the next begins when it is over. */
+/* Syncs all writes of one step, after the previous sync has finished. */
 static void begin_sync(struct trial *trial, struct trial_node *node, uint64_t sequence_before)
 {
     if (node->persist_sequence == sequence_before)
@@ -120,7 +120,7 @@ static void begin_sync(struct trial *trial, struct trial_node *node, uint64_t se
                                   .life = node->life});
 }
 
-/* ---- network */
+/* ---- Network */
 
 static bool reaches(const struct trial *trial, uint32_t from, uint32_t to)
 {
@@ -153,11 +153,11 @@ static void send(void *context, uint64_t node, struct bytes payload)
                                                    .payload = own(payload)});
 }
 
-/* Few peers hear of it at once; the others by asking, or by being refused. */
+/* Notifies only a few peers. The others learn of the roster through queries or rejections. */
 static void roster_changed(void *context, const struct register_roster *roster, bool foreign)
 {
     struct trial *trial = context;
-    (void)foreign; /* trials have one origin */
+    (void)foreign; /* Trials have only one origin. */
     struct wire_roster wire = register_roster_to_wire(roster);
     struct buf payload = BUF_INIT;
     wire_put_roster(&payload, &wire);
@@ -170,7 +170,7 @@ static void roster_changed(void *context, const struct register_roster *roster, 
     buf_fini(&payload);
 }
 
-/* What a node thinks of the others is right mostly, and late. */
+/* Returns a view of the members that is occasionally wrong. */
 static const struct register_member *list_members(void *context, size_t *ret_count)
 {
     struct trial *trial = context;
@@ -217,7 +217,7 @@ void node_output_init(struct trial *trial)
                                              .is_obsolete = is_obsolete};
 }
 
-/* ---- life */
+/* ---- Lifecycle */
 
 static struct instant now_of(const struct trial *trial, const struct trial_node *node)
 {
@@ -269,7 +269,7 @@ void node_crash(struct trial *trial, struct trial_node *node, bool power)
     if (node->registers == NULL)
         return;
     trial_trace(trial, "n%u %s", node->index, power ? "loses power" : "is killed");
-    /* What was being synced may be there, up to any point. */
+    /* Any prefix of the unsynced writes may survive. */
     if (node->unsynced_count > 0)
         sync_up_to(node,
                    node->unsynced[prng_below(&trial->prng, node->unsynced_count)].sequence - 1);
@@ -321,12 +321,12 @@ static void receive(struct trial *trial, struct trial_node *node, const struct t
         size_t consumed_bytes = 0;
         wire_arena_reset(&trial->arena);
         if (wire_message_decode(rest, &trial->arena, &message, &consumed_bytes) != WIRE_OK) {
-            trial_break(trial, "n%u sends what does not decode", event->from);
+            trial_break(trial, "n%u sent a message that does not decode", event->from);
             return;
         }
         if (!registers_receive(node->registers, now_of(trial, node), trial->nodes[event->from].id,
                                &message, &trial->output))
-            trial_break(trial, "n%u does not understand n%u", node->index, event->from);
+            trial_break(trial, "n%u rejects a message from n%u", node->index, event->from);
         rest.data += consumed_bytes;
         rest.size_bytes -= consumed_bytes;
     }
@@ -364,14 +364,14 @@ void node_deliver(struct trial *trial, struct trial_node *node, struct trial_eve
     if (event->kind == TRIAL_START) {
         node_start(trial, node);
     } else if (node->registers == NULL || event->life != node->life) {
-        /* void */
+        /* Drop the stale event. */
     } else if (event->kind == TRIAL_RESUME) {
         struct trial_event *parked = node->parked;
         size_t parked_count = node->parked_count;
         node->paused = false;
         node->parked = NULL;
         node->parked_count = node->parked_capacity = 0;
-        trial_trace(trial, "n%u goes on", node->index);
+        trial_trace(trial, "n%u resumes", node->index);
         for (size_t i = 0; i < parked_count; i++) {
             if (node->registers != NULL && parked[i].life == node->life)
                 step(trial, node, &parked[i]);

@@ -1,4 +1,4 @@
-/* Users: they write to any live peer and remember what was acknowledged. */
+/* Simulated users, which write through any live node and track what was acknowledged. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,8 +8,7 @@
 #include "spec/load.h"
 #include "stats.h"
 
-/* Together at most half of what one machine fewer can carry, so that everything is always feasible.
- */
+/* All replicas fit in half of the capacity of N - 1 nodes, so placement is always feasible. */
 #define REPLICAS_MAX 24
 
 void users_init(struct sim *sim)
@@ -47,7 +46,7 @@ static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_num
     return canonical;
 }
 
-/* A node that cannot stamp versions rejects writes, and the user asks another. */
+/* A node that cannot issue versions rejects writes, so the user tries another. */
 static bool takes_writes(const struct sim_machine *machine)
 {
     struct brain_clocks clocks;

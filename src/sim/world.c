@@ -20,7 +20,7 @@ void sim_release(struct bytes bytes)
     mem_free(data);
 }
 
-/* ---- the future: a binary heap by (time, order) */
+/* ---- Event queue: a binary heap by (time, order) */
 
 static bool earlier(const struct sim_event *a, const struct sim_event *b)
 {
@@ -78,13 +78,13 @@ void sim_events_free(struct sim *sim)
     mem_free(sim->heap);
 }
 
-/* ---- verdicts */
+/* ---- Violations and tracing */
 
 void sim_break(struct sim *sim, const char *format, ...)
 {
     va_list arguments;
     if (sim->result->broken)
-        return; /* the first one is the one to look at */
+        return; /* Keep only the first violation. */
     sim->result->broken = true;
     sim->result->at_ms = sim->now_ms;
     va_start(arguments, format);
