@@ -1,4 +1,4 @@
-/* What the agent counts about itself, for `gossip status` and /metrics. */
+/* The agent's own counters, for `gossip status` and /metrics. */
 #include <dirent.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -13,17 +13,17 @@ static void each_datagram(const struct net_stats *stats, counter_each each, void
     const struct api_counter counters[] = {
         {"datagrams_in", "Authentic datagrams received.", stats->datagrams_in, false},
         {"datagrams_out", "Datagrams sent.", stats->datagrams_out, false},
-        {"datagram_bytes_in", "UDP payload received, refused datagrams included.",
+        {"datagram_bytes_in", "UDP payload received, including rejected datagrams.",
          stats->datagram_bytes_in, false},
         {"datagram_bytes_out", "UDP payload sent.", stats->datagram_bytes_out, false},
-        {"datagrams_send_failed", "Datagrams that this machine's own kernel would not send.",
+        {"datagrams_send_failed", "Datagrams that the local kernel failed to send.",
          stats->datagrams_send_failed, false},
-        {"unreachable", "Datagrams that a host or router on the way reported as undeliverable.",
+        {"unreachable", "Datagrams that a host or router reported as undeliverable.",
          stats->unreachable, false},
-        {"unreachable_unverified", "ICMP errors that quote nothing of ours, ignored.",
+        {"unreachable_unverified",
+         "ICMP errors ignored because they match no datagram that was sent.",
          stats->unreachable_unverified, false},
-        {"replay_windows", "Senders whose packets are guarded against replay.",
-         stats->senders_count, true},
+        {"replay_windows", "Senders tracked for replay protection.", stats->senders_count, true},
     };
     for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
         each(user, &counters[i]);
@@ -33,19 +33,18 @@ static void each_stream(const struct net_stats *stats, counter_each each, void *
 {
     const struct api_counter counters[] = {
         {"streams_opened", "Streams opened by this agent.", stats->streams_opened, false},
-        {"streams_accepted", "Streams opened by others.", stats->streams_accepted, false},
-        {"streams_failed", "Streams of this agent that did not connect, or broke.",
+        {"streams_accepted", "Streams opened by peers.", stats->streams_accepted, false},
+        {"streams_failed", "Outgoing streams that failed to connect or were interrupted.",
          stats->streams_failed, false},
-        {"streams_timed_out", "Handshakes that were never finished.", stats->streams_timed_out,
-         false},
+        {"streams_timed_out", "Handshakes that timed out.", stats->streams_timed_out, false},
         {"streams_over_limit", "Streams closed because there were too many.",
          stats->streams_over_limit, false},
         {"stream_bytes_in", "Bytes received on streams.", stats->stream_bytes_in, false},
         {"stream_bytes_out", "Bytes sent on streams.", stats->stream_bytes_out, false},
         {"messages_in", "Messages received on streams.", stats->messages_in, false},
         {"messages_out", "Messages sent on streams.", stats->messages_out, false},
-        {"connections", "TCP connections open now.", stats->connections_count, true},
-        {"tunnels", "Streams that carry API requests now.", stats->tunnels_count, true},
+        {"connections", "Open TCP connections.", stats->connections_count, true},
+        {"tunnels", "Open streams that carry API requests.", stats->tunnels_count, true},
     };
     for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
         each(user, &counters[i]);
@@ -57,15 +56,15 @@ void accounts_counter_each(void *context, counter_each each, void *user)
     const struct net_stats *stats = net_stats(agent->net);
     each_datagram(stats, each, user);
     each_stream(stats, each, user);
-    each(
-        user,
-        &(struct api_counter){
-            "turn_longest_us",
-            "Longest turn of the loop in the last 30 to 60 seconds: so long may pings have waited.",
-            turns_longest_us(&agent->turns), true});
-    each(user, &(struct api_counter){"turn_longest_cpu_us",
-                                     "Most processor time that one of these turns took.",
-                                     turns_longest_cpu_us(&agent->turns), true});
+    each(user,
+         &(struct api_counter){
+             "turn_longest_us",
+             "Longest event loop iteration in the last 30 to 60 seconds; pings may wait this long.",
+             turns_longest_us(&agent->turns), true});
+    each(user, &(struct api_counter){
+                   "turn_longest_cpu_us",
+                   "Most CPU time used by one event loop iteration in the last 30 to 60 seconds.",
+                   turns_longest_cpu_us(&agent->turns), true});
     each(user, &(struct api_counter){
                    "turn_stalls", "Event loop iterations that took more than 200 ms of CPU time.",
                    agent->turns.stalls_count, false});
@@ -100,10 +99,10 @@ static uint64_t open_files_count(void)
     for (const struct dirent *entry; (entry = readdir(folder)) != NULL;)
         count += entry->d_name[0] != '.';
     (void)closedir(folder);
-    return count > 0 ? count - 1 : 0; /* without the folder itself */
+    return count > 0 ? count - 1 : 0; /* Excludes the directory's own descriptor. */
 }
 
-/* /proc/self/statm counts pages: all, resident, ... */
+/* /proc/self/statm starts with the total and resident sizes, in pages. */
 static void read_memory(struct api_process *process)
 {
     unsigned long long pages = 0, resident_pages = 0;

@@ -27,7 +27,7 @@
 #include "services.h"
 #include "volumereview.h"
 
-/* Open files: connections of net and api, and what pods, images and state need besides. */
+/* Open file limit. It covers peer and API connections, pods, images and state. */
 #define FILES_MAX 16384
 
 /* ---- packets */
@@ -135,7 +135,7 @@ static int parse_listen(const struct agent *agent, struct address *ret_listen, s
     return 0;
 }
 
-/* ---- seeds: names are looked up before the start and now and then after it */
+/* ---- seeds; names are resolved at startup and periodically afterward */
 
 static void on_resolved(void *context, const struct address *addresses, size_t addresses_count,
                         const struct error *error)
@@ -177,14 +177,14 @@ static void on_resolve_timer(uv_timer_t *timer)
     seeds_resolve(timer->data);
 }
 
-/* ---- the brain */
+/* ---- the core */
 
 static struct bytes text_bytes(const char *text)
 {
     return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
 }
 
-/* What no pod gets on this machine. */
+/* Determines which pod features this node does not allow. */
 static int find_refused(const struct agent *agent, struct brain_config *config, struct error *error)
 {
     struct error reason = ERROR_INIT;
@@ -241,7 +241,7 @@ static int open_brain(struct agent *agent, struct error *error)
     return result == 0 ? keys_publish(agent, error) : -1;
 }
 
-/* ---- opening */
+/* ---- startup */
 
 static void init_handles(struct agent *agent)
 {
@@ -266,7 +266,7 @@ static void init_handles(struct agent *agent)
 static int make_dir(const char *path, mode_t mode, struct error *error)
 {
     if (mkdir(path, mode) < 0 && errno != EEXIST)
-        return error_set_errno(error, errno, "cannot make the directory %s", path);
+        return error_set_errno(error, errno, "cannot create directory %s", path);
     return 0;
 }
 
@@ -296,7 +296,7 @@ static int open_workloads(struct agent *agent, struct error *error)
 
 static int open_all(struct agent *agent, struct error *error)
 {
-    if (subnet_check_given(agent, error) < 0) /* before this node joins a cluster */
+    if (subnet_check_given(agent, error) < 0) /* Check before joining a cluster. */
         return -1;
     if (make_dir(agent->options->data_dir, 0700, error) < 0 ||
         make_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
@@ -332,7 +332,7 @@ static int open_all(struct agent *agent, struct error *error)
     return 0;
 }
 
-/* ---- closing: pods stay, and what holds them */
+/* ---- shutdown; pods and the shim keep running */
 
 static void close_handle(uv_handle_t *handle)
 {
@@ -404,7 +404,8 @@ static void close_all(struct agent *agent)
 static void on_signal(uv_signal_t *signal, int number)
 {
     struct agent *agent = signal->data;
-    agent_log(agent, "%s: the agent ends; its pods go on and the next agent takes them over",
+    agent_log(agent,
+              "%s: stopping the agent; its pods keep running and the next agent will adopt them",
               number == SIGTERM ? "SIGTERM" : "SIGINT");
     agent_stop(agent);
 }
@@ -419,8 +420,8 @@ static void greet(const struct agent *agent)
         return;
     (void)fprintf(
         stderr,
-        "To add a machine:\n"
-        "  here:   shoal token > token           (a secret, good for a day: copy it with scp)\n"
+        "To add a node:\n"
+        "  here:   shoal token > token     (a secret, valid for one day; copy it with scp)\n"
         "  there:  chmod 600 token; shoal agent --join %s --token-file token\n",
         address);
 }
@@ -428,21 +429,21 @@ static void greet(const struct agent *agent)
 static int set_name(struct agent *agent, const char *name, struct error *error)
 {
     if (name == NULL && gethostname(agent->name, sizeof(agent->name)) < 0)
-        return error_set_errno(error, errno, "cannot read the host name; give --name");
+        return error_set_errno(error, errno, "cannot read the host name; use --name");
     if (name != NULL && strlen(name) >= sizeof(agent->name))
         return error_set(error, ERROR_INVALID, "--name is longer than %zu characters",
                          sizeof(agent->name) - 1);
     if (name != NULL)
         (void)snprintf(agent->name, sizeof(agent->name), "%s", name);
     agent->name[sizeof(agent->name) - 1] = '\0';
-    for (char *c = agent->name; *c != '\0'; c++) /* Kubernetes' node names are lower case */
+    for (char *c = agent->name; *c != '\0'; c++) /* Kubernetes node names are lowercase. */
         *c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c;
     return agent->name[0] != '\0'
                ? 0
-               : error_set(error, ERROR_INVALID, "the host name is empty; give --name");
+               : error_set(error, ERROR_INVALID, "the host name is empty; use --name");
 }
 
-/* Connections of strangers must not use up the files that pods and state need. */
+/* Unauthenticated clients must not exhaust the descriptors that pods and state need. */
 static void raise_files_limit(void)
 {
     struct rlimit files;
@@ -452,8 +453,8 @@ static void raise_files_limit(void)
     (void)setrlimit(RLIMIT_NOFILE, &files);
 }
 
-/* As the kubelet's: pods die before it. Where that is not allowed, the agent has no more rights
- * than its pods. */
+/* The kubelet's value, so that the OOM killer picks pods first. If setting it is not permitted, the
+ * agent has no more privileges than its pods. */
 #define OOM_SCORE_ADJ "-999"
 
 static void hide_from_oom_killer(void)
@@ -485,8 +486,8 @@ int agent_run(const struct agent_options *options, struct error *error)
     (void)signal(SIGPIPE, SIG_IGN);
     raise_files_limit();
     hide_from_oom_killer();
-    /* One heap for all threads: what a worker frees after a short piece of work is used again here,
-     * and does not stay with the worker. */
+    /* Use one heap for all threads, so that memory freed by a worker can be reused by the main
+     * thread. */
     (void)mallopt(M_ARENA_MAX, 1);
     effects_init(&agent->effects);
     RB_INIT(&agent->pods);

@@ -17,9 +17,9 @@
 #include "base/memory.h"
 #include "edge/api_proxy.h"
 
-/* The least time between two starts, so that a proxy that keeps crashing costs little. */
+/* Minimum time between starts, so that a crashing proxy costs little. */
 #define RESTART_MS 1000
-/* What one process may write to the agent's log. */
+/* Limits on what one proxy process may write to the agent's log. */
 #define LOG_LINES_MAX      20
 #define LOG_LINE_BYTES_MAX 256
 #define FD_END             (API_PROXY_FD_LISTENERS + API_PROXY_LISTENERS_COUNT)
@@ -33,11 +33,11 @@ struct polled {
 struct api_child {
     struct agent *agent;
     uv_timer_t restart;
-    struct buf certificate;                              /* an API_PROXY_CERTIFICATE message */
-    struct polled *listeners[API_PROXY_LISTENERS_COUNT]; /* NULL: none */
-    pid_t pid;                                           /* 0: not running */
-    struct polled *exited;                               /* its pidfd, while `pid` is set */
-    struct polled *control;                              /* NULL: not running, or being killed */
+    struct buf certificate;                              /* An API_PROXY_CERTIFICATE message. */
+    struct polled *listeners[API_PROXY_LISTENERS_COUNT]; /* NULL if unused. */
+    pid_t pid;                                           /* 0 if not running. */
+    struct polled *exited;                               /* The pidfd, while `pid` is set. */
+    struct polled *control;                              /* NULL if not running or being killed. */
     boot_ms_t started_boot_ms;
     unsigned log_lines_count;
 };
@@ -74,7 +74,7 @@ static void kill_child(struct api_child *child)
     polled_close(&child->control);
 }
 
-/* `fd`: passed along, or -1. A proxy that does not read its messages is killed. */
+/* Sends a message, with `fd` unless it is -1. Kills a proxy that does not read its messages. */
 static void send_message(struct api_child *child, struct iovec data, int fd)
 {
     _Alignas(struct cmsghdr) char rights[CMSG_SPACE(sizeof(fd))] = {0};
@@ -126,7 +126,7 @@ static void read_control(struct api_child *child)
         ssize_t size_bytes = recv(child->control->fd, data, sizeof(data), MSG_DONTWAIT);
         if (size_bytes < 0 && (errno == EAGAIN || errno == EINTR))
             return;
-        if (size_bytes < 0 && errno == ECONNRESET) /* reported once, before its last words */
+        if (size_bytes < 0 && errno == ECONNRESET) /* Reported once, before any unread messages. */
             continue;
         if (size_bytes <= 0)
             kill_child(child);

@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 
-/* More members than that need not answer their pods. */
+/* Number of nodes that serve as endpoints. More are not needed. */
 #define ENDPOINTS_MAX 16
 
 struct gathering {

@@ -1,8 +1,6 @@
-/*
- * The Service "kubernetes" in the namespace default, which nobody makes: its address and name lead
- * pods to the API of any living member, so they reach it while the agent of their own machine
- * restarts. spec/service.h has its name and address.
- */
+/* The built-in Service "kubernetes" in the default namespace. It forwards to the API of any live
+ * node, so pods can reach the API while their own node's agent restarts. spec/service.h defines its
+ * name and address. */
 #ifndef SHOAL_LOOP_APISERVICE_H
 #define SHOAL_LOOP_APISERVICE_H
 
@@ -12,7 +10,7 @@
 
 #define APISERVICE_PORT 443
 
-/* Its `revision` is a hash of the endpoints. Lives in `arena`. */
+/* Builds the Service in `arena`. Its `revision` is a hash of the endpoints. */
 const struct service *apiservice_make(const struct agent *agent, struct arena *arena);
 
 #endif

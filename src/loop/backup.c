@@ -1,5 +1,5 @@
-/* A copy of the state while the agent runs: made by a worker in the data directory, where there is
- * room for it or none, and read from there; it has no name any more by then. */
+/* Online backup. A worker thread copies the state to a file in the data directory, which is
+ * unlinked and then streamed to the client. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@ struct backup {
     struct agent *agent;
     char path[4096];
     bool with_keys;
-    int fd; /* -1: not made */
+    int fd; /* -1 if the copy failed. */
     struct error error;
     void (*done)(void *user, void *backup, const struct error *error);
     void *user;
@@ -58,7 +58,7 @@ void backup_begin(void *context, bool with_keys,
     backup->work.data = backup;
     (void)snprintf(backup->path, sizeof(backup->path), "%s/backup.%llu", agent->options->data_dir,
                    (unsigned long long)++agent->backups_made_count);
-    (void)unlink(backup->path); /* of an agent that was killed meanwhile */
+    (void)unlink(backup->path); /* May be left over from a killed agent. */
     ASSERT(uv_queue_work(agent->loop, &backup->work, copy_in_worker, copy_done) == 0);
 }
 
@@ -71,7 +71,7 @@ int backup_read(void *context, void *handle, struct buf *out, size_t size_bytes_
     ssize_t size_bytes =
         read(backup->fd, data, size_bytes_max < sizeof(data) ? size_bytes_max : sizeof(data));
     if (size_bytes < 0)
-        return error_set_errno(error, errno, "cannot read the copy of the state");
+        return error_set_errno(error, errno, "cannot read the backup");
     buf_append(out, data, (size_t)size_bytes);
     return 0;
 }

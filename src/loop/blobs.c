@@ -1,7 +1,5 @@
-/*
- * Parts of images for other members: from the store; as they come, if a pull is just getting them;
- * or from the registry, if this node is the one that is to ask it.
- */
+/* Serves image blobs to peers: from the store, from a pull in progress, or from the registry if
+ * this node was chosen to fetch them. */
 #include "blobs.h"
 
 #include <errno.h>
@@ -19,16 +17,17 @@
 #include "pulls.h"
 #include "registry/registry.h"
 
-/* From the registry for others, at once: beyond, they ask the next member. */
+/* Concurrent registry fetches for peers. Beyond this limit, peers try the next node. */
 #define FETCHES_MAX 8
-/* Whoever waits for more of a blob that is coming looks again that often. */
+/* Polling interval for readers of a blob that is still downloading. */
 #define WAIT_MS 20
-/* The kernel reads so far ahead, so that the loop finds the next pieces in memory. */
+/* Read-ahead size, so that the event loop finds the next chunks in the page cache. */
 #define AHEAD_BYTES (4 << 20)
-/* So long after the last one was got for others, all who start a workload together have it. */
+/* How long blobs are kept after the last fetch for peers. By then, all nodes that start a workload
+ * together have them. */
 #define KEEP_MS 600000
 
-/* A blob on its way from the registry. */
+/* A blob that is being downloaded from the registry. */
 struct fetch {
     TAILQ_ENTRY(fetch) entry;
     struct blobs *blobs;
@@ -41,13 +40,13 @@ struct fetch {
     struct error error;
 };
 
-/* Somebody reads. */
+/* A peer that is reading a blob. */
 struct reader {
     TAILQ_ENTRY(reader) entry;
     struct agent *agent;
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    struct fetch *fetch; /* NULL: nobody fetches it for this one */
-    int fd;              /* -1: nothing has come yet */
+    struct fetch *fetch; /* NULL if no fetch was started for this reader. */
+    int fd;              /* -1 until data arrives. */
     uint64_t offset_bytes;
     bool waits;
     void (*on_more)(void *user);
@@ -62,12 +61,12 @@ struct blobs {
     struct fetches fetches;
     struct readers readers;
     size_t running_count;
-    uv_timer_t timer; /* for those who wait */
-    uv_timer_t tidy;  /* deletes what was got for others and no image here needs */
+    uv_timer_t timer; /* Wakes waiting readers. */
+    uv_timer_t tidy;  /* Deletes blobs that were fetched for peers and that no local image needs. */
     size_t handles_count;
 };
 
-/* ---- from the registry */
+/* ---- fetching from the registry */
 
 static void run(void *context)
 {
@@ -86,7 +85,7 @@ static void run(void *context)
                                 registry_source(registry), &fetch->progress, &fetch->error);
     registry_free(registry);
     json_decref(options.logins);
-    buf_fini(&missing); /* who wants the blob finds out by itself */
+    buf_fini(&missing); /* The requesting node reports missing Secrets itself. */
 }
 
 static void release(struct fetch *fetch)
@@ -128,7 +127,8 @@ static int begin_fetch(struct blobs *blobs, const struct api_blob_request *reque
 {
     struct fetch *fetch = find(blobs, request->digest);
     if (fetch == NULL && blobs->running_count == FETCHES_MAX)
-        return error_set(error, ERROR_UNAVAILABLE, "this node gets %d blobs already", FETCHES_MAX);
+        return error_set(error, ERROR_UNAVAILABLE, "this node is already fetching %d blobs",
+                         FETCHES_MAX);
     if (fetch == NULL) {
         fetch = MEM_NEW(struct fetch);
         fetch->blobs = blobs;
@@ -140,7 +140,7 @@ static int begin_fetch(struct blobs *blobs, const struct api_blob_request *reque
         if (!jobs_start(blobs->agent->jobs, run, on_ended, fetch)) {
             fetch->ended = true;
             release(fetch);
-            return error_set(error, ERROR_UNAVAILABLE, "this node can start no thread");
+            return error_set(error, ERROR_UNAVAILABLE, "this node cannot start a thread");
         }
         blobs->running_count++;
     }
@@ -151,7 +151,7 @@ static int begin_fetch(struct blobs *blobs, const struct api_blob_request *reque
 
 /* ---- reading */
 
-/* What is asked for by digest, or the manifest of what is asked for by name. */
+/* Resolves `text`, a digest or an image name, to a digest. A name resolves to its manifest. */
 static int find_digest(struct agent *agent, const char *text,
                        char ret_digest[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
 {
@@ -183,15 +183,15 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
         return -1;
     wanted.digest = digest;
     if (agent->blobs == NULL || agent->closing)
-        return error_set(error, ERROR_UNAVAILABLE, "this agent begins or ends");
+        return error_set(error, ERROR_UNAVAILABLE, "the agent is starting or stopping");
     enum image_blob_state state = image_store_blob(agent->images, request->digest, &fd);
     if (state == IMAGE_BLOB_COMING && request->complete) {
         (void)close(fd);
-        return error_set(error, ERROR_NOT_FOUND, "%s is not here yet", request->digest);
+        return error_set(error, ERROR_NOT_FOUND, "%s is not on this node yet", request->digest);
     }
     if (state == IMAGE_BLOB_NONE) {
         if (request->image == NULL)
-            return error_set(error, ERROR_NOT_FOUND, "%s is not here", request->digest);
+            return error_set(error, ERROR_NOT_FOUND, "%s is not on this node", request->digest);
         if (begin_fetch(agent->blobs, request, &fetch, error) < 0)
             return -1;
     }
@@ -215,23 +215,23 @@ static void on_timer(uv_timer_t *timer)
     while (reader != NULL) {
         struct reader *next = TAILQ_NEXT(reader, entry);
         if (reader->waits)
-            reader->on_more(reader->user); /* may close this one, no other */
+            reader->on_more(reader->user); /* May close this reader, but no other. */
         reader = next;
     }
     if (TAILQ_EMPTY(&blobs->readers))
         (void)uv_timer_stop(timer);
 }
 
-/* Nothing more is there now: is it the end, or will there be more? */
+/* Decides, when no data is available, whether the blob is complete, still downloading or lost. */
 static int at_end(struct reader *reader, enum image_blob_state state, enum api_log_state *ret_state,
                   struct error *error)
 {
     struct stat status;
     bool fetching = reader->fetch != NULL && !reader->fetch->ended;
-    /* A part that was thrown away has no name any more; a complete blob has one. */
+    /* A discarded partial download is unlinked; a complete blob is not. */
     bool gone = reader->fd >= 0 && (fstat(reader->fd, &status) < 0 || status.st_nlink == 0);
     if (gone || (state == IMAGE_BLOB_NONE && !fetching))
-        return error_set(error, ERROR_UNAVAILABLE, "the blob does not come any more");
+        return error_set(error, ERROR_UNAVAILABLE, "the download of the blob was aborted");
     if (state == IMAGE_BLOB_COMPLETE && reader->fd >= 0) {
         *ret_state = reader->offset_bytes < (uint64_t)status.st_size ? API_LOG_MORE : API_LOG_END;
         return 0;
@@ -251,7 +251,7 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
     struct reader *reader = blob;
     uint8_t data[64 << 10];
     reader->waits = false;
-    /* Looked at before the bytes: what is complete now has them all. */
+    /* Check the state before reading, so that a complete blob is known to have all of its bytes. */
     enum image_blob_state state =
         image_store_blob(agent->images, reader->digest, reader->fd < 0 ? &reader->fd : NULL);
     if (reader->fd < 0)
@@ -260,7 +260,7 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
         pread(reader->fd, data, size_bytes_max < sizeof(data) ? size_bytes_max : sizeof(data),
               (off_t)reader->offset_bytes);
     if (size < 0)
-        return error_set_errno(error, errno, "read %s", reader->digest);
+        return error_set_errno(error, errno, "cannot read %s", reader->digest);
     if (size == 0)
         return at_end(reader, state, ret_state, error);
     if (reader->offset_bytes % AHEAD_BYTES < (uint64_t)size)
@@ -281,15 +281,15 @@ void blobs_close_one(void *context, void *blob)
     if (reader->fd >= 0)
         (void)close(reader->fd);
     if (reader->fetch != NULL) {
-        /* It goes on without a reader: whoever lost the connection asks for the rest in a moment.
-         */
+        /* The fetch continues without a reader, because a disconnected peer will soon request the
+         * rest. */
         reader->fetch->readers_count--;
         release(reader->fetch);
     }
     mem_free(reader);
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
 void blobs_open(struct agent *agent)
 {

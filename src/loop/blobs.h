@@ -1,12 +1,12 @@
-/* Parts of images for other members. */
+/* Serves image blobs to peers. */
 #ifndef SHOAL_LOOP_BLOBS_H
 #define SHOAL_LOOP_BLOBS_H
 
 #include "agent_internal.h"
 
 void blobs_open(struct agent *agent);
-/* After the API was closed: nobody reads any more. Waits for the threads: they end within a second.
- */
+/* Waits for the fetch threads, which exit within a second. Close the API first, so that there are
+ * no readers. */
 void blobs_close(struct agent *agent);
 
 /* For struct api_host; `context` is the agent. */

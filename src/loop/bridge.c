@@ -6,16 +6,16 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define READ_BYTES 4096 /* requests, which are short */
-/* The tunnel is told to wait while the thread has so much to take. */
+#define READ_BYTES 4096 /* Requests are short. */
+/* The tunnel is paused while this much is queued for the thread. */
 #define QUEUE_BYTES_MAX ((size_t)1 << 20)
 
-/* Invariant: freed when the pipe has closed, after the tunnel is gone. */
+/* Freed when the pipe has closed, which is after the tunnel has closed. */
 struct bridge {
     uv_pipe_t pipe;
-    struct net_tunnel *tunnel; /* NULL: gone */
+    struct net_tunnel *tunnel; /* NULL once closed. */
     bool paused;
-    bool ended; /* the member has said everything */
+    bool ended; /* The peer has finished sending. */
     char buffer[READ_BYTES];
 };
 
@@ -44,7 +44,7 @@ static size_t queued_bytes(const struct bridge *bridge)
     return uv_stream_get_write_queue_size((const uv_stream_t *)&bridge->pipe);
 }
 
-/* ---- from the member to the thread */
+/* ---- from the peer to the thread */
 
 static void on_written(uv_write_t *write, int status)
 {
@@ -96,12 +96,12 @@ static void on_tunnel_closed(void *context, struct net_tunnel *tunnel, const str
 {
     struct bridge *bridge = context;
     (void)tunnel;
-    (void)error; /* the thread sees an answer that is cut short, or none */
+    (void)error; /* The thread sees a truncated or missing response. */
     bridge->tunnel = NULL;
     end(bridge);
 }
 
-/* ---- from the thread to the member */
+/* ---- from the thread to the peer */
 
 static void alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
 {

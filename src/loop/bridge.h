@@ -1,11 +1,11 @@
-/* Between a thread that speaks HTTP on a socket and a sealed tunnel to another member. */
+/* Connects a worker thread's HTTP socket to a sealed tunnel to a peer. */
 #ifndef SHOAL_LOOP_BRIDGE_H
 #define SHOAL_LOOP_BRIDGE_H
 
 #include "agent_internal.h"
 
-/* Carries bytes between `fd`, which it owns from now on, and the API of `node`, until one end
- * closes. A node that cannot be reached closes it at once. */
+/* Takes ownership of `fd` and relays bytes between it and the API of `node` until either side
+ * closes. Closes `fd` immediately if the node is unreachable. */
 void bridge_open(struct agent *agent, uint64_t node, int fd);
 
 #endif

@@ -16,7 +16,7 @@
 #include "volume/volume.h"
 #include "volumereview.h"
 
-/* ---- what the cluster knows */
+/* ---- cluster state */
 
 static json_t *read_object(const struct agent *agent, const char *key,
                            struct brain_object *ret_object)
@@ -69,7 +69,7 @@ bool claims_is_inherited(const struct agent *agent, const struct bound_claim *bo
            (is_older && (agent->volumes_unrecorded || was_forgotten));
 }
 
-/* {"server", "path", "options"}, the last one as mount(2) takes it. */
+/* Returns {"server", "path", "options"}, with the options formatted for mount(2). */
 static json_t *describe_nfs(const json_t *volume)
 {
     const json_t *list = field_at(volume, "spec.mountOptions");
@@ -101,8 +101,9 @@ json_t *claims_described_data(const struct agent *agent, const char *name, struc
         data = describe_nfs(volume);
     else if (machine_forbidden(agent->options->forbid, &forbidden, error) == 0 &&
              (forbidden & spec_privilege_find("hostPath")) != 0)
-        (void)error_set(error, ERROR_DENIED, "node %s forbids hostPath, and so persistentvolume %s",
-                        agent->name, name);
+        (void)error_set(error, ERROR_DENIED,
+                        "node %s forbids hostPath, which persistentvolume %s requires", agent->name,
+                        name);
     json_decref(volume);
     if (error->code == ERROR_NONE)
         return data;
@@ -139,7 +140,7 @@ json_t *claims_data(const struct agent *agent, const char *claim_key,
     if (claims_check_owner(agent, claim_key, binding->claim_uid, binding->volume, error) < 0)
         return NULL;
     if (volume_find(agent->options->data_dir, binding->volume, &path)) {
-        /* Its own volume, or one that was retained of an earlier claim. */
+        /* The PVC's own volume, or one retained from an earlier PVC. */
         text = json_string(buf_text(&path));
     } else if (strcmp(binding->volume, own) != 0) {
         text = claims_described_data(agent, binding->volume, error);
@@ -154,7 +155,7 @@ json_t *claims_data(const struct agent *agent, const char *claim_key,
     return text;
 }
 
-/* ---- making a volume */
+/* ---- creating a volume */
 
 struct making {
     struct agent *agent;
@@ -186,11 +187,11 @@ static void on_made(void *context)
     mem_free(making);
     if (made && !agent->closing) {
         pods_try_waiting(agent);
-        volumereview_soon(agent); /* completes the manifest */
+        volumereview_soon(agent); /* Completes the manifest. */
     }
 }
 
-/* One at a time: it takes milliseconds. */
+/* Creates one volume at a time, since each takes only milliseconds. */
 static int begin_making(struct agent *agent, const char *claim_key,
                         const struct spec_binding *binding, struct error *error)
 {
@@ -212,10 +213,10 @@ static int begin_making(struct agent *agent, const char *claim_key,
     bool failed =
         agent->volume_error[0] != '\0' && strcmp(agent->volume_failed, binding->volume) == 0;
     return error_set(error, ERROR_UNAVAILABLE, "%s",
-                     failed ? agent->volume_error : "its volume is being made");
+                     failed ? agent->volume_error : "the volume is being created");
 }
 
-/* ---- for a pod */
+/* ---- a pod's PVCs */
 
 static int read_claim(struct agent *agent, const struct spec_pod *spec, const char *name,
                       json_t *claims, struct error *error)
@@ -229,9 +230,10 @@ static int read_claim(struct agent *agent, const struct spec_pod *spec, const ch
         return error_set(error, ERROR_NOT_FOUND, "persistentvolumeclaim \"%s\" not found", name);
     if (!claims_find(agent, claim_key, &bound) ||
         (binding->node != agent->identity.id && !binding->anywhere))
-        return error_set(error, ERROR_CONFLICT, "the data of its claim \"%s\" is not here", name);
+        return error_set(error, ERROR_CONFLICT, "the data of claim \"%s\" is not on this node",
+                         name);
     if (binding->moving_to != 0)
-        return error_set(error, ERROR_CONFLICT, "the data of its claim \"%s\" is being moved to %s",
+        return error_set(error, ERROR_CONFLICT, "the data of claim \"%s\" is being moved to %s",
                          name, binding->moving_to_name);
     if (volume_receipt_revoke(agent->options->data_dir, binding->volume, error) < 0)
         return -1;

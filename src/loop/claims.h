@@ -1,7 +1,5 @@
-/*
- * PersistentVolumeClaims of this node's pods: where their data is. The brain starts a pod only
- * where its claims are bound; what is left is to create the directory.
- */
+/* Locates the data of the PersistentVolumeClaims that this node's pods use. The core starts a pod
+ * only where its PVCs are bound, so the agent only has to create the directory. */
 #ifndef SHOAL_LOOP_CLAIMS_H
 #define SHOAL_LOOP_CLAIMS_H
 
@@ -14,7 +12,7 @@ struct bound_claim {
     struct brain_object claim;
     struct spec_binding binding;
     wall_ms_t bound_wall_ms;
-    struct wire_version version; /* of the binding */
+    struct wire_version version; /* Version of the binding. */
 };
 
 /* Both return false unless the PVC exists and is bound. */
@@ -28,20 +26,21 @@ bool claims_names_this_host(const struct agent *agent, const struct spec_binding
  * disk. Such a volume must not be created empty. */
 bool claims_is_inherited(const struct agent *agent, const struct bound_claim *bound);
 
-/* ERROR_DENIED: this node has a volume of that name for another PVC with the same UID. */
+/* Fails with ERROR_DENIED if the volume belongs to another PVC with the same UID. */
 int claims_check_owner(const struct agent *agent, const char *claim_key,
                        const uint8_t claim_uid[static 16], const char *volume, struct error *error);
 
-/* Fills podspec->claims. ERROR_UNAVAILABLE: a volume is being made; then pods that wait are tried
- * again. Others: the claim is gone, or its data is not here. */
+/* Fills in `podspec->claims`. Fails with ERROR_UNAVAILABLE while a volume is being created; waiting
+ * pods are retried afterward. Other errors mean that the PVC is gone or its data is not on this
+ * node. */
 int claims_read(struct agent *agent, struct podspec *podspec, struct error *error);
-/* Where the data of a claim is that is bound to this node: its path; or, on an NFS server,
- * "server", "path" and "options". A new reference. NULL without an error: it is not made yet.
- * ERROR_DENIED: the volume was made for another claim with the same UID. */
+/* Returns a new reference to the location of a PVC bound to this node: a path, or an object with
+ * "server", "path" and "options" for NFS. Returns NULL without an error if the volume does not
+ * exist yet. Fails with ERROR_DENIED if the volume belongs to another PVC with the same UID. */
 json_t *claims_data(const struct agent *agent, const char *claim_key,
                     const struct spec_binding *binding, struct error *error);
-/* The same for a PersistentVolume that a user has described. NULL without an error: there is no
- * such volume. ERROR_DENIED: this node forbids host paths. */
+/* Returns the location of a user-defined PersistentVolume, or NULL without an error if there is
+ * none. Fails with ERROR_DENIED if this node forbids host paths. */
 json_t *claims_described_data(const struct agent *agent, const char *name, struct error *error);
 
 #endif

@@ -16,7 +16,7 @@
 
 #define DATA_LINK     "..data"
 #define DATA_LINK_NEW "..data.new"
-#define GENERATION    "..%016" PRIx64 /* a folder of files, named by what is in it */
+#define GENERATION    "..%016" PRIx64 /* A directory named by the hash of its files. */
 
 int configfiles_open_folder(int dir_fd, const char *name, struct error *error)
 {
@@ -24,7 +24,7 @@ int configfiles_open_folder(int dir_fd, const char *name, struct error *error)
     if (mkdirat(dir_fd, name, 0755) == 0 || errno == EEXIST)
         fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
-        (void)error_set_errno(error, errno, "cannot make the folder %s", name);
+        (void)error_set_errno(error, errno, "cannot create directory %s", name);
     return fd;
 }
 
@@ -45,11 +45,11 @@ int configfiles_write(int dir_fd, const char *name, uint32_t mode, struct bytes 
 
 struct folder {
     int fd;
-    int64_t group; /* of the files, which may read them; SPEC_ID_NONE: root's */
+    int64_t group; /* Group that may read the files; SPEC_ID_NONE for root. */
     uint32_t users_base;
 };
 
-/* As the kubelet gives read-only volumes to an fsGroup. */
+/* Writes a file and applies fsGroup as the kubelet does for read-only volumes. */
 static int put_owned(int dir_fd, const char *name, const struct folder *folder,
                      const struct spec_file *file, struct error *error)
 {
@@ -60,10 +60,10 @@ static int put_owned(int dir_fd, const char *name, const struct folder *folder,
     return (!owned && folder->users_base == 0) ||
                    fchownat(dir_fd, name, folder->users_base, group, AT_SYMLINK_NOFOLLOW) == 0
                ? 0
-               : error_set_errno(error, errno, "cannot give %s to a group", name);
+               : error_set_errno(error, errno, "cannot change the group of %s", name);
 }
 
-/* Writes "a/b/c" with its folders. */
+/* Writes a file such as "a/b/c", creating its parent directories. */
 static int put_file(void *context, const struct spec_file *file, struct error *error)
 {
     const struct folder *folder = context;
@@ -94,9 +94,9 @@ static int add_to_hash(void *context, const struct spec_file *file, struct error
     return 0;
 }
 
-/* ---- limits of a pod */
+/* ---- per-pod limits */
 
-/* This much is written in about 10 ms. */
+/* Writing this much takes about 10 ms. */
 #define SMALL_ENTRIES_MAX 128
 #define SMALL_BYTES_MAX   ((size_t)2 << 20)
 
@@ -110,7 +110,8 @@ static int count_file(void *context, const struct spec_file *file, struct error 
     for (const char *part = file->path; *part != '\0'; part += strspn(part, "/")) {
         size_t length = strcspn(part, "/");
         if (length == 2 && memcmp(part, "..", 2) == 0)
-            return error_set(error, ERROR_INVALID, "path \"%.100s\" leaves the volume", file->path);
+            return error_set(error, ERROR_INVALID, "path \"%.100s\" is outside the volume",
+                             file->path);
         totals->entries_count++;
         part += length;
     }
@@ -118,10 +119,11 @@ static int count_file(void *context, const struct spec_file *file, struct error 
     if (totals->entries_count <= CONFIGFILES_ENTRIES_MAX &&
         totals->size_bytes <= CONFIGFILES_BYTES_MAX)
         return 0;
-    return error_set(error, ERROR_LIMIT,
-                     "the configMap, secret, downwardAPI and projected volumes of a pod may have "
-                     "%d files and directories and %zu MiB together; select keys with items",
-                     CONFIGFILES_ENTRIES_MAX, CONFIGFILES_BYTES_MAX >> 20);
+    return error_set(
+        error, ERROR_LIMIT,
+        "the configMap, secret, downwardAPI and projected volumes of a pod are limited to %d files "
+        "and directories and %zu MiB in total; select keys with items",
+        CONFIGFILES_ENTRIES_MAX, CONFIGFILES_BYTES_MAX >> 20);
 }
 
 int configfiles_check(const struct spec_pod *pod, const struct spec_pod_facts *facts,
@@ -139,11 +141,10 @@ int configfiles_check(const struct spec_pod *pod, const struct spec_pod_facts *f
     return 0;
 }
 
-/* ---- one volume: the layout of kubelet's AtomicWriter. The container sees links NAME ->
- * ..data/NAME;
- * ..data is a link to the folder with all files and changes at once. */
+/* ---- one volume, in the layout of the kubelet's AtomicWriter. The container sees links NAME ->
+ * ..data/NAME. ..data links to the directory with the files and is replaced atomically. */
 
-/* Links for what the new folder has; what it lacks loses its link. */
+/* Creates links for the entries of the new directory, and removes stale links and directories. */
 static void link_names(int volume_fd, const char *generation)
 {
     struct dirent *entry = NULL;
@@ -184,7 +185,7 @@ int configfiles_update(int volume_fd, const struct spec_volume *volume, const st
     ssize_t length = readlinkat(volume_fd, DATA_LINK, current, sizeof(current) - 1);
     if (length > 0 && strncmp(current, generation, sizeof(current)) == 0)
         return 0;
-    (void)dirtree_remove(volume_fd, generation); /* half written before a crash */
+    (void)dirtree_remove(volume_fd, generation); /* A crash may have left it half written. */
     int fd = configfiles_open_folder(volume_fd, generation, error);
     struct folder folder = {.fd = fd, .group = pod->fs_group, .users_base = users_base};
     int result = fd < 0 ? -1 : spec_config_each_file(volume, pod, facts, put_file, &folder, error);

@@ -20,24 +20,26 @@
 #include "spec/kind.h"
 #include "spec/stored.h"
 
-#define DESCRIPTION "pod" /* "namespace/name", a line break, and its workload's canonical JSON */
-/* A turn of the loop may take so long for this; the rest is done at the next one. */
+/* Holds "namespace/name", a newline, and the workload's canonical JSON. */
+#define DESCRIPTION "pod"
+/* Time budget for updates in one loop iteration. */
 #define FOLLOW_MS_MAX   3
 #define FOLLOW_PAUSE_MS 20
-/* From a change to its files, so that many changes at once cost one look. */
+/* Delay before updating files, so that a burst of changes needs only one pass. */
 #define FOLLOW_DELAY_MS 200
-/* For one pod. Objects are parsed and tokens are signed on the event loop. */
+/* Per-pod limits, because objects are parsed and tokens are signed on the event loop. */
 #define OBJECTS_BYTES_MAX ((size_t)8 << 20)
 #define TOKENS_MAX        16
 
-/* ---- what the cluster has */
+/* ---- reading objects */
 
 json_t *configs_object(struct agent *agent, const char *key, struct error *error)
 {
     struct api_host host;
     struct brain_object object;
     const struct spec_kind_info *kind = spec_key_kind(key);
-    if (brain_is_quarantined(agent->brain, key)) { /* not absent: optional files must stay */
+    /* Do not report it as missing: optional files must stay. */
+    if (brain_is_quarantined(agent->brain, key)) {
         (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
         return NULL;
     }
@@ -67,8 +69,8 @@ static int read_object(struct agent *agent, const struct spec_pod *spec, const c
     *size_bytes += object.body.size_bytes;
     if (*size_bytes > OBJECTS_BYTES_MAX)
         return error_set(error, ERROR_LIMIT,
-                         "the ConfigMaps and Secrets of a pod may have %zu MiB together; put large "
-                         "files in an image or a persistent volume",
+                         "the ConfigMaps and Secrets of a pod are limited to %zu MiB in total; put "
+                         "large files in an image or a persistent volume",
                          OBJECTS_BYTES_MAX >> 20);
     json_t *json = configs_object(agent, text, &unreadable);
     if (json != NULL)
@@ -92,8 +94,9 @@ int configs_read(struct agent *agent, struct podspec *podspec, const struct pods
     {
         tokens_count += strncmp(name, SPEC_CONFIG_TOKENS, strlen(SPEC_CONFIG_TOKENS)) == 0;
         if (tokens_count > TOKENS_MAX)
-            result = error_set(error, ERROR_LIMIT,
-                               "a pod may have %d different service account tokens", TOKENS_MAX);
+            result =
+                error_set(error, ERROR_LIMIT,
+                          "a pod is limited to %d different service account tokens", TOKENS_MAX);
         else if (!podaccess_read(agent, spec, place, name, podspec->configs))
             result = read_object(agent, spec, name, podspec->configs, &size_bytes, error);
         if (result < 0)
@@ -103,7 +106,7 @@ int configs_read(struct agent *agent, struct podspec *podspec, const struct pods
     return result;
 }
 
-/* ---- where the files are */
+/* ---- volume directories */
 
 static int open_configs(const struct agent *agent, struct error *error)
 {
@@ -126,13 +129,13 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
     }
     int parent_fd = volume->secret ? secret_fd : pod_fd;
     bool complete = spec_config_check_volume(volume, podspec->configs, &missing) == 0;
-    /* Objects that are deleted leave their files as they are, as in Kubernetes. */
+    /* Files stay unchanged when their object is deleted, as in Kubernetes. */
     if (parent_fd >= 0 && !complete && faccessat(parent_fd, volume->name, F_OK, 0) == 0)
         result = 0;
     else if (parent_fd >= 0)
         fd = configfiles_open_folder(parent_fd, volume->name, error);
     if (fd >= 0) {
-        /* On a disk the mount shows other ids, in memory only since Linux 6.3. */
+        /* Volumes on disk use an ID-mapped mount, which tmpfs supports only since Linux 6.3. */
         result = configfiles_update(fd, volume, &podspec->spec, &podspec->facts,
                                     volume->secret ? podspec->users_base : 0, error);
         (void)close(fd);
@@ -155,13 +158,13 @@ static int write_volumes(const struct agent *agent, int pod_fd, const struct pod
     return 0;
 }
 
-/* ---- many files: in a job, for one pod at a time */
+/* ---- writing many files in a job, one pod at a time */
 
 struct writing {
     struct agent *agent;
     uint8_t pod_uid[16];
     int pod_fd;
-    struct podspec *podspec; /* owned */
+    struct podspec *podspec; /* Owned. */
     struct error error;
 };
 
@@ -198,7 +201,7 @@ static bool is_being_written(const struct agent *agent, const uint8_t pod_uid[st
     return agent->configs_job != NULL && memcmp(agent->configs_job->pod_uid, pod_uid, 16) == 0;
 }
 
-/* Starts the job, unless one runs. It takes `*podspec` and leaves NULL there. */
+/* Starts the job unless one is running. The job takes `*podspec` and sets it to NULL. */
 static void begin_writing(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
                           struct podspec **podspec)
 {
@@ -217,7 +220,7 @@ static void begin_writing(struct agent *agent, const uint8_t pod_uid[static 16],
     mem_free(writing);
 }
 
-/* Writes a few files at once. Many are left to a job (see begin_writing): ERROR_UNAVAILABLE. */
+/* Writes a few files immediately. Leaves many files to a job and fails with ERROR_UNAVAILABLE. */
 static int write_files(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
                        struct podspec **podspec, struct error *error)
 {
@@ -227,7 +230,7 @@ static int write_files(struct agent *agent, const uint8_t pod_uid[static 16], in
     if (!is_large && !is_being_written(agent, pod_uid))
         return write_volumes(agent, pod_fd, *podspec, error);
     begin_writing(agent, pod_uid, pod_fd, podspec);
-    return error_set(error, ERROR_UNAVAILABLE, "the files of its volumes are being written");
+    return error_set(error, ERROR_UNAVAILABLE, "the pod's volume files are being written");
 }
 
 /* ---- the pods */
@@ -285,7 +288,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
     struct error error = ERROR_INIT;
     char id[RUNTIME_POD_ID_CHARS + 1];
     if (is_being_written(agent, pod_uid))
-        return; /* on_written removes them */
+        return; /* `on_written` removes the files. */
     int fd = open_configs(agent, &error);
     int run_fd = open(agent->options->run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int secrets_fd = openat(run_fd, SECRETDIR_NAME, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -302,7 +305,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
 
 /* ---- changes */
 
-/* False: the pod has no files. */
+/* Returns false if the pod has no files. */
 static bool read_description(int pod_fd, struct buf *text)
 {
     char piece[4096];
@@ -336,7 +339,7 @@ static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struc
     if (result == 0)
         result = write_files(agent, uid, pod_fd, &podspec, error);
     if (podspec == NULL)
-        return 0; /* a job has it */
+        return 0; /* A job has taken the podspec. */
     podspec_free(podspec);
     return result;
 }
@@ -351,8 +354,7 @@ static void follow_pod(struct agent *agent, int configs_fd, const uint8_t uid[st
     if (pod_fd < 0)
         return;
     if (read_description(pod_fd, &text) && update_pod(agent, pod_fd, uid, &text, &error) < 0)
-        agent_log(agent, "pod %s: its ConfigMaps and Secrets are not up to date: %s", id,
-                  error.message);
+        agent_log(agent, "pod %s: cannot update ConfigMap and Secret files: %s", id, error.message);
     buf_fini(&text);
     (void)close(pod_fd);
 }

@@ -1,9 +1,6 @@
-/*
- * ConfigMaps and Secrets for the pods of this node: read from the cluster's state, written as files
- * that follow every change while the pod runs, which the containers see read-only. Volumes with a
- * Secret are kept in memory (secretdir.h), others in `configs/POD` in the data directory, beside
- * the pod's description.
- */
+/* Provides ConfigMaps and Secrets to this node's pods as read-only files that are updated while the
+ * pod runs. Volumes with a Secret are kept in memory (secretdir.h). Others are in `configs/POD` in
+ * the data directory, next to the pod's description. */
 #ifndef SHOAL_LOOP_CONFIGS_H
 #define SHOAL_LOOP_CONFIGS_H
 
@@ -13,24 +10,24 @@
 #include "podspec.h"
 #include "spec/pod.h"
 
-/* An object of the cluster, a Secret opened; a new reference. NULL: ERROR_NOT_FOUND, or its values
- * do not open. */
+/* Returns a new reference to an object, decrypted if it is a Secret. Returns NULL if it does not
+ * exist (ERROR_NOT_FOUND) or cannot be decrypted. */
 json_t *configs_object(struct agent *agent, const char *key, struct error *error);
-/* Fills `podspec->configs` with the objects that the pod names and the tokens that it wants.
- * ERROR_LIMIT: they are too large or too many for one pod. */
+/* Fills in `podspec->configs` with the objects and tokens that the pod refers to. Fails with
+ * ERROR_LIMIT if they are too large or too many. */
 int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
                  struct error *error);
-/* Writes the files of the pod's volumes. ERROR_UNAVAILABLE: they are many, so a job writes them and
- * then tries the pod again. The job may take `*podspec`, which is NULL then. */
+/* Writes the files of the pod's volumes. If there are many, fails with ERROR_UNAVAILABLE; a job
+ * writes them and then retries the pod. The job may take `*podspec` and set it to NULL. */
 int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **podspec,
                   struct error *error);
 void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);
 
-/* An object was written. If it was a ConfigMap or Secret, pods that wait are tried and files
- * brought up to date soon, a part at each turn of the loop if there is much to do. */
+/* Handles a write to an object. For a ConfigMap or Secret, schedules a retry of waiting pods and an
+ * update of files, spread over several loop iterations if necessary. */
 void configs_changed(struct agent *agent, struct bytes key);
 
-/* As if one had changed somewhere. */
+/* Schedules the same work for all namespaces. */
 void configs_look_again(struct agent *agent);
 
 #endif

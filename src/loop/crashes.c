@@ -15,8 +15,8 @@
 #include "base/memory.h"
 
 #define FILE_NAME  "crashes"
-#define FILE_MAGIC UINT64_C(0x3168736172637368) /* changes with the layout of struct table */
-/* Versions that are remembered. A further one replaces the oldest. */
+#define FILE_MAGIC UINT64_C(0x3168736172637368) /* Change it when `struct table` changes. */
+/* Number of versions to remember. A new one replaces the oldest. */
 #define SUSPECTS_MAX 16
 /* The handler needs a stack of its own to record a stack overflow. */
 #define SIGNAL_STACK_BYTES ((size_t)64 << 10)
@@ -24,10 +24,10 @@
 static const int fatal_signals[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
 #define FATAL_SIGNALS_COUNT (sizeof(fatal_signals) / sizeof(fatal_signals[0]))
 
-/* The file, in the byte order of this node. */
+/* The file format, in host byte order. */
 struct table {
     uint64_t magic;
-    uint64_t next; /* the entry to use for a new suspect, modulo SUSPECTS_MAX */
+    uint64_t next; /* Entry for the next new suspect, modulo SUSPECTS_MAX. */
     struct suspect {
         uint64_t crashes_count;
         struct trail_subject subject;
@@ -35,20 +35,20 @@ struct table {
 };
 
 static struct {
-    const struct trail *trail; /* NULL: not open */
+    const struct trail *trail; /* NULL if not open. */
     struct crashes_limits limits;
     struct table table;
     int fd;
-    pid_t pid; /* a forked child inherits the handlers */
+    pid_t pid; /* Needed because a forked child inherits the handlers. */
     pthread_t loop_thread;
     pid_t loop_tid;
-    atomic_flag recorded; /* an agent fails once */
+    atomic_flag recorded; /* Only the first failure is recorded. */
     struct sigaction previous[FATAL_SIGNALS_COUNT];
     stack_t stack, previous_stack;
     uv_thread_t watchdog;
     uv_mutex_t lock;
     uv_cond_t woken;
-    bool closing; /* guarded by the lock */
+    bool closing; /* Guarded by `lock`. */
 } crashes = {.recorded = ATOMIC_FLAG_INIT};
 
 static _Thread_local const struct trail_subject *worker_subject;
@@ -105,10 +105,10 @@ static void record(const struct trail_subject *object, const struct trail_subjec
     print("\n");
 }
 
-/* Hands the signal on to its previous handler, so that core dumps and sanitizers still work. */
+/* Passes the signal to its previous handler, so that core dumps and sanitizers still work. */
 static void on_fatal_signal(int number, siginfo_t *info, void *context)
 {
-    static const char what[] = "shoal: the agent crashed while it processed ";
+    static const char what[] = "shoal: the agent crashed while processing ";
     (void)context;
     bool is_fault = info->si_code > 0;
     bool counts = getpid() == crashes.pid && (is_fault || info->si_pid == crashes.pid);
@@ -119,7 +119,7 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
     for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
         if (fatal_signals[i] == number)
             (void)sigaction(number, &crashes.previous[i], NULL);
-    if (!is_fault || number == SIGTRAP) /* any other fault repeats when the handler returns */
+    if (!is_fault || number == SIGTRAP) /* Other faults recur when the handler returns. */
         (void)raise(number);
 }
 
@@ -149,7 +149,7 @@ static bool loop_sleeps(void)
     return name_end != NULL && strncmp(name_end, ") S", 3) == 0;
 }
 
-/* What the watchdog has seen of one visit of an object. */
+/* The watchdog's observations while the event loop processes one object. */
 struct visit {
     uint64_t number;
     uint64_t began_cpu_ms;
@@ -172,7 +172,8 @@ static bool loop_hangs(struct visit *visit)
                (uint64_t)limits->busy_checks * limits->check_every_ms;
 }
 
-/* An endless loop enters and leaves inner subjects, so a hang is the outermost one's. */
+/* Blames a hang on the outermost subject, because an infinite loop may enter and leave inner
+ * ones. */
 static void watch(void *unused)
 {
     struct visit visit = {.number = 0};
@@ -187,7 +188,7 @@ static void watch(void *unused)
         if (!loop_hangs(&visit))
             continue;
         record(trail_outermost(crashes.trail), trail_request(crashes.trail),
-               "shoal: the agent hung while it processed ");
+               "shoal: the agent hung while processing ");
         (void)pthread_kill(crashes.loop_thread, SIGABRT);
     }
     uv_mutex_unlock(&crashes.lock);
@@ -195,7 +196,7 @@ static void watch(void *unused)
 
 /* ---- opening and closing */
 
-/* Writes the whole file now, so that the handler needs no new block of a full disk. */
+/* Writes the whole file now, so that the signal handler works even on a full disk. */
 static int load(const char *data_dir, struct error *error)
 {
     char path[PATH_MAX];
@@ -209,7 +210,7 @@ static int load(const char *data_dir, struct error *error)
         *table = (struct table){.magic = FILE_MAGIC};
     for (size_t i = 0; i < SUSPECTS_MAX; i++)
         table->suspects[i].subject.key[TRAIL_KEY_BYTES - 1] = '\0';
-    errno = ENOSPC; /* of a short write */
+    errno = ENOSPC; /* Reported for a short write. */
     if (save())
         return 0;
     (void)error_set_errno(error, errno, "cannot write %s", path);
@@ -307,7 +308,7 @@ void crashes_run(const struct trail_subject *subject, void (*run)(void *context)
     for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
         (void)sigaddset(&fatal, fatal_signals[i]);
     (void)pthread_sigmask(SIG_UNBLOCK, &fatal,
-                          &previous_mask); /* or the kernel skips the handler */
+                          &previous_mask); /* The kernel skips the handler of a blocked signal. */
     stack_install(&stack, &previous_stack);
     worker_subject = subject->key[0] != '\0' ? subject : NULL;
     run(context);

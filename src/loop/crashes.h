@@ -1,11 +1,9 @@
-/*
- * Attributes the agent's crashes and hangs to versions of objects, and counts them in a file that
+/* Attributes the agent's crashes and hangs to versions of objects, and counts them in a file that
  * the next agent reads (docs/adr/0051). SIGKILL, power loss and signals sent by other processes do
  * not count.
  *
- * The state belongs to the process, because signal handlers do. Call everything from the thread of
- * the event loop, except crashes_run.
- */
+ * The state is global, because signal handlers are. Call everything except `crashes_run` from the
+ * event loop's thread. */
 #ifndef SHOAL_LOOP_CRASHES_H
 #define SHOAL_LOOP_CRASHES_H
 
@@ -15,11 +13,11 @@
 /* One crash may be a coincidence. */
 #define CRASHES_PER_CULPRIT 2
 
-/* How long the event loop may stay with one object before the agent aborts, in checks. */
+/* How long the event loop may spend on one object before the agent aborts, in watchdog checks. */
 struct crashes_limits {
     uint32_t check_every_ms;
-    uint32_t busy_checks;    /* worth of CPU time; a slow or stopped node does not reach it */
-    uint32_t blocked_checks; /* asleep in a system call; waiting for a disk does not count */
+    uint32_t busy_checks;    /* Measured in CPU time, so a slow or paused node does not reach it. */
+    uint32_t blocked_checks; /* Asleep in a system call. Waiting for a disk does not count. */
 };
 #define CRASHES_LIMITS_DEFAULT                                                                     \
     ((struct crashes_limits){.check_every_ms = 1000, .busy_checks = 3, .blocked_checks = 30})
@@ -36,7 +34,7 @@ void crashes_close(void);
  * the requests on which one failed. */
 void crashes_each_culprit(void (*visit)(void *context, const struct trail_subject *culprit),
                           void *context);
-/* Removes them from the file. Call it once their quarantine is on disk. */
+/* Removes the culprits from the file. Call it once their quarantine is on disk. */
 void crashes_forget_culprits(void);
 
 /* Copies the subject that the event loop is processing, to be passed to crashes_run. */

@@ -11,7 +11,7 @@
 #define HELD_NAME_BYTES 512 /* "nvidia.com/gpu=GPU-8f6e..." */
 #define HELD_MAX        4096
 
-/* ---- what there is */
+/* ---- discovery */
 
 static bool same_devices(const struct device_table *a, const struct device_table *b)
 {
@@ -86,10 +86,10 @@ void devices_offer(const struct agent *agent, struct wire_resources *capacity)
     capacity->devices_count = agent->devices->table.kinds_count;
 }
 
-/* ---- what a pod gets */
+/* ---- allocation */
 
 struct held {
-    const char *names[HELD_MAX]; /* in the runtime */
+    const char *names[HELD_MAX]; /* Owned by the runtime. */
     size_t count;
 };
 
@@ -117,7 +117,7 @@ static bool is_held(const struct held *held, const char *name)
     return false;
 }
 
-/* How many of the kind the container asks for. */
+/* Returns the number of devices of this kind that the container requests. */
 static size_t asked_of(const struct spec_container *container, const char *kind)
 {
     for (size_t i = 0; i < container->resources.extended_count; i++)
@@ -126,11 +126,9 @@ static size_t asked_of(const struct spec_container *container, const char *kind)
     return 0;
 }
 
-/*
- * Which part of the pod's devices each container has: [begins[i], begins[i] + asked). An init
- * container shares those of the containers that start after it has ended. Returns how many the pod
- * needs.
- */
+/* Gives container i the range of the pod's devices that starts at `begins[i]`. An init container
+ * shares devices with the containers that start after it exits. Returns the number that the pod
+ * needs. */
 static size_t divide(const struct podspec *podspec, const char *kind,
                      size_t begins[static RUNTIME_CONTAINERS_MAX])
 {
@@ -212,8 +210,8 @@ static int grant_kind(const struct device_kind *kind, const struct held *held,
             chosen[free_count++] = &kind->items[i];
     if (needed > free_count)
         return error_set(error, ERROR_UNAVAILABLE,
-                         "the pod needs %zu %s and %zu of %zu are free; others are with pods that "
-                         "have not ended yet",
+                         "the pod needs %zu %s, but only %zu of %zu are free; the rest are held by "
+                         "pods that have not terminated",
                          needed, kind->name, free_count, kind->count);
     for (size_t i = 0; i < podspec->images_count; i++) {
         size_t asked = asked_of(podspec_container(podspec, i), kind->name);

@@ -1,8 +1,6 @@
-/*
- * GPUs and other devices of this machine (device/device.h): how many this node offers, and which of
- * them each pod gets. What a pod has is kept with it by the runtime, so there is no second record
- * that could differ from it.
- */
+/* Advertises this node's GPUs and other devices (device/device.h) and allocates them to pods. The
+ * runtime stores each pod's devices with the pod, so there is no second record to keep
+ * consistent. */
 #ifndef SHOAL_LOOP_DEVICES_H
 #define SHOAL_LOOP_DEVICES_H
 
@@ -15,19 +13,19 @@ struct agent;
 
 struct devices {
     struct device_table table;
-    struct wire_device_count counts[DEVICE_KINDS_MAX]; /* of `table` */
+    struct wire_device_count counts[DEVICE_KINDS_MAX]; /* Derived from `table`. */
 };
 
-/* Before the brain: says in the log what was found. */
+/* Discovers and logs the devices. Call it before creating the core. */
 void devices_open(struct agent *agent);
 void devices_close(struct agent *agent);
-/* Devices may come and go while the agent runs: looks again, and tells the brain of a change. */
+/* Scans again and reports any change to the core. Devices can be hot-plugged. */
 void devices_look_again(struct agent *agent);
-/* Puts them into what the node can carry; valid until the next look. */
+/* Adds the devices to the node's capacity. The result is valid until the next scan. */
 void devices_offer(const struct agent *agent, struct wire_resources *capacity);
 
-/* Chooses devices for all containers of the pod, none that another pod of `runtime` has, and fills
- * podspec->grants. ERROR_UNAVAILABLE: not enough are free. */
+/* Allocates devices that no other pod of `runtime` holds to the pod's containers, and fills in
+ * `podspec->grants`. Fails with ERROR_UNAVAILABLE if too few are free. */
 int devices_grant(const struct devices *devices, struct runtime *runtime, struct podspec *podspec,
                   struct error *error);
 

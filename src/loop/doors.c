@@ -1,5 +1,5 @@
-/* Where API clients come in: the local socket, channels of the API proxy, and tunnels inside
- * sealed streams. */
+/* Accepts API connections from the local socket, channels of the API proxy, and tunnels in sealed
+ * streams. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -16,11 +16,11 @@
 /* ---- the local socket, and channels of the API proxy */
 
 struct local {
-    struct local *next, **link; /* in agent->locals */
+    struct local *next, **link; /* In `agent->locals`. */
     struct agent *agent;
     uv_pipe_t pipe;
     struct api_connection *connection;
-    bool guarded; /* a channel of the API proxy */
+    bool guarded; /* True for a channel of the API proxy. */
     bool closing;
 };
 
@@ -99,7 +99,7 @@ static void local_abort(void *context)
 
 static void local_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
 {
-    static char shared[READ_BYTES]; /* what is read is consumed at once */
+    static char shared[READ_BYTES]; /* Data is consumed immediately. */
     (void)handle;
     (void)suggested_bytes;
     *buffer = uv_buf_init(shared, sizeof(shared));
@@ -111,7 +111,8 @@ static void local_on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_
     if (size_bytes > 0)
         api_connection_data(local->connection,
                             (struct bytes){(const uint8_t *)buffer->base, (size_t)size_bytes});
-    else if (size_bytes == UV_EOF && !local->guarded) /* the proxy closes when its client is gone */
+    /* The proxy closes only when its client is gone. */
+    else if (size_bytes == UV_EOF && !local->guarded)
         api_connection_eof(local->connection);
     else if (size_bytes < 0)
         local_drop(local);
@@ -182,8 +183,8 @@ bool doors_adopt(struct agent *agent, int fd)
     return local_start(local);
 }
 
-/* Clients are let in when the agent knows what its peers know: one that has just come back would
- * deny what was written while it was away. Peers that do not answer are not waited for. */
+/* Starts accepting clients once the agent has synchronized with its peers. A restarted agent would
+ * otherwise report recent objects as missing. The wait for unresponsive peers is limited. */
 static void listen_when_synced(struct agent *agent)
 {
     bool waited = agent_now().boot_ms >= agent->opened_boot_ms + SYNC_WAIT_MS;
@@ -200,7 +201,7 @@ static void listen_when_synced(struct agent *agent)
     }
 }
 
-/* An agent that nobody talks to sleeps on: two thirds of its wake-ups were this timer's. */
+/* Runs only when the API has a deadline, so that an idle agent is not woken up. */
 static void on_api_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
@@ -221,9 +222,9 @@ void doors_arm(struct agent *agent)
         (void)uv_timer_stop(&agent->api_timer);
         return;
     }
-    /* At least 1 ms: libuv runs a timer of 0 ms that a timer has started in the same turn, and a
-     * long list would be written to its end before any datagram is read. One that is as near stays,
-     * else steps that follow each other fast would put it off for ever. */
+    /* Wait at least 1 ms. libuv runs a 0 ms timer started by a timer in the same iteration, so a
+     * long list would be written completely before any datagram is read. Keep a timer that is due
+     * as soon, or rapid steps would postpone it forever. */
     uint64_t delay_ms = due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 1;
     if (delay_ms > 1 || !uv_is_active((const uv_handle_t *)&agent->api_timer) ||
         uv_timer_get_due_in(&agent->api_timer) > 1)
@@ -236,12 +237,12 @@ int doors_open(struct agent *agent, struct error *error)
     struct api_host host;
     int size = snprintf(path, sizeof(path), "%s/shoal.sock", agent->options->run_dir);
     if (size < 0 || (size_t)size >= sizeof(path))
-        return error_set(error, ERROR_INVALID, "--run-dir %s is too long for a socket",
+        return error_set(error, ERROR_INVALID, "--run-dir %s is too long for a socket path",
                          agent->options->run_dir);
     host_init(agent, &host);
     agent->api = api_new(&host);
     gate_open(agent);
-    (void)unlink(path); /* the lock on the data directory says that no agent of ours is behind it */
+    (void)unlink(path); /* The data directory lock proves that the socket is stale. */
     mode_t old_mask = umask(0177);
     int status = uv_pipe_bind(&agent->socket, path);
     (void)umask(old_mask);
@@ -256,7 +257,7 @@ int doors_open(struct agent *agent, struct error *error)
 /* ---- tunnels */
 
 struct remote {
-    struct remote *next, **link; /* in agent->remotes */
+    struct remote *next, **link; /* In `agent->remotes`. */
     struct agent *agent;
     struct net_tunnel *tunnel;
     struct api_connection *connection;
@@ -267,7 +268,7 @@ static void remote_write(void *context, struct bytes data)
     struct remote *remote = context;
     struct error error = ERROR_INIT;
     remote->agent->passed_bytes += data.size_bytes;
-    /* A hole in the stream would be read as something else. */
+    /* Dropping data would corrupt the stream. */
     if (net_tunnel_write(remote->tunnel, data, &error) < 0 && error.code == ERROR_LIMIT)
         net_tunnel_fail(remote->tunnel);
 }
@@ -314,7 +315,7 @@ static void remote_on_data(void *context, struct net_tunnel *tunnel, struct byte
     struct remote *remote = context;
     struct agent *agent = remote->agent;
     (void)tunnel;
-    api_connection_data(remote->connection, data); /* may free `remote` */
+    api_connection_data(remote->connection, data); /* May free `remote`. */
     doors_arm(agent);
 }
 
@@ -361,7 +362,7 @@ void doors_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal
     remote->connection = api_connection_new(agent->api, &transport, !peer->is_client);
     if (remote->connection == NULL) {
         mem_free(remote);
-        return; /* not accepted: net closes it */
+        return; /* The transport closes a tunnel that is not accepted. */
     }
     remote->next = agent->remotes;
     remote->link = &agent->remotes;
@@ -386,7 +387,7 @@ void doors_close(struct agent *agent)
     (void)unlink(path);
     for (struct local *local = agent->locals; local != NULL; local = local->next)
         local_drop(local);
-    while (agent->remotes != NULL) { /* net closes its tunnels without a word */
+    while (agent->remotes != NULL) { /* The transport closes its tunnels without callbacks. */
         struct remote *remote = agent->remotes;
         net_tunnel_close(remote->tunnel);
         remote_free(remote);

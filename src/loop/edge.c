@@ -21,24 +21,24 @@
 #include "services.h"
 #include "spec/kind.h"
 
-/* A turn's share of the loop, and how much of a full table goes out in one. */
+/* Limits on the time spent, and the part of a full table sent, in one loop iteration. */
 #define TURN_US          2000
-#define SERVICES_MAX     100 /* looked at between two glances at the clock */
+#define SERVICES_MAX     100 /* Processed between two reads of the clock. */
 #define TURN_BYTES       ((size_t)256 << 10)
 #define UNSENT_BYTES_MAX ((size_t)1 << 20)
-/* A process that is there knows more than an agent that has just begun and has not heard its peers:
- * it is told nothing until then, or for so long if there are none to be heard. */
+/* A running proxy has better data than an agent that has just started. The agent sends nothing
+ * until it has synchronized with its peers or this time has passed. */
 #define SILENCE_MS_MAX 10000
-/* The process was restarted, or is about to be. */
+/* Retry interval while the process is restarting. */
 #define CONNECT_RETRY_MS 200
-/* It has closed the connection: the next process is there already. */
+/* Delay after the process closes the connection. Its replacement is already running. */
 #define CONNECT_AGAIN_MS 10
 #define READ_BYTES       ((size_t)64 << 10)
 /* The process cannot see the node's files. The agent checks this one for changes once a second. */
 #define RESOLVER_PATH      "/etc/resolv.conf"
 #define RESOLVER_MS        1000
 #define RESOLVER_BYTES_MAX ((size_t)16 << 10)
-/* In the mirror. */
+/* Prefixes of object names in the table cache. */
 #define SERVICE_PREFIX "s/"
 #define INGRESS_PREFIX "i/"
 
@@ -46,18 +46,18 @@ struct edge {
     struct agent *agent;
     struct edge_mirror *mirror;
     uv_timer_t turn, resolver_check;
-    uint64_t resolver_hash; /* of the contents that were sent last */
-    uv_pipe_t *pipe;        /* NULL: not connected */
-    bool served;            /* the keeper has said so */
-    bool repeating;         /* a full table is on its way */
+    uint64_t resolver_hash; /* Hash of the contents last sent. */
+    uv_pipe_t *pipe;        /* NULL if not connected. */
+    bool served;            /* The shim has confirmed that it serves the proxy. */
+    bool repeating;         /* A full table is being sent. */
     boot_ms_t opened_boot_ms;
     uint64_t seen_revision, seen_ingress_revision;
-    bool ingresses_stale, services_stale;                /* all of them have to be looked at */
-    char marked_namespace[SPEC_NAMESPACE_CHARS_MAX + 1]; /* marked since the last turn */
-    bool serves_http;                                    /* there are Ingresses */
-    uint16_t ports[2];                                   /* that are open for them */
+    bool ingresses_stale, services_stale;                /* All of them must be rebuilt. */
+    char marked_namespace[SPEC_NAMESPACE_CHARS_MAX + 1]; /* Marked since the last iteration. */
+    bool serves_http;                                    /* The cluster has Ingresses. */
+    uint16_t ports[2];                                   /* Open Ingress ports. */
     struct edge_counts *counts;
-    char trouble[ERROR_MESSAGE_BYTES_MAX]; /* that was told in the log */
+    char trouble[ERROR_MESSAGE_BYTES_MAX]; /* The problem last logged. */
 };
 
 static uint64_t now_us(void)
@@ -68,8 +68,8 @@ static uint64_t now_us(void)
 
 static void on_turn(uv_timer_t *timer);
 
-/* Never in the same turn of the loop: a timer without delay that starts itself again lets nobody
- * else run. */
+/* Schedules an update in a later loop iteration. A timer that restarts itself without delay would
+ * starve everything else. */
 static void plan(struct edge *edge, uint64_t delay_ms)
 {
     if (edge->served && !edge->agent->closing)
@@ -120,7 +120,7 @@ static void send_frames(struct edge *edge, struct buf *frames)
     write->request.data = write;
     uv_buf_t buffer = uv_buf_init((char *)write->data, (unsigned)size_bytes);
     if (uv_write(&write->request, (uv_stream_t *)edge->pipe, &buffer, 1, on_written) < 0)
-        on_written(&write->request, UV_EPIPE); /* the end shows when reading */
+        on_written(&write->request, UV_EPIPE); /* The read callback detects the disconnect. */
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
@@ -162,7 +162,7 @@ static void put_settings(const struct agent_options *options, struct buf *frames
                             options->trusted_proxies_count * sizeof(struct cidr)});
 }
 
-/* Appends the node's resolver configuration if it has changed, or `always`. */
+/* Appends the node's resolver configuration if it has changed or `always` is set. */
 static void put_resolver(struct edge *edge, bool always, struct buf *frames)
 {
     uint8_t text[RESOLVER_BYTES_MAX];
@@ -171,7 +171,7 @@ static void put_resolver(struct edge *edge, bool always, struct buf *frames)
     size_t size_bytes = count > 0 ? (size_t)count : 0;
     if (fd >= 0)
         close(fd);
-    text[size_bytes++] = '\n'; /* an empty value would remove the entry */
+    text[size_bytes++] = '\n'; /* An empty value would remove the entry. */
     uint64_t hash = hash64(text, size_bytes, 0);
     if (always || hash != edge->resolver_hash)
         edge_put(frames, EDGE_RESOLVER, (struct bytes){0}, (struct bytes){text, size_bytes});
@@ -208,7 +208,7 @@ static bool connect_edge(struct edge *edge)
     return true;
 }
 
-/* ---- what there is to tell */
+/* ---- building the table */
 
 static bool mark_service(void *context, const struct service *service)
 {
@@ -225,7 +225,7 @@ static void mark_ingress(struct edge *edge, const struct spec_key *key)
     char name[sizeof(INGRESS_PREFIX) + SPEC_NAMESPACE_CHARS_MAX + SPEC_NAME_CHARS_MAX + 2];
     (void)snprintf(name, sizeof(name), INGRESS_PREFIX "%s/%s", key->namespace_name, key->name);
     edge_mirror_mark(edge->mirror, name);
-    runtime_start_edge(edge->agent->runtime); /* its clients also come to a node without pods */
+    runtime_start_edge(edge->agent->runtime); /* Clients also connect to nodes without pods. */
 }
 
 static bool visit_ingress(void *context, const struct brain_object *object)
@@ -236,7 +236,7 @@ static bool visit_ingress(void *context, const struct brain_object *object)
     return true;
 }
 
-/* It has lost or won a host, or its place in the budget. */
+/* Handles an Ingress that has gained or lost a host name, or its place in the budget. */
 static void on_problems_changed(void *context, const char *text)
 {
     struct edge *edge = context;
@@ -246,7 +246,7 @@ static void on_problems_changed(void *context, const char *text)
     ingress_record_problems(edge->agent->api, text);
 }
 
-/* `namespace_name` NULL: of all namespaces. */
+/* Visits the Ingresses of a namespace, or of all if `namespace_name` is NULL. */
 static void each_ingress(const struct agent *agent, const char *namespace_name,
                          brain_object_visit visit, void *context)
 {
@@ -255,7 +255,7 @@ static void each_ingress(const struct agent *agent, const char *namespace_name,
                       visit, context);
 }
 
-/* Returns false if there is more to look at. */
+/* Returns false if there are more changes to process. */
 static bool mark_changes(struct edge *edge)
 {
     if (edge->ingresses_stale)
@@ -286,7 +286,7 @@ static void put_api(struct edge *edge, struct buf *frames)
     arena_fini(&arena);
 }
 
-/* `object` as it stands in the mirror. */
+/* Appends the entries of `object`, which is a name in the table cache. */
 static void put_entries(struct edge *edge, const char *object, struct buf *frames)
 {
     char namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
@@ -309,7 +309,7 @@ static void put_entries(struct edge *edge, const char *object, struct buf *frame
         put_api(edge, frames);
 }
 
-/* Makes the frames of marked objects anew. Returns false if the time was too short for all. */
+/* Rebuilds the frames of marked objects. Returns false if some remain. */
 static bool work_off(struct edge *edge, uint64_t end_us, struct buf *changes)
 {
     const char *object;
@@ -319,8 +319,8 @@ static bool work_off(struct edge *edge, uint64_t end_us, struct buf *changes)
         if (strncmp(object, SERVICE_PREFIX, strlen(SERVICE_PREFIX)) == 0 &&
             !edge_mirror_admit(edge->mirror, object, &frames))
             agent_log(edge->agent,
-                      "Service %s has no DNS names and gets no Ingress requests: its "
-                      "namespace has more than %zu MiB of them",
+                      "Service %s has no DNS records and gets no Ingress requests: its namespace "
+                      "exceeds the limit of %zu MiB",
                       object + strlen(SERVICE_PREFIX), EDGE_MIRROR_GROUP_BYTES_MAX >> 20);
         edge_mirror_set(edge->mirror, object, &frames, changes);
         if (now_us() >= end_us || changes->size_bytes >= TURN_BYTES)
@@ -329,7 +329,7 @@ static bool work_off(struct edge *edge, uint64_t end_us, struct buf *changes)
     return true;
 }
 
-/* The full table for a new process, piece by piece. */
+/* Appends the next part of the full table for a new process. */
 static void repeat(struct edge *edge, struct buf *frames)
 {
     while (edge->repeating && frames->size_bytes < TURN_BYTES)
@@ -345,8 +345,8 @@ static bool knows_enough(const struct edge *edge)
            agent_now().boot_ms >= edge->opened_boot_ms + SILENCE_MS_MAX;
 }
 
-/* A port that leads to a Service is closed here: the Service would be refused one that a program of
- * the machine listens on. Returns false if they are open already. */
+/* Chooses the Ingress ports. A port that a Service uses is left closed, because a Service cannot
+ * take a port that a host process listens on. Returns true if the ports changed. */
 static bool choose_ports(struct edge *edge)
 {
     const struct services *services = brain_services(edge->agent->brain);
@@ -362,14 +362,14 @@ static bool choose_ports(struct edge *edge)
     return changed;
 }
 
-/* Opens the ports of Ingresses with the first one and closes them after the last. */
+/* Opens the ports when the first Ingress is created and closes them after the last is deleted. */
 static void follow_ingresses(struct edge *edge)
 {
     if (!knows_enough(edge))
         return;
     bool serves = edge_mirror_has(edge->mirror, INGRESS_PREFIX);
     if (serves != edge->serves_http)
-        edge->services_stale = true; /* tells their pods, or takes them back */
+        edge->services_stale = true; /* Adds or removes the Services' backends. */
     edge->serves_http = serves;
     if (choose_ports(edge))
         edge_serve_here(edge->agent);
@@ -380,7 +380,7 @@ static void on_turn(uv_timer_t *timer)
     struct edge *edge = timer->data;
     struct buf frames = BUF_INIT;
     uint64_t end_us = now_us() + TURN_US;
-    /* A new process gets its first table whole, so whatever is marked is worked off before. */
+    /* Process all marked objects first, so that a new process gets a complete table. */
     bool done = mark_changes(edge) && work_off(edge, end_us, &frames);
     if (done)
         follow_ingresses(edge);
@@ -398,10 +398,10 @@ static void on_turn(uv_timer_t *timer)
     put_resolver(edge, false, &frames);
     if (uv_stream_get_write_queue_size((uv_stream_t *)edge->pipe) < UNSENT_BYTES_MAX)
         repeat(edge, &frames);
-    send_frames(edge, &frames); /* on_written goes on */
+    send_frames(edge, &frames); /* `on_written` sends the rest. */
 }
 
-/* ---- from the agent */
+/* ---- the interface */
 
 void edge_serving(struct agent *agent, const char *trouble)
 {
@@ -411,7 +411,7 @@ void edge_serving(struct agent *agent, const char *trouble)
     agent_problem(agent, "IngressUnavailable", PROBLEM_ERROR, trouble);
     (void)snprintf(edge->trouble, sizeof(edge->trouble), "%s", trouble != NULL ? trouble : "");
     edge->served = true;
-    services_try_again(agent); /* for a Service that waits for a port of the Ingresses */
+    services_try_again(agent); /* A Service may be waiting for an Ingress port. */
     plan(edge, 0);
 }
 
@@ -439,7 +439,8 @@ void edge_serve_here(struct agent *agent)
     runtime_serve_edge(agent->runtime, &served);
 }
 
-/* One namespace's Secrets do not make the agent rebuild the Ingresses of all others. */
+/* Marks only one namespace's Ingresses, so that its Secrets do not cause all others to be
+ * rebuilt. */
 static void mark_namespace(struct edge *edge, const char *namespace_name)
 {
     if (!edge->ingresses_stale && strcmp(edge->marked_namespace, namespace_name) != 0)
@@ -525,7 +526,7 @@ void edge_open(struct agent *agent)
     edge->turn.data = edge->resolver_check.data = edge;
     edge->counts = edge_counts_new();
     edge->ingresses_stale = true;
-    /* What an earlier agent has opened stays open. */
+    /* Keep the ports open that a previous agent opened. */
     each_ingress(agent, NULL, note_ingress, &edge->serves_http);
     (void)choose_ports(edge);
     agent->edge = edge;

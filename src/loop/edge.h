@@ -1,38 +1,41 @@
-/* The agent's side of the edge process (edge/process.h): has it started, and tells it what Services
- * and Ingresses come to. */
+/* The agent's side of the ingress proxy (edge/process.h). Has the shim start the process, and sends
+ * it the table built from Services and Ingresses. */
 #ifndef SHOAL_LOOP_EDGE_H
 #define SHOAL_LOOP_EDGE_H
 
 #include "agent_internal.h"
 #include "edge_counts.h"
 
-/* Once there is a runtime. */
+/* Requires the runtime. */
 void edge_open(struct agent *agent);
-/* The address of this node's pods' gateway is another one now. */
+/* Sends the current pod gateway address and Ingress ports to the shim. */
 void edge_serve_here(struct agent *agent);
-/* The keeper runs the process, or has started another; `trouble`: what it cannot serve, or NULL. */
+/* Handles the shim's report that it runs or has restarted the process. `problem` describes what
+ * cannot be served, or is NULL. */
 void edge_serving(struct agent *agent, const char *trouble);
-/* The usage of LIMIT_NAMESPACE_DNS_BYTES. */
+/* Returns the usage of LIMIT_NAMESPACE_DNS_BYTES. */
 struct limit_usage edge_largest_namespace(const struct agent *agent);
-/* What Services come to has changed. */
+/* Handles a change to Services or their endpoints. */
 void edge_services_changed(struct agent *agent);
-/* An object of the cluster has changed. */
+/* Handles a change to an object. */
 void edge_object_changed(struct agent *agent, struct bytes key);
-/* The keys with which Secrets are opened have. */
+/* Handles a change to the keys that decrypt Secrets. */
 void edge_keys_changed(struct agent *agent);
-/* Closes the ports of the Ingresses, once agent->leaves is set. The process that had them finishes
- * its requests. Returns a descriptor, the caller's, that polls POLLHUP when that process has ended;
- * -1 if there is none to wait for. */
+/* Closes the Ingress ports once `agent->leaves` is set. The old process finishes its requests.
+ * Returns a descriptor, owned by the caller, that polls POLLHUP when that process exits, or -1 if
+ * there is nothing to wait for. */
 int edge_close_ports(struct agent *agent);
 /* Returns true if the cluster has an Ingress. */
 bool edge_serves_http(const struct agent *agent);
-/* For struct api_host: what has become of the requests to each route. `context`: the agent. */
+/* Visits the request counters of each route. Implements `struct api_host`; `context` is the
+ * agent. */
 void edge_requests_each(void *context, api_requests_visit visit, void *user);
-/* Before the loop's last turns; the process goes on. edge_free after them. */
+/* Disconnects and leaves the process running. Call `ingress_proxy_free` after the event loop has
+ * stopped. */
 void edge_close(struct agent *agent);
 void edge_free(struct agent *agent);
 
-/* Requests that this machine has passed on since the last call (edge_counts.h). */
+/* Visits the requests that this node has forwarded since the last call (edge_counts.h). */
 void edge_requests_growth(struct agent *agent, edge_growth_visit visit, void *user);
 
 #endif

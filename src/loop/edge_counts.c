@@ -7,17 +7,17 @@
 #include "base/tree.h"
 #include "edge/feed.h"
 
-_Static_assert(API_DURATIONS_COUNT == EDGE_BUCKETS_COUNT, "both have the same durations");
+_Static_assert(API_DURATIONS_COUNT == EDGE_BUCKETS_COUNT, "the duration buckets must match");
 
 struct entry {
     RB_ENTRY(entry) node;
     uint64_t codes[EDGE_CODES_COUNT], buckets[EDGE_BUCKETS_COUNT + 1], duration_ms;
-    bool is_seen; /* by edge_counts_growth, when there were so many: */
+    bool is_seen; /* `seen_count` holds the total at the last `request_counts_each_delta`. */
     uint64_t seen_count;
-    bool is_judged; /* by edge_counts_judge, from so many on: */
+    bool is_judged; /* The next two fields hold the totals at the start of the canary check. */
     uint64_t judged_count, judged_failed_count;
-    const char *host, *path, *service; /* in `key` */
-    char key[];                        /* four texts */
+    const char *host, *path, *service; /* Point into `key`. */
+    char key[];                        /* Four NUL-terminated strings. */
 };
 
 static int compare(const struct entry *a, const struct entry *b)
@@ -62,7 +62,8 @@ void edge_counts_free(struct edge_counts *counts)
     mem_free(counts);
 }
 
-/* "INGRESS HOST PATH NAMESPACE/SERVICE:PORT"; none of them has a space. */
+/* Finds or creates the entry for a key of the form "INGRESS HOST PATH NAMESPACE/SERVICE:PORT". No
+ * part contains a space. */
 static struct entry *obtain(struct edge_counts *counts, struct bytes key)
 {
     struct entry *entry = mem_alloc(1, sizeof(*entry) + key.size_bytes + 1);

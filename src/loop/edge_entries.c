@@ -11,7 +11,7 @@
 
 static void send_name(const struct dns_name *name, const struct buf *records, struct buf *frames)
 {
-    /* More than a zone takes: as many as fit are better than none. */
+    /* If the records exceed the zone's limit, send as many as fit. */
     size_t size_bytes = 0;
     struct bytes rest = {records->data, records->size_bytes};
     uint16_t type;
@@ -36,7 +36,7 @@ static void put_name(struct buf *records, enum dns_type type, const struct dns_n
     dns_record_put(records, type, (struct bytes){name->data, name->size_bytes});
 }
 
-/* RFC 2782: all servers are equal. */
+/* Appends an SRV record (RFC 2782). All targets have the same priority and weight. */
 static void put_server(struct buf *records, uint16_t port, const struct dns_name *host)
 {
     uint8_t data[6 + DNS_NAME_BYTES_MAX] = {0, 0, 0, 100, (uint8_t)(port >> 8), (uint8_t)port};
@@ -45,7 +45,7 @@ static void put_server(struct buf *records, uint16_t port, const struct dns_name
     dns_record_put(records, DNS_TYPE_SRV, (struct bytes){data, 6 + (size_t)host->size_bytes});
 }
 
-/* "LABEL.NAME"; false: the label is no host name. */
+/* Builds "LABEL.NAME". Returns false if the label is not a valid host name. */
 static bool name_below(const char *label, const struct dns_name *name, struct dns_name *ret_name)
 {
     struct dns_name first;
@@ -66,7 +66,7 @@ static void send_pointer(uint32_t ip, const struct dns_name *name, struct buf *f
     buf_fini(&records);
 }
 
-/* The pod's own name: its hostname or, without one, its address with dashes. */
+/* Builds the pod's DNS name from its hostname, or from its address with dashes if it has none. */
 static bool name_of_pod(const struct service_endpoint *endpoint, const struct dns_name *service,
                         struct dns_name *ret_name)
 {
@@ -77,9 +77,8 @@ static bool name_of_pod(const struct service_endpoint *endpoint, const struct dn
     return name_below(endpoint->hostname[0] != '\0' ? endpoint->hostname : text, service, ret_name);
 }
 
-/* Appends an SRV record for each of the ports, named or not, but once for TCP and UDP of one
- * number. CoreDNS answers these at the Service's own name, and programs find their peers by them.
- */
+/* Appends an SRV record for each distinct port number, named or not. CoreDNS serves these at the
+ * Service's own name, and programs use them for peer discovery. */
 static void put_servers(struct buf *records, const uint16_t *ports, size_t ports_count,
                         const struct dns_name *host)
 {
@@ -99,8 +98,8 @@ static int compare_hosts(const void *left, const void *right)
     return order != 0 ? order : a->ip < b->ip ? -1 : a->ip > b->ip;
 }
 
-/* One entry for each name, with all its addresses: in a rolling update, two pods have one hostname.
- */
+/* Sends one entry per name with all of its addresses. During a rolling update, two pods can share a
+ * hostname. */
 static void send_hosts(const struct service *service, const struct dns_name *name,
                        struct buf *frames)
 {
@@ -151,7 +150,7 @@ static void send_pods(const struct service *service, const struct dns_name *name
     buf_fini(&servers);
 }
 
-/* "_http._tcp.web.default.svc.cluster.local": where the port of that name is. */
+/* Sends the SRV records of a named port, such as "_http._tcp.web.default.svc.cluster.local". */
 static void send_port(const struct service *service, size_t index, const struct dns_name *name,
                       struct buf *frames)
 {
@@ -208,8 +207,8 @@ const char *edge_backend_key(const char *namespace_name, const char *service, co
     return key;
 }
 
-/* New requests go to pods that are ready; if there are none, to those that are about to stop but
- * still answer. The others may finish what they have. */
+/* New requests go to ready pods or, if there are none, to terminating pods that still serve. Other
+ * pods may finish their requests. */
 static void put_pods(const struct service *service, size_t index, struct buf *pods)
 {
     const struct service_endpoint *endpoints = service->endpoints;

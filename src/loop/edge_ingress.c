@@ -11,13 +11,14 @@
 #include "tls/certificate.h"
 
 /* An admitted Ingress always fits a frame, with a certificate of at most 32 KiB. */
-_Static_assert(INGRESS_BYTES_MAX + (64 << 10) <= EDGE_FRAME_BYTES_MAX, "a frame holds an Ingress");
+_Static_assert(INGRESS_BYTES_MAX + (64 << 10) <= EDGE_FRAME_BYTES_MAX,
+               "an Ingress must fit in a frame");
 
 static const uint8_t redirects[] = {[SPEC_INGRESS_REDIRECT_TLS_HOSTS] = EDGE_REDIRECT_TLS_HOSTS,
                                     [SPEC_INGRESS_REDIRECT_NONE] = EDGE_REDIRECT_NONE,
                                     [SPEC_INGRESS_REDIRECT_ALL] = EDGE_REDIRECT_ALL};
 
-/* In the one spelling in which the paths of requests are compared. */
+/* Appends the path in the normalized form that is used to match requests. */
 static void put_path(const char *path, struct buf *value)
 {
     struct buf space = BUF_INIT;
@@ -28,7 +29,7 @@ static void put_path(const char *path, struct buf *value)
     buf_fini(&space);
 }
 
-/* Leaves out the routes for hosts of other namespaces. */
+/* Skips routes for hosts that other namespaces own. */
 static void put_routes(const struct services *services, const struct spec_ingress *ingress,
                        wall_ms_t created_wall_ms, struct buf *frames)
 {
@@ -65,8 +66,8 @@ static void put_routes(const struct services *services, const struct spec_ingres
     buf_fini(&value);
 }
 
-/* For the hosts that it names, or else for those of the rules. Without a certificate they are still
- * TLS hosts, so that their requests are not served in plain text. */
+/* Appends a certificate for the hosts that it lists, or else for the hosts of the rules. These
+ * remain TLS hosts even without a certificate, so that they are not served in plain text. */
 static void put_certificate(const struct spec_ingress *ingress, size_t index,
                             const struct ingress_certificate *pem, wall_ms_t created_wall_ms,
                             struct buf *frames)
@@ -96,7 +97,7 @@ static void put_certificates(struct agent *agent, const struct spec_ingress *ing
     struct api_host host;
     host_init(agent, &host);
     for (size_t i = 0; i < ingress->certificates_count; i++) {
-        struct error ignored = ERROR_INIT; /* the status of the Ingress shows it */
+        struct error ignored = ERROR_INIT; /* The Ingress's status reports the error. */
         if (!ingress->certificates[i].requires_tls)
             continue;
         (void)ingress_certificate_read(&host, ingress->namespace_name,

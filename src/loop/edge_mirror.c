@@ -16,7 +16,7 @@ struct object {
     RB_ENTRY(object) node;
     TAILQ_ENTRY(object) in_marked;
     bool marked;
-    size_t rejected_bytes; /* of frames that did not fit; 0: none */
+    size_t rejected_bytes; /* Size of the frames that did not fit, or 0. */
     struct buf frames;
     char name[];
 };
@@ -49,8 +49,8 @@ struct edge_mirror {
     struct groups groups;
     struct objects objects;
     struct object_queue marked;
-    struct object *next;            /* of edge_mirror_repeat */
-    struct edge_pointers *pointers; /* of the frames of all objects */
+    struct object *next;            /* Cursor of `table_cache_next`. */
+    struct edge_pointers *pointers; /* PTR records from the frames of all objects. */
 };
 
 struct edge_mirror *edge_mirror_new(void)
@@ -186,9 +186,9 @@ bool edge_mirror_admit(struct edge_mirror *mirror, const char *name, struct buf 
     return fits;
 }
 
-/* ---- what differs */
+/* ---- computing the difference */
 
-/* A frame of the old ones: which entry it is, and what it said. */
+/* A previously sent frame, with hashes of its key and value. */
 struct told {
     uint64_t key, value;
     struct edge_frame frame;
@@ -205,7 +205,7 @@ static uint64_t value_of(const struct edge_frame *frame)
     return hash64(frame->value.data, frame->value.size_bytes, 0);
 }
 
-/* False: there are no more. */
+/* Returns false at the end. */
 static bool next_frame(const struct buf *frames, size_t *at, struct edge_frame *ret_frame)
 {
     size_t size_bytes = 0;

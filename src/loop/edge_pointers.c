@@ -10,7 +10,7 @@
 struct offer {
     RB_ENTRY(offer) node;
     struct bytes key, value;
-    bool dashed; /* the name is made of the address */
+    bool dashed; /* The name is derived from the address. */
 };
 
 static int compare_bytes(struct bytes a, struct bytes b)
@@ -20,7 +20,7 @@ static int compare_bytes(struct bytes a, struct bytes b)
     return a.size_bytes > 0 ? memcmp(a.data, b.data, a.size_bytes) : 0;
 }
 
-/* Orders by address, and puts the best offer of an address first. */
+/* Orders by address, with the best candidate first. */
 static int compare(const struct offer *a, const struct offer *b)
 {
     int order = compare_bytes(a->key, b->key);
@@ -58,7 +58,7 @@ void edge_pointers_free(struct edge_pointers *pointers)
     mem_free(pointers);
 }
 
-/* Returns false if the frame is no PTR entry. */
+/* Returns false if the frame is not a PTR entry. */
 static bool offer_of(const struct edge_frame *frame, struct offer *ret_offer)
 {
     struct bytes records = frame->value, data;

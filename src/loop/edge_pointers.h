@@ -1,10 +1,9 @@
-/*
- * Chooses the name of an address (PTR) when several Services offer one: a pod may be behind several
- * headless Services, and the edge process keeps one entry for each reverse name. A hostname wins
- * over a name that is made of the address. All machines choose alike. Pure.
+/* Chooses the reverse DNS name (PTR) of an address when several Services provide one. A pod may be
+ * behind several headless Services, but the DNS server keeps one entry per reverse name. A hostname
+ * wins over a name derived from the address. All nodes make the same choice. Performs no I/O.
  *
- * Frames that are no PTR entries are ignored. Each call takes O(log n) of the offers.
- */
+ * Frames other than PTR entries are ignored. Each call takes O(log n) in the number of
+ * candidates. */
 #ifndef SHOAL_LOOP_EDGE_POINTERS_H
 #define SHOAL_LOOP_EDGE_POINTERS_H
 
@@ -13,13 +12,13 @@
 struct edge_pointers;
 
 struct edge_pointers *edge_pointers_new(void);
-void edge_pointers_free(struct edge_pointers *pointers); /* NULL is fine */
+void edge_pointers_free(struct edge_pointers *pointers); /* Accepts NULL. */
 
 /* Borrows the bytes of the frame until it is removed. Equal frames count as one. */
 void edge_pointers_add(struct edge_pointers *pointers, const struct edge_frame *frame);
 void edge_pointers_remove(struct edge_pointers *pointers, const struct edge_frame *frame);
 
-/* Returns the best value that is offered for the frame's key; without any, the frame's own. */
+/* Returns the best candidate for the frame's key, or the frame's own value if there is none. */
 struct bytes edge_pointers_choose(struct edge_pointers *pointers, const struct edge_frame *frame);
 
 #endif

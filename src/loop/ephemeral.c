@@ -53,7 +53,7 @@ static bool is_granted(const struct addition *addition)
     return granted;
 }
 
-/* Holds the image as long as the pod is there. */
+/* Pins the image for the lifetime of the pod. */
 static int hold_image(const struct addition *addition, struct error *error)
 {
     struct agent *agent = addition->agent;
@@ -71,7 +71,7 @@ static int hold_image(const struct addition *addition, struct error *error)
         return -1;
     if (!is_granted(addition))
         return error_set(error, ERROR_DENIED,
-                         "image \"%s\" needs imagePullSecrets of this namespace",
+                         "image \"%s\" requires imagePullSecrets in this namespace",
                          podspec->spec.containers[0].image);
     pin_name(addition->pod_uid, status.containers_count, pin);
     return image_store_pin(agent->images, pin, podspec->images[0]->id, error);
@@ -125,12 +125,13 @@ static bool has_image(const struct addition *addition)
     struct image *image = NULL;
     if (container->pull_policy == SPEC_PULL_ALWAYS || !is_granted(addition) ||
         image_store_find(addition->agent->images, container->image, &image, &ignored) < 0)
-        return container->pull_policy == SPEC_PULL_NEVER; /* then its absence is said */
+        /* Starting then reports the missing image. */
+        return container->pull_policy == SPEC_PULL_NEVER;
     image_free(image);
     return true;
 }
 
-/* What this node keeps from all its pods. */
+/* Fails if the container needs a privilege that this node forbids. */
 static int check_forbidden(const struct agent *agent, struct bytes body, struct error *error)
 {
     spec_privileges_t forbidden = 0;

@@ -1,4 +1,4 @@
-/* Containers that somebody adds to a running pod, for struct api_host. */
+/* Adds ephemeral containers to running pods. Implements `struct api_host`. */
 #ifndef SHOAL_LOOP_EPHEMERAL_H
 #define SHOAL_LOOP_EPHEMERAL_H
 

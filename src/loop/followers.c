@@ -11,10 +11,10 @@
 #include "spec/stored.h"
 
 #define FOLLOWS "shoal.dev/restart-on-change"
-/* In the template: the revision of the newest object that its pods have read. */
+/* Template annotation with the revision of the newest object that the pods have read. */
 #define CHANGED "shoal.dev/configs-changed"
 
-/* The object with a pod's metadata and spec. */
+/* Returns the workload's pod template. */
 static json_t *template_of(json_t *root, const struct spec_kind_info *kind)
 {
     for (const char *const *key = kind->pod_keys; *key != NULL; key++)
@@ -29,7 +29,7 @@ static const char *annotation_of(const json_t *object, const char *name)
     return value != NULL ? value : "";
 }
 
-/* The version of the newest ConfigMap or Secret that the pods take something from. */
+/* Returns the version of the newest ConfigMap or Secret that the pods use. */
 static struct wire_version newest_config(const struct agent *agent, struct bytes body)
 {
     struct wire_version newest = {.hlc = 0};
@@ -55,7 +55,7 @@ static struct wire_version newest_config(const struct agent *agent, struct bytes
     return newest;
 }
 
-/* What its pods have read: since its last restart for that, or since it was made. */
+/* Returns the HLC time of the workload's last such restart, or of its creation. */
 static uint64_t read_hlc(const struct brain_object *object, const json_t *root,
                          const struct spec_kind_info *kind)
 {
@@ -69,13 +69,14 @@ static void on_written(void *user, enum error_code code, const char *message, st
 {
     struct agent *agent = user;
     (void)object;
-    if (code == ERROR_CONFLICT) /* somebody has just changed the workload: look again */
+    if (code == ERROR_CONFLICT) /* The workload changed concurrently, so check it again. */
         configs_look_again(agent);
     else if (code != ERROR_NONE && code != ERROR_NOT_FOUND)
-        agent_log(agent, "a workload does not follow its ConfigMaps and Secrets: %s", message);
+        agent_log(agent, "cannot restart a workload after a ConfigMap or Secret change: %s",
+                  message);
 }
 
-/* `root` is version `hlc` of the workload, and is changed. */
+/* Modifies and submits `root`, which is version `hlc` of the workload. */
 static void restart(struct agent *agent, const char *key, json_t *root, uint64_t hlc,
                     uint64_t changed_hlc)
 {
@@ -96,7 +97,7 @@ static void restart(struct agent *agent, const char *key, json_t *root, uint64_t
                                           .key = key,
                                           .body = {(const uint8_t *)text, strlen(text)},
                                           .precondition_hlc = hlc};
-    agent_log(agent, "%s restarts: a ConfigMap or Secret of its pods has changed", key);
+    agent_log(agent, "restarting %s: one of its ConfigMaps or Secrets has changed", key);
     host_submit(agent, &request, on_written, agent);
     free(text);
 }
@@ -125,7 +126,7 @@ bool followers_check_next(struct agent *agent)
 
 static bool enqueue(void *context, const struct brain_object *object)
 {
-    /* Most have no such annotation; looking for it is much cheaper than reading them. */
+    /* Most workloads lack the annotation, and a string search is much cheaper than parsing. */
     if (memmem(object->body.data, object->body.size_bytes, FOLLOWS, strlen(FOLLOWS)) != NULL)
         (void)json_object_set_new(context, object->key, json_null());
     return true;
@@ -138,7 +139,7 @@ void followers_enqueue(struct agent *agent, const char *namespace_name)
     for (int i = 0; i < SPEC_KINDS_COUNT; i++) {
         const struct spec_kind_info *kind = spec_kind_info((enum spec_kind)i);
         char prefix[SPEC_KEY_TEXT_BYTES_MAX];
-        /* The others' pods stay as they are: new Jobs of a CronJob take what is new. */
+        /* Other kinds are not restarted. A CronJob's next Job picks up the change. */
         if (!kind->rolled_out)
             continue;
         (void)spec_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);

@@ -1,5 +1,4 @@
-/* Where Kubernetes clients come in: the port, and the certificate by which they know this member.
- */
+/* Manages the TCP listeners and the serving certificate of the Kubernetes API. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -12,12 +11,12 @@
 #include "problems.h"
 #include "tls/authority.h"
 
-/* Between two looks at the port and the certificate. */
+/* Interval between checks of the listeners and the certificate. */
 #define TEND_MS 10000
-/* A certificate is good for a year; a machine whose clock jumped has a good one soon. */
+/* Certificates are valid for a year. Renewing early helps a node whose clock has jumped. */
 #define RENEW_S   (30 * UINT64_C(86400))
 #define NAMES_MAX 16
-/* Of the machine. More are not in the certificate. */
+/* Maximum number of host addresses in the certificate. */
 #define ADDRESSES_MAX 32
 #define BACKLOG       1024
 
@@ -30,16 +29,17 @@ struct gate {
     struct agent *agent;
     uv_timer_t timer;
     struct api_child *proxy;
-    struct listener listeners[API_PROXY_LISTENERS_COUNT]; /* the advertised address, loopback */
+    struct listener listeners[API_PROXY_LISTENERS_COUNT]; /* The advertised address and loopback. */
     struct tls_authority *authority;
     uint64_t authority_fingerprint, authority_wall_s;
-    uint64_t issued_wall_s;   /* 0: there is no certificate */
-    struct address issued_to; /* the advertised address then */
+    uint64_t issued_wall_s;   /* 0 if there is no certificate. */
+    struct address issued_to; /* The advertised address when the certificate was issued. */
 };
 
 /* ---- the certificate */
 
-/* Follows the ring. False: it has no key for an authority yet. */
+/* Updates the certificate authority from the key ring. Returns false if the ring has no authority
+ * key yet. */
 static bool take_authority(struct gate *gate)
 {
     struct wire_ring_key key;
@@ -74,7 +74,8 @@ static size_t list_addresses(const struct agent *agent, struct address ret_addre
     int interfaces_count = 0;
     size_t count = 0;
     ret_addresses[count++] = agent->advertise;
-    for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++) /* loopback, apiservice.h */
+    /* Loopback and the API Service (apiservice.h). */
+    for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
         ret_addresses[count++] = fixed[i];
     if (uv_interface_addresses(&interfaces, &interfaces_count) != 0)
         return count;
@@ -184,7 +185,7 @@ static void open_listener(struct gate *gate, size_t index, const struct address 
                         "%s: %s; free the port, or choose another with --api-port",
                         address_format(address, text), strerror(-fd));
     else if (index == 0)
-        agent_log(gate->agent, "Kubernetes clients are served at https://%s (shoal kubeconfig)",
+        agent_log(gate->agent, "serving the Kubernetes API at https://%s (shoal kubeconfig)",
                   address_format(address, text));
 }
 
@@ -206,7 +207,7 @@ static void tend_port(struct gate *gate)
     agent_failure(gate->agent, "APIUnavailable", "Kubernetes clients cannot connect", &error);
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
 static void tend(uv_timer_t *timer)
 {

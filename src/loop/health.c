@@ -8,10 +8,10 @@
 #include "problems.h"
 
 #define CHECK_MS 2000
-/* Counting open files reads a directory of up to 16,384 entries, so the result is kept. */
+/* Counting open files reads a directory of up to 16,384 entries, so the result is cached. */
 #define FILES_COUNT_MS 30000
 
-/* As df(1) counts: blocks that are reserved for root are neither used nor available. */
+/* Counts like df(1): blocks reserved for root are neither used nor available. */
 static struct limit_usage disk_space(const char *path)
 {
     struct statvfs info;
@@ -77,7 +77,7 @@ static void on_timer(uv_timer_t *timer)
                               : NULL);
     agent_problem(agent, "DiskFull", PROBLEM_ERROR,
                   disk_is_low(agent->disk)
-                      ? "its disk is full, so it accepts only deletions; free some space"
+                      ? "the disk is full, so the node accepts only deletions; free some space"
                       : NULL);
     check_limits(agent);
     peerfile_update(agent);

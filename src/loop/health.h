@@ -6,9 +6,9 @@
 #include "agent_internal.h"
 #include "base/limit.h"
 
-/* After the API is open. The checks stop when agent->health_timer is closed. */
+/* Starts the checks; the API must be open. They stop when `agent->health_timer` is closed. */
 void health_open(struct agent *agent);
-/* For struct api_host; `context` is the agent. Measures every limit. */
+/* Measures every limit. Implements `struct api_host`; `context` is the agent. */
 void health_measure_limits(void *context, struct limits *ret_limits);
 
 #endif

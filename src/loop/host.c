@@ -1,4 +1,4 @@
-/* What the API may ask of this agent. */
+/* Implements `struct api_host`, the API's interface to the agent. */
 #include <stdio.h>
 #include <string.h>
 
@@ -45,7 +45,7 @@ static void on_left(uv_timer_t *timer)
     agent_stop(timer->data);
 }
 
-/* The answer is on its way. */
+/* Stops the agent after a delay that lets the response reach the client. */
 static void host_left(void *context)
 {
     struct agent *agent = context;
@@ -93,17 +93,17 @@ static void host_wake(void *context)
 
 /* ---- writes */
 
-/* The last of a full disk is kept for deletions, which make room. */
+/* A nearly full disk accepts only deletions, which free space. */
 static bool cannot_store(const struct agent *agent, const struct brain_request *request,
                          struct error *error)
 {
     if (agent->disk_error.code != ERROR_NONE)
         (void)error_set(error, agent->disk_error.code,
-                        "this node cannot store anything now: %.900s; ask another",
+                        "this node cannot store data: %.900s; try another node",
                         agent->disk_error.message);
     else if (disk_is_low(agent->disk) && request->verb != BRAIN_DELETE)
         (void)error_set(error, ERROR_NO_SPACE,
-                        "the disk of node %s is full: it takes deletions only; ask another",
+                        "the disk of node %s is full and accepts only deletions; try another node",
                         agent->name);
     return error->code != ERROR_NONE;
 }
@@ -132,7 +132,7 @@ void host_submit(void *context, const struct brain_request *request,
     agent_step(agent, &event);
 }
 
-/* Takes it off the list and keeps its answer. */
+/* Moves the request from the pending list to the reply queue, with its response. */
 static void answer(struct agent *agent, struct pending_submit **link, enum error_code code,
                    const char *message, struct bytes object)
 {
@@ -155,8 +155,8 @@ static void free_submit(struct pending_submit *submit)
     mem_free(submit);
 }
 
-/* Whoever is answered may ask the next thing at once (a connection whose requests are pipelined
- * does), which steps the brain: so never inside a step, and one after the other. */
+/* A reply callback may submit the next request immediately, as a pipelined connection does, and
+ * that steps the core. Replies are therefore delivered one at a time, and never during a step. */
 void host_deliver(struct agent *agent)
 {
     if (agent->stepping || agent->delivering)
@@ -188,7 +188,7 @@ void host_disk_failed(struct agent *agent)
 {
     char message[ERROR_MESSAGE_BYTES_MAX];
     (void)snprintf(message, sizeof(message),
-                   "this node could not store the write, though others may have it: %.900s",
+                   "this node could not store the write, but other nodes may have it: %.900s",
                    agent->disk_error.message);
     for (struct pending_submit **link = &agent->submits; *link != NULL;) {
         if ((*link)->waits_for_disk)
@@ -208,14 +208,14 @@ void host_reply(struct agent *agent, const struct effect *effect)
         answer(agent, link, effect->code, (const char *)effect->text.data, effect->payload);
 }
 
-/* ---- images: the slow end of a load runs in a worker */
+/* ---- image loading; the slow final phase runs in a worker */
 
 struct upload {
     uv_work_t work;
     struct agent *agent;
     struct image_load *load;
     struct image_load_result result;
-    struct buf references; /* one a line */
+    struct buf references; /* One per line. */
     struct error error;
     bool failed;
     void (*done)(void *user, const char *references, const struct error *error);
@@ -248,7 +248,7 @@ static void finish_in_worker(uv_work_t *work)
     upload->failed = image_load_finish(upload->load, &upload->result, &upload->error) < 0;
 }
 
-/* It is here, and the others know. */
+/* Completes a load once the image is stored and announced to the cluster. */
 static void load_done(void *user)
 {
     struct upload *upload = user;
@@ -383,8 +383,7 @@ static int host_peer_open(void *context, uint64_t node, const struct api_peer_ca
     struct agent *agent = context;
     struct brain_member member;
     if (!brain_member(agent->brain, node, &member) || member.record == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "node %016llx is not known here",
-                         (unsigned long long)node);
+        return error_set(error, ERROR_NOT_FOUND, "unknown node %016llx", (unsigned long long)node);
     struct address address = {.port = member.record->address.port};
     memcpy(address.ip, member.record->address.ip, sizeof(address.ip));
     struct peer *peer = MEM_NEW(struct peer);

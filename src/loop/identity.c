@@ -13,22 +13,21 @@
 /* A copy that was rejected once stays rejected. Otherwise it would take over as soon as the
  * original reboots. The value is the node's ID, so it does not apply to a new identity. */
 #define REJECTED_KEY "rejected-copy"
-/* The check can continue for as long as all peers are off, so it then wakes the agent less often.
- */
+/* The check can continue for as long as all peers are down, so it then runs less often. */
 #define UNCONFIRMED_TICK_MS 250
-/* The boot nonce has 40 bits for it (proto/envelope.md 3.2). */
+/* The boot nonce has 40 bits for the generation (proto/envelope.md 3.2). */
 #define GENERATION_MAX ((UINT64_C(1) << 40) - 1)
-/* How long the pods of a displaced node get to stop, and how long the agent waits for that. */
+/* The grace period for a displaced node's pods, and how long the agent waits for them to stop. */
 #define STOP_GRACE_MS 2000
 #define STOP_MS_MAX   10000
 
-/* A check that is under way. */
+/* An identity check in progress. */
 struct identity_run {
     struct agent *agent;
     struct identity_check *check;
     struct net *net;
     uint64_t temporary_id;
-    uint64_t caller; /* the last node that sent this agent a stream message; 0: none */
+    uint64_t caller; /* The last node that sent this agent a stream message, or 0. */
     struct effects effects;
     uv_timer_t timer;
 };
@@ -79,7 +78,7 @@ static int reject(const struct agent *agent, const struct identity_result *resul
                   struct error *error)
 {
     static const char *const reasons[] = {
-        [IDENTITY_FREE] = "was rejected before, as a copy of a node that was running elsewhere",
+        [IDENTITY_FREE] = "was previously rejected as a copy of a node that was running elsewhere",
         [IDENTITY_IN_USE] = "is a copy of a node that is running at ",
         [IDENTITY_UNREACHABLE] = "is a copy of a node that other nodes see running at ",
         [IDENTITY_SUPERSEDED] = "is out of date: a copy of it has since run as this node at ",
@@ -88,14 +87,14 @@ static int reject(const struct agent *agent, const struct identity_result *resul
     if (result->verdict != IDENTITY_FREE)
         (void)address_format(&result->other, where);
     return error_set(error, ERROR_CONFLICT,
-                     "%s %s%s. To add this machine as a new node, use another, empty --data-dir, "
-                     "and keep this one: its volumes may have data that no other node has. To "
-                     "replace the other machine and give up what it has written since, shut it "
-                     "down and start this agent once with --take-over",
+                     "%s %s%s. To add this host as a new node, use another, empty --data-dir, and "
+                     "keep this one: its volumes may have data that no other node has. To replace "
+                     "the other host and discard what it has written since, shut it down and start "
+                     "this agent once with --take-over",
                      agent->options->data_dir, reasons[result->verdict], where);
 }
 
-/* Ends a check that has continued after the start, once it has a result. */
+/* Finishes a check that continued after startup, once it has a result. */
 static void conclude(struct agent *agent)
 {
     struct identity_result result =
@@ -163,7 +162,7 @@ static int begin(struct agent *agent, struct error *error)
     return disk_each(agent->disk, DISK_MEMBERS, restore_member, run->check, error);
 }
 
-/* The result is undecided if a signal ends the agent meanwhile. */
+/* Waits for the result, which is undecided if a signal stops the agent first. */
 static struct identity_result await_result(struct agent *agent)
 {
     for (;;) {
@@ -196,7 +195,7 @@ bool identity_admits_stream(struct agent *agent, uint64_t from_id)
 
 /* ---- the disk */
 
-/* NULL deletes the key. */
+/* A NULL `value` deletes the key. */
 static int write_meta(struct agent *agent, const char *key, const char *value, struct error *error)
 {
     struct disk_batch *batch = disk_batch_new();
@@ -280,7 +279,7 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
 {
     struct stopping *stopping = user;
     struct error ignored = ERROR_INIT;
-    if (lost) /* it would be started again */
+    if (lost) /* The pod would otherwise be restarted. */
         (void)runtime_stop_pod(stopping->runtime, status->id, 0, "Displaced", &ignored);
 }
 
@@ -311,11 +310,11 @@ void identity_stop_pods(struct agent *agent)
                                           .cgroup_parent = agent->options->cgroup_parent,
                                           .node_name = agent->name,
                                           .vault = podvault_of(agent)};
-    agent_log(agent, "another machine runs as this node: stopping the pods here; volumes are kept");
+    agent_log(agent, "another host is running as this node: stopping local pods; volumes are kept");
     if (mark_rejected(agent, &error) < 0)
         agent_log(agent, "%s", error.message);
     if (runtime_open(&config, &callbacks, &stopping.runtime, &error) < 0) {
-        agent_log(agent, "cannot stop the pods: %s; reboot this machine", error.message);
+        agent_log(agent, "cannot stop the pods: %s; reboot this host", error.message);
         return;
     }
     uv_timer_t *timer = MEM_NEW(uv_timer_t);

@@ -13,7 +13,7 @@
 
 #define DIRECTORY "private-images"
 
-/* ---- files of pipelines */
+/* ---- pipeline files */
 
 static bool is_files(const char *name)
 {
@@ -32,7 +32,7 @@ static bool is_files_of(const char *name, const char *namespace_name)
 static int deny(const char *namespace_name, struct error *error)
 {
     return error_set(error, ERROR_DENIED,
-                     "the image holds pipeline files that do not belong to the namespace %s",
+                     "the image contains pipeline files that do not belong to namespace %s",
                      namespace_name);
 }
 
@@ -98,7 +98,7 @@ static void drop_stale(DIR *directory, struct image_store *store, const char *id
     }
 }
 
-/* One write with O_APPEND, so concurrent pulls do not mix their lines. */
+/* Uses a single O_APPEND write, so that concurrent pulls do not interleave their lines. */
 static int add_namespace(DIR *directory, const char *id, const char *secrets)
 {
     int fd = openat(dirfd(directory), id, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);

@@ -1,31 +1,29 @@
-/*
- * Which namespaces may use an image in the node's store (docs/adr/0053).
+/* Decides which namespaces may use an image in the node's store (docs/adr/0053).
  *
  * - The files of a pipeline step belong to the namespace in their name, under any name or digest.
- * - An image that came with imagePullSecrets is private. A pod uses the stored copy only if it has
+ * - An image pulled with imagePullSecrets is private. A pod uses the stored copy only if it has
  *   pull secrets and the registry has accepted those of its namespace before. Any other pod must
- *   ask the registry.
- * - Everything else is public: what an administrator loaded, and what came without pull secrets.
+ *   contact the registry.
+ * - All other images are public: those loaded by an administrator or pulled without secrets.
  *
  * The file private-images/ID in the data directory lists the namespaces of a private image, one per
- * line. `secrets` is a list as in logins.h, "NAMESPACE/NAME,...", or "".
- */
+ * line. `secrets` is a list as in logins.h, "NAMESPACE/NAME,...", or "". */
 #ifndef SHOAL_LOOP_IMAGESCOPE_H
 #define SHOAL_LOOP_IMAGESCOPE_H
 
 #include "image/store.h"
 
-/* ERROR_DENIED: the reference names pipeline files of another namespace. */
+/* Fails with ERROR_DENIED if the reference names pipeline files of another namespace. */
 int imagescope_check_name(const char *reference, const char *namespace_name, struct error *error);
-/* The same for an image that was found, perhaps by digest. */
+/* Performs the same check on a stored image, which may have been found by digest. */
 int imagescope_check(const struct image *image, const char *namespace_name, struct error *error);
 
-/* Returns true if a pod with these secrets may use the stored image without asking its registry.
- * Reads one small file. */
+/* Returns true if a pod with these secrets may use the stored image without contacting its
+ * registry. Reads one small file. */
 bool imagescope_is_granted(const char *data_dir, const struct image_known *image,
                            const char *secrets);
-/* Records that a pull with these secrets has succeeded: without any, the image becomes public. Also
- * drops the records of images that are gone. May be called from any thread. */
+/* Records a successful pull with these secrets. A pull without secrets makes the image public. Also
+ * removes the records of deleted images. Thread-safe. */
 int imagescope_grant(const char *data_dir, struct image_store *store,
                      const struct image_known *image, const char *secrets, struct error *error);
 

@@ -10,7 +10,7 @@
 
 #define NICE 10
 
-/* A question of a thread, on its stack. */
+/* A call to the event loop, stored on the calling thread's stack. */
 struct call {
     struct call *next;
     void (*answer)(void *owner, void *question);
@@ -25,7 +25,7 @@ struct jobs {
     atomic_bool closing;
     uv_async_t asked;
     uv_mutex_t lock;
-    struct call *calls; /* guarded by the lock */
+    struct call *calls; /* Guarded by `lock`. */
 };
 
 struct job {
@@ -42,9 +42,10 @@ static void in_thread(void *context)
 {
     struct job *job = context;
     sigset_t all;
-    (void)sigfillset(&all); /* the loop's thread takes them */
+    (void)sigfillset(&all); /* The event loop's thread handles signals. */
     (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
-    (void)setpriority(PRIO_PROCESS, 0, NICE); /* on Linux: of this thread and those it makes */
+    /* On Linux, affects only this thread and its children. */
+    (void)setpriority(PRIO_PROCESS, 0, NICE);
     crashes_run(&job->subject, job->run, job->context);
     (void)uv_async_send(&job->async);
 }
@@ -79,7 +80,7 @@ bool jobs_start(struct jobs *jobs, void (*run)(void *context), void (*ended)(voi
     return true;
 }
 
-/* ---- questions */
+/* ---- calls to the event loop */
 
 static void on_asked(uv_async_t *async)
 {
@@ -89,7 +90,7 @@ static void on_asked(uv_async_t *async)
     jobs->calls = NULL;
     uv_mutex_unlock(&jobs->lock);
     while (call != NULL) {
-        struct call *next = call->next; /* the thread goes on, and the call is gone */
+        struct call *next = call->next; /* `call` is invalid once its thread resumes. */
         call->answer(jobs->owner, call->question);
         uv_sem_post(&call->answered);
         call = next;
@@ -102,7 +103,7 @@ void jobs_ask(struct jobs *jobs, void (*answer)(void *owner, void *question), vo
     ASSERT(uv_sem_init(&call.answered, 0) == 0);
     uv_mutex_lock(&jobs->lock);
     call.next = jobs->calls;
-    /* This thread waits below until the loop has let go of it. */
+    /* This thread waits below until the event loop is done with `call`. */
     /* cppcheck-suppress autoVariables */
     jobs->calls = &call;
     uv_mutex_unlock(&jobs->lock);
@@ -111,7 +112,7 @@ void jobs_ask(struct jobs *jobs, void (*answer)(void *owner, void *question), vo
     uv_sem_destroy(&call.answered);
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
 struct jobs *jobs_new(uv_loop_t *loop, void *owner)
 {

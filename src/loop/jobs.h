@@ -1,5 +1,5 @@
-/* Work that may take minutes, in threads of its own and at a low priority, so that the loop and the
- * pool of quick workers go on; and short questions of such threads to the loop. */
+/* Runs long jobs in dedicated low-priority threads, so that they block neither the event loop nor
+ * the worker pool. A job can make short calls on the event loop. */
 #ifndef SHOAL_LOOP_JOBS_H
 #define SHOAL_LOOP_JOBS_H
 
@@ -10,16 +10,19 @@
 struct jobs;
 
 struct jobs *jobs_new(uv_loop_t *loop, void *owner);
-/* Waits for all that run, then closes; frees when the loop runs the next time. NULL is fine. */
+/* Waits for all running jobs and closes. The memory is freed when the loop next runs. Accepts
+ * NULL. */
 void jobs_close(struct jobs *jobs);
-/* Set as soon as jobs_close() waits: whoever has no other sign ends then. */
+/* Returns a flag that `jobs_close` sets. Jobs without their own cancellation flag must stop when it
+ * is set. */
 const atomic_bool *jobs_closing(const struct jobs *jobs);
 
-/* Runs `run` in a thread, then `ended` on the loop; `context` is the caller's until then. False:
- * the machine has no thread left, nothing was begun. */
+/* Calls `run` in a new thread, then `ended` on the event loop. `context` must stay valid until
+ * then. Returns false if the thread cannot be created. */
 bool jobs_start(struct jobs *jobs, void (*run)(void *context), void (*ended)(void *context),
                 void *context);
-/* From a thread: has the loop run `answer` and waits for its return. It must not take long. */
+/* Runs `function` on the event loop and waits for it to return. Call it from a job's thread.
+ * `function` must be quick. */
 void jobs_ask(struct jobs *jobs, void (*answer)(void *owner, void *question), void *question);
 
 #endif

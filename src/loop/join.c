@@ -1,9 +1,7 @@
-/*
- * How a node with a token and no key gets the keys: it opens a stream to a seed, which the token
- * admits until it expires, and asks. Before the brain and the sockets are there; it goes on until a
- * member answers. A node that has keys, but not the one that its token was made of, may have missed
- * a rotation: it asks, too, and goes on with what it has if it gets nothing.
- */
+/* Exchanges a join token for the cluster's keys, before the core and the sockets exist. The node
+ * opens a stream to a seed, which the token permits until it expires, and retries until a peer
+ * responds. A node whose keys do not include the token's key may have missed a rotation. It also
+ * sends the request, but continues with its own keys if that fails. */
 #include <string.h>
 
 #include "agent_internal.h"
@@ -11,11 +9,10 @@
 #include "base/memory.h"
 
 #define ASK_MS 500
-/* So many times a member must refuse before we believe that it is the token: one that is just
- * starting, or has its hands full, closes connections, too. */
+/* Rejections needed to conclude that the token is bad. A peer that is starting or overloaded also
+ * closes connections. */
 #define REFUSALS_MAX 5
-/* A node that has keys asks only whether there are newer ones, and goes on with its own after so
- * long. */
+/* How long a node that has keys waits for newer ones before it continues with its own. */
 #define KNOWN_MS_MAX 3000
 
 struct join {
@@ -24,7 +21,7 @@ struct join {
     uv_timer_t timer;
     unsigned refusals_count;
     unsigned asked_count;
-    char told[1024]; /* the last failure that was logged */
+    char told[1024]; /* The last failure that was logged. */
     struct error refused;
     bool joined;
 };
@@ -80,7 +77,7 @@ static void ask(uv_timer_t *timer)
     if (agent->seeds_count == 0)
         seeds_resolve(agent);
     if (agent->has_keys && join->asked_count++ * ASK_MS >= KNOWN_MS_MAX) {
-        (void)error_set(&join->refused, ERROR_TIMEOUT, "no seed has answered");
+        (void)error_set(&join->refused, ERROR_TIMEOUT, "no seed responded");
         uv_stop(agent->loop);
     }
     wire_put_key_request(&payload, &request);
@@ -108,7 +105,7 @@ int join_run(struct agent *agent, struct error *error)
         mem_free(join);
         return -1;
     }
-    agent_log(agent, "asking the members named by --join to admit this node");
+    agent_log(agent, "requesting admission from the nodes given with --join");
     ASSERT(uv_timer_init(agent->loop, &join->timer) == 0);
     join->timer.data = join;
     (void)uv_timer_start(&join->timer, ask, 0, ASK_MS);
@@ -116,7 +113,8 @@ int join_run(struct agent *agent, struct error *error)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     int result = 0;
     if (join->refused.code != ERROR_NONE && agent->has_keys) {
-        agent_log(agent, "the token brought no newer keys (%s); going on with those on disk",
+        agent_log(agent,
+                  "cannot get newer keys with the token (%s); continuing with the keys on disk",
                   join->refused.message);
     } else if (join->refused.code != ERROR_NONE) {
         *error = join->refused;

@@ -1,5 +1,5 @@
-/* The cluster's keys on this node: from the disk, a token or fresh randomness; into net, the brain
- * and the key file. */
+/* Loads the cluster's keys from disk, fetches them with a token or generates them, and passes them
+ * to the transport, the core and the key file. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +10,8 @@
 #include "configs.h"
 #include "seal/random.h"
 
-/* Packets under keys that we lack are told of once in so long: they come many a second. */
+/* Minimum interval between log messages about unknown keys. Many such packets can arrive per
+ * second. */
 #define UNKNOWN_LOG_MS 60000
 
 static struct bytes text_bytes(const char *text)
@@ -25,7 +26,7 @@ static void set_cluster_id(struct agent *agent, const uint8_t id[static SEAL_CLU
         (void)snprintf(agent->cluster_id + 2 * i, 3, "%02x", id[i]);
 }
 
-/* ---- the ring, as the brain and the disk have it, and as net wants it */
+/* ---- the key ring */
 
 static int take_ring(struct agent *agent, struct bytes ring, struct error *error)
 {
@@ -52,15 +53,14 @@ static int take_ring(struct agent *agent, struct bytes ring, struct error *error
     return 0;
 }
 
-/* `shoal token` reads it: only root of this machine can. */
+/* Writes the key file for `shoal token`. Only root can read it. */
 static void write_key_file(const struct agent *agent)
 {
     char path[4096];
     struct error error = ERROR_INIT;
     (void)snprintf(path, sizeof(path), "%s/key", agent->options->data_dir);
     if (net_key_file_write(path, &agent->cluster, &error) < 0)
-        agent_log(agent, "%s; `shoal token` makes tokens of an older key until it can",
-                  error.message);
+        agent_log(agent, "%s; until this is fixed, `shoal token` uses an older key", error.message);
 }
 
 void keys_make(struct agent *agent, struct wire_ring_key *ret_key)
@@ -78,7 +78,7 @@ void keys_make(struct agent *agent, struct wire_ring_key *ret_key)
     memcpy(ret_key->secret, key.bytes, sizeof(ret_key->secret));
 }
 
-/* ---- at the start */
+/* ---- startup */
 
 static void put_cluster_id(const struct agent *agent, struct disk_batch *batch)
 {
@@ -86,7 +86,7 @@ static void put_cluster_id(const struct agent *agent, struct disk_batch *batch)
                    (struct bytes){agent->cluster.id, sizeof(agent->cluster.id)});
 }
 
-/* The ring into its file, at once; the rest into the batch. */
+/* Writes the ring to its file immediately, and adds the cluster ID to the batch. */
 static int put(struct agent *agent, struct disk_batch *batch, struct error *error)
 {
     put_cluster_id(agent, batch);
@@ -95,13 +95,14 @@ static int put(struct agent *agent, struct disk_batch *batch, struct error *erro
                            (struct bytes){agent->ring.data, agent->ring.size_bytes}, error);
 }
 
-/* The cluster that the state belongs to; it may have come without keys. */
+/* Loads the ID of the cluster that the state belongs to. A restored state may have an ID but no
+ * keys. */
 static int load_cluster_id(struct agent *agent, struct error *error)
 {
     struct buf id = BUF_INIT;
     int result = disk_get(agent->disk, DISK_META, text_bytes("cluster-id"), &id, error);
     if (result == 0 && id.size_bytes != SEAL_CLUSTER_ID_BYTES)
-        result = error_set(error, ERROR_CORRUPT, "the cluster id in %s has a wrong size",
+        result = error_set(error, ERROR_CORRUPT, "the cluster ID in %s has the wrong size",
                            agent->options->data_dir);
     else if (result == 0)
         set_cluster_id(agent, id.data);
@@ -111,7 +112,7 @@ static int load_cluster_id(struct agent *agent, struct error *error)
     return result;
 }
 
-/* ERROR_NOT_FOUND: there is none. */
+/* Fails with ERROR_NOT_FOUND if the file does not exist. */
 static int load_ring_file(struct agent *agent, struct buf *ring, struct error *error)
 {
     const char *data_dir = agent->options->data_dir;
@@ -120,14 +121,15 @@ static int load_ring_file(struct agent *agent, struct buf *ring, struct error *e
         return -1;
     if (agent->cluster_id[0] != '\0' && memcmp(id, agent->cluster.id, sizeof(id)) != 0)
         return error_set(error, ERROR_CONFLICT,
-                         "%s/ring holds the keys of another cluster than the state beside it; put "
-                         "it away to go on with this state",
+                         "%s/ring holds the keys of another cluster; move it away to continue with "
+                         "the state in that directory",
                          data_dir);
     set_cluster_id(agent, id);
     return 0;
 }
 
-/* A ring in the state itself came with `shoal restore`, and counts: it is put into its file. */
+/* A ring inside the state comes from `shoal restore`. It takes precedence and is moved to the ring
+ * file. */
 static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_stored,
                        struct error *error)
 {
@@ -155,7 +157,8 @@ static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_
     return result;
 }
 
-/* The ring on disk knows a key of that id as removed: the token is older than what we hold. */
+/* Returns true if the stored ring marks the key as removed, which means that the token is older
+ * than the ring. */
 static bool was_removed(const struct agent *agent, uint8_t key_id)
 {
     struct wire_key_ring ring;
@@ -171,8 +174,8 @@ static bool was_removed(const struct agent *agent, uint8_t key_id)
     return found;
 }
 
-/* A token is needed by a node that holds no key, or lacks the one that the token was made of: it
- * missed a rotation. Otherwise it has done its work. */
+/* Decides whether to use the token. A node needs it only if it has no keys, or has missed a
+ * rotation and lacks the token's key. */
 static int consider_token(struct agent *agent, bool stored, struct error *error)
 {
     const struct agent_options *options = agent->options;
@@ -181,26 +184,25 @@ static int consider_token(struct agent *agent, bool stored, struct error *error)
     if (net_token_file_read(options->token_file, &given, error) < 0) {
         if (!stored || error->errnum != ENOENT)
             return -1;
-        *error =
-            ERROR_INIT; /* it has joined long ago; the token was thrown away, as it should be */
+        *error = ERROR_INIT; /* The node has already joined, and the token file was deleted. */
         return 0;
     }
     if (agent->cluster_id[0] != '\0' && memcmp(given.id, agent->cluster.id, sizeof(given.id)) != 0)
         return error_set(error, ERROR_CONFLICT,
-                         "%s belongs to another cluster than the token in %s; use another "
-                         "--data-dir, or move its files state.mdb and ring away. Keep the "
-                         "directory volumes, which holds the data of PVCs",
+                         "%s and the token in %s belong to different clusters; use another "
+                         "--data-dir, or move its files state.mdb and ring away. Keep the volumes "
+                         "directory, which holds the data of PVCs",
                          options->data_dir, options->token_file);
     uint8_t key_id = given.keys[0].id;
     if (stored &&
         (seal_cluster_find_key(&agent->cluster, key_id) != NULL || was_removed(agent, key_id)))
         return 0;
     if (stored && given.token_expires_wall_s <= now_wall_s)
-        return 0; /* it has joined long ago; the file is just still there */
+        return 0; /* The node has already joined, and the token file is left over. */
     /* The clock of a new node may be years off, so its peers decide whether the token has expired.
      */
     agent->token = given;
-    agent->has_token = true; /* newer than our keys, or older: the seeds know */
+    agent->has_token = true; /* The seeds decide whether the token is newer than our keys. */
     set_cluster_id(agent, given.id);
     return 0;
 }
@@ -217,8 +219,8 @@ static int make_cluster(struct agent *agent, struct error *error)
         set_cluster_id(agent, cluster.id);
     else
         agent_log(agent,
-                  "the state in %s came without keys: new ones are made, and Secrets that "
-                  "were sealed with the old ones cannot be opened",
+                  "the state in %s has no keys: generating new ones; Secrets encrypted with the "
+                  "old keys cannot be decrypted",
                   agent->options->data_dir);
     keys_make(agent, &key);
     key.phase = WIRE_KEY_PHASE_USED;
@@ -230,8 +232,7 @@ static int make_cluster(struct agent *agent, struct error *error)
     return result;
 }
 
-/* The stored cluster, the token file's, or a new one; a data directory never changes its cluster.
- */
+/* A data directory never changes its cluster. */
 int keys_load(struct agent *agent, struct disk_batch *batch, struct error *error)
 {
     bool stored = false;
@@ -271,7 +272,7 @@ int keys_publish(struct agent *agent, struct error *error)
     return 0;
 }
 
-/* ---- while it runs */
+/* ---- key rotation */
 
 void keys_changed(struct agent *agent, const struct effect *effect)
 {
@@ -289,7 +290,7 @@ void keys_changed(struct agent *agent, const struct effect *effect)
     configs_look_again(agent);
     uint8_t now_sealing = seal_cluster_primary(&agent->cluster)->id;
     agent_log(agent, "cluster keys: %u held, %s with key %u", agent->cluster.keys_count,
-              now_sealing != sealing ? "from now on sealing" : "sealing", now_sealing);
+              now_sealing != sealing ? "now sealing" : "sealing", now_sealing);
 }
 
 void keys_unknown(struct agent *agent, const struct address *from, uint64_t sender_id,
@@ -302,19 +303,18 @@ void keys_unknown(struct agent *agent, const struct address *from, uint64_t send
     agent->unknown_key_log_boot_ms = now_boot_ms + UNKNOWN_LOG_MS;
     (void)address_format(from, address);
     if (sender_id != 0)
-        (void)snprintf(who, sizeof(who), "a packet in the name of node %016" PRIx64, sender_id);
+        (void)snprintf(who, sizeof(who), "a packet claiming to be from node %016" PRIx64,
+                       sender_id);
     if (brain_key_was_removed(agent->brain, key_id))
         agent_log(
             agent,
-            "%s from %s came under key %u, which this cluster has removed: that node was away "
-            "while the key was changed, and needs a new token (here: shoal token; there: "
-            "shoal agent --token-file)",
+            "%s from %s uses key %u, which this cluster has removed: that node missed a key "
+            "rotation and needs a new token (here: shoal token; there: shoal agent --token-file)",
             who, address, key_id);
     else
-        agent_log(
-            agent,
-            "%s from %s came under key %u, which this node does not have: it is of another "
-            "cluster, or the key was changed while this node was away, which then needs a new "
-            "token (shoal token on a member, shoal agent --token-file here)",
-            who, address, key_id);
+        agent_log(agent,
+                  "%s from %s uses key %u, which this node does not have: either the sender is in "
+                  "another cluster, or this node missed a key rotation and needs a new token "
+                  "(shoal token on another node, shoal agent --token-file here)",
+                  who, address, key_id);
 }

@@ -7,13 +7,13 @@
 #include "base/memory.h"
 #include "edge.h"
 
-/* As long as a pod gets to finish its requests by default. WebSockets are cut after it. */
+/* Matches a pod's default grace period. WebSockets are closed afterward. */
 #define WAIT_MS_MAX 30000
 #define LOOK_MS     50
 
 struct lastrequests {
     uv_timer_t timer;
-    int fd; /* hangs up when the process that has the requests ends */
+    int fd; /* Hangs up when the draining proxy process exits. */
     uint64_t until_ms;
     void (*done)(void *user);
     void *user;
@@ -41,7 +41,7 @@ static void on_look(uv_timer_t *timer)
     struct pollfd hangup = {.fd = agent->lastrequests->fd};
     bool late = uv_now(agent->loop) >= agent->lastrequests->until_ms;
     if (late)
-        agent_log(agent, "leaving: connections to the Ingress are still open, and will be cut");
+        agent_log(agent, "leaving: Ingress connections are still open and will be dropped");
     if (late || poll(&hangup, 1, 0) > 0)
         lastrequests_close(agent);
 }

@@ -1,18 +1,18 @@
-/*
- * A node that leaves first closes the ports of its Ingress and waits for the requests under way.
- * Afterwards the other machines have no route back to it, so those requests would be cut.
- */
+/* Drains ingress traffic before the node leaves the cluster: closes the Ingress ports and waits for
+ * requests in flight. Other nodes have no route back to it afterward, so those requests would
+ * fail. */
 #ifndef SHOAL_LOOP_LASTREQUESTS_H
 #define SHOAL_LOOP_LASTREQUESTS_H
 
 #include "agent_internal.h"
 
-/* For struct api_host; `context` is the agent. Calls `done` exactly once: when the last request has
- * ended, after 30 s, or when the agent ends. Returns false, and calls nothing, the second time. */
+/* Starts draining. Calls `done` exactly once: when the last request has finished, after 30 s, or
+ * when the agent stops. Returns false without calling it if the node is already leaving. `context`
+ * is the agent. */
 bool lastrequests_await(void *context, void (*done)(void *user), void *user);
-/* For struct api_host: the node stays after all, and opens the ports again. */
+/* Reopens the ports when the node does not leave after all. Implements `struct api_host`. */
 void lastrequests_cancel(void *context);
-/* Before the loop's last turns. */
+/* Call it before the event loop stops. */
 void lastrequests_close(struct agent *agent);
 
 #endif

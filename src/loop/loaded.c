@@ -16,7 +16,7 @@
 #include "ranking.h"
 #include "spec/pipeline.h"
 
-/* One object an image name. */
+/* There is one object per image name. */
 #define KEY_PREFIX "images.shoal.dev//"
 #define LOOK_MS    100
 
@@ -29,7 +29,7 @@ static void make_key(const char *name, char key[static SPEC_KEY_TEXT_BYTES_MAX])
     (void)spec_key_format(&parts, key);
 }
 
-/* What another member wrote: false if it makes no sense. */
+/* Parses an object that any node may have written. Returns false if it is invalid. */
 static bool parse(const struct brain_object *object, struct loaded_image *ret_image)
 {
     json_t *root = json_loadb((const char *)object->body.data, object->body.size_bytes, 0, NULL);
@@ -57,18 +57,18 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
     char name[IMAGE_REFERENCE_BYTES_MAX];
     char key[SPEC_KEY_TEXT_BYTES_MAX];
     if (reference->digest[0] != '\0')
-        return false; /* its contents are known, and any source will do */
+        return false; /* A digest identifies the contents, so any source will do. */
     make_key(image_reference_format(reference, name), key);
     return brain_object(agent->brain, key, &object) && parse(&object, ret_image) &&
            strcmp(ret_image->name, name) == 0;
 }
 
-/* ---- telling the others */
+/* ---- announcing images */
 
 struct telling {
     struct agent *agent;
-    struct image_texts digests; /* of manifests */
-    size_t writes_count;        /* not yet answered */
+    struct image_texts digests; /* Manifest digests. */
+    size_t writes_count;        /* Writes still pending. */
     void (*done)(void *user);
     void *user;
 };
@@ -93,7 +93,7 @@ static void answer_keepers(void *owner, void *context)
     question->self = ranking_add_members(&question->ranking, agent->brain);
 }
 
-/* Another member has it, or there is no other. */
+/* Returns true if another node has the image, or if there is no other eligible node. */
 static bool is_copied(const struct telling *telling, const char *digest)
 {
     struct jobs *jobs = telling->agent->jobs;
@@ -107,7 +107,7 @@ static bool is_copied(const struct telling *telling, const char *digest)
             continue;
         alone = false;
         if (peers_has_blob(jobs, question.ranking.nodes[i], digest, jobs_closing(jobs)))
-            return true; /* a manifest enters a store last */
+            return true; /* The manifest is stored last. */
     }
     return alone;
 }
@@ -139,11 +139,12 @@ static void on_written(void *user, enum error_code code, const char *message, st
     struct telling *telling = user;
     (void)object;
     if (code != ERROR_NONE)
-        agent_log(telling->agent, "the others are not told of a loaded image: %s", message);
+        agent_log(telling->agent, "cannot announce a loaded image: %s", message);
     release(telling);
 }
 
-/* Files of a pipeline's step belong to its runs, which are in the namespace that the name has. */
+/* Puts the files of a pipeline step into the namespace in their image name, because they belong to
+ * its runs. */
 static json_t *metadata_of(const char *name, const char *key)
 {
     const size_t begin = strlen(SPEC_FILES_IMAGE);
@@ -185,7 +186,7 @@ void loaded_tell(struct agent *agent, struct image_texts *references, void (*don
         struct error ignored = ERROR_INIT;
         if (image_reference_parse(references->items[i], &reference, &ignored) < 0 ||
             reference.digest[0] != '\0' || !image_store_has(agent->images, &reference, &known))
-            continue; /* without a name nobody can ask for it */
+            continue; /* An unnamed image needs no object. */
         image_texts_add(&telling->digests, known.manifest_digest);
         if (!loaded_find(agent, &reference, &before) ||
             strcmp(before.digest, known.manifest_digest) != 0)
@@ -207,7 +208,7 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
     host_submit(agent, &request, reply, user);
 }
 
-/* ---- keeping them */
+/* ---- keeping replicas */
 
 static bool keep(void *context, const struct brain_object *object)
 {

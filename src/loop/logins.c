@@ -9,10 +9,10 @@
 #include "spec/field.h"
 #include "spec/kind.h"
 
-/* Of one Docker configuration: enough for 50 registries with the longest tokens. */
+/* Limit for one Docker configuration. It fits 50 registries with the longest tokens. */
 #define CONFIG_BYTES_MAX ((size_t)256 << 10)
 
-/* ---- which */
+/* ---- listing a pod's Secrets */
 
 static void append(const char *namespace_name, const char *name, struct buf *secrets)
 {
@@ -38,9 +38,9 @@ void logins_name(struct agent *agent, const struct spec_pod *pod, struct buf *se
     json_decref(account);
 }
 
-/* ---- what they say */
+/* ---- reading the Secrets */
 
-/* The value of a key, which is JSON; NULL: it is not there, or something else. */
+/* Parses the value of a key as JSON. Returns NULL if it is missing or invalid. */
 static json_t *load_key(const json_t *secret, const char *key)
 {
     struct buf text = BUF_INIT;
@@ -62,7 +62,7 @@ static void read_one(struct agent *agent, const char *name, json_t *logins, stru
     json_t *secret = configs_object(agent, key, &error);
     json_t *config = load_key(secret, ".dockerconfigjson");
     json_t *hosts = config == NULL ? load_key(secret, ".dockercfg") : NULL;
-    if (hosts != NULL) /* the older form is the inner part alone */
+    if (hosts != NULL) /* The legacy format has only the contents of "auths". */
         config = json_pack("{s:o}", "auths", hosts);
     if (secret == NULL)
         buf_printf(missing, "; imagePullSecrets: %s", error.message);
@@ -91,7 +91,7 @@ static void answer(void *owner, void *context)
 json_t *logins_read(struct agent *agent, const char *secrets, struct buf *missing)
 {
     struct question question = {.logins = json_array(), .missing = missing};
-    /* One Secret in each turn of the event loop: each may have a megabyte. */
+    /* Read one Secret per event loop iteration, because each may be a megabyte. */
     for (size_t i = 0; i < POD_PULL_SECRETS_MAX && secrets[0] != '\0'; i++) {
         size_t size_bytes = strcspn(secrets, ",");
         (void)snprintf(question.name, sizeof(question.name), "%.*s", (int)size_bytes, secrets);

@@ -1,4 +1,4 @@
-/* Passwords for registries that pods name as imagePullSecrets. */
+/* Reads registry credentials from the imagePullSecrets of pods. */
 #ifndef SHOAL_LOOP_LOGINS_H
 #define SHOAL_LOOP_LOGINS_H
 
@@ -7,12 +7,12 @@
 #include "agent_internal.h"
 #include "spec/pod.h"
 
-/* Appends the Secrets that the pod's images may be pulled with, "NAMESPACE/NAME,...": its own, or
- * if it names none those of its service account, as in Kubernetes. */
+/* Appends the pod's pull secrets as "NAMESPACE/NAME,...". As in Kubernetes, a pod without any uses
+ * those of its service account. */
 void logins_name(struct agent *agent, const struct spec_pod *pod, struct buf *secrets);
 
-/* From a job's thread: what these Secrets say by now, an array of docker's config.json; a new
- * reference. Appends to `missing` which of them are not there or say nothing. */
+/* Returns a new array with the current Docker config.json of each Secret. Appends a message to
+ * `missing` for each Secret that is absent or invalid. Call it from a job's thread. */
 json_t *logins_read(struct agent *agent, const char *secrets, struct buf *missing);
 
 #endif

@@ -1,4 +1,4 @@
-/* What this host is: how much it can carry, and at which address others reach it. */
+/* Detects the host's capacity and the address to advertise. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <net/if.h>
@@ -18,11 +18,11 @@
 #include "spec/quantity.h"
 
 #define PODS_DEFAULT 250
-/* Left to the system and the agent itself: a twentieth of the memory, between these. */
+/* Memory reserved for the system and the agent: 5% of the total, within these bounds. */
 #define RESERVE_SHARE            20
 #define RESERVE_MEMORY_BYTES_MIN ((uint64_t)100 << 20)
 #define RESERVE_MEMORY_BYTES_MAX ((uint64_t)1 << 30)
-/* The kubelet's threshold of the same name: below 10% of free disk pods are evicted. */
+/* The kubelet's threshold: pods are evicted when less than 10% of the disk is free. */
 #define EVICTION_DISK_PERCENT 10
 
 static int set_amount(struct wire_resources *capacity, const char *name, const char *value,
@@ -32,13 +32,14 @@ static int set_amount(struct wire_resources *capacity, const char *name, const c
     if (strcmp(name, "cpu") == 0) {
         if (spec_quantity_parse_milli(value, &amount) != SPEC_QUANTITY_OK)
             return error_set(error, ERROR_INVALID,
-                             "--capacity: '%s' is not an amount of cpu; write 4 or 500m", value);
+                             "--capacity: invalid cpu quantity '%s'; examples: 4, 500m", value);
         capacity->cpu_milli = amount;
         return 0;
     }
     if (spec_quantity_parse_whole(value, &amount) != SPEC_QUANTITY_OK)
         return error_set(error, ERROR_INVALID,
-                         "--capacity: '%s' is not an amount of %s; write 8Gi or 500M", value, name);
+                         "--capacity: invalid quantity '%s' for %s; examples: 8Gi, 500M", value,
+                         name);
     if (strcmp(name, "memory") == 0)
         capacity->memory_bytes = amount;
     else if (strcmp(name, "ephemeral-storage") == 0)
@@ -47,8 +48,8 @@ static int set_amount(struct wire_resources *capacity, const char *name, const c
         capacity->pods = (uint32_t)amount;
     else
         return error_set(error, ERROR_INVALID,
-                         "--capacity: '%s' is not known; there are cpu, memory, ephemeral-storage "
-                         "and pods (at most %d)",
+                         "--capacity: invalid resource '%s'; expected cpu, memory, "
+                         "ephemeral-storage or pods (at most %d)",
                          name, RUNTIME_PODS_MAX);
     return 0;
 }
@@ -62,9 +63,9 @@ static int apply_option(const char *option, struct wire_resources *capacity, str
          part = strtok_r(NULL, ",", &rest)) {
         char *equals = strchr(part, '=');
         if (equals == NULL) {
-            result =
-                error_set(error, ERROR_INVALID,
-                          "--capacity: '%s' has no value; write cpu=4,memory=8Gi,pods=110", part);
+            result = error_set(error, ERROR_INVALID,
+                               "--capacity: '%s' has no value; example: cpu=4,memory=8Gi,pods=110",
+                               part);
             break;
         }
         *equals = '\0';
@@ -88,8 +89,9 @@ int machine_forbidden(const char *list, spec_privileges_t *ret_forbidden, struct
             continue;
         struct buf names = BUF_INIT;
         spec_privileges_list(&names);
-        result = error_set(error, ERROR_INVALID, "--forbid: '%.64s' is not known; there are %s",
-                           name, buf_text(&names));
+        result =
+            error_set(error, ERROR_INVALID, "--forbid: unknown value '%.64s'; valid values are %s",
+                      name, buf_text(&names));
         buf_fini(&names);
     }
     mem_free(copy);
@@ -151,9 +153,9 @@ int machine_capacity(const struct agent *agent, struct wire_resources *ret_capac
     return 0;
 }
 
-/* ---- where others reach us */
+/* ---- the advertised address */
 
-/* The source address that the kernel would use towards `peer`; nothing is sent. */
+/* Gets the source address that the kernel would use to reach `peer`. Sends nothing. */
 static bool address_towards(const struct address *peer, struct address *ret_address)
 {
     struct sockaddr_in6 to = {.sin6_family = AF_INET6, .sin6_port = htons(peer->port)};
@@ -171,7 +173,7 @@ static bool address_towards(const struct address *peer, struct address *ret_addr
     return found;
 }
 
-/* An address for documents (RFC 5737): the way there is the default route. */
+/* A documentation address (RFC 5737), which is reached through the default route. */
 static const struct address somewhere = {.ip = {[10] = 0xff, 0xff, 192, 0, 2, 1}, .port = 9};
 
 static bool first_of_host(struct address *ret_address)
@@ -208,7 +210,7 @@ static bool is_loopback(const struct address *address)
                                     : memcmp(address->ip, loopback6, 16) == 0;
 }
 
-/* One can bind only to an address that the machine has. */
+/* Tests whether the host has the address by binding to it. */
 static bool is_here(const struct address *address)
 {
     struct sockaddr_in6 at = {.sin6_family = AF_INET6};
@@ -220,8 +222,8 @@ static bool is_here(const struct address *address)
     return here;
 }
 
-/* Of the interface that others are reached by. An interface that has lost its address would borrow
- * that of another one, such as the gateway's of the pods. */
+/* Returns true if peers could use the address. An interface that has lost its address would borrow
+ * another interface's, such as the pod gateway. */
 static bool is_outward(const struct agent *agent, const struct address *address)
 {
     struct address gateway;
@@ -235,7 +237,7 @@ struct search {
     struct address found;
 };
 
-/* Ends at the first member that there is a way to. */
+/* Stops at the first peer that has a route. */
 static bool visit_member(void *context, const struct brain_member *member)
 {
     struct search *search = context;
@@ -245,7 +247,7 @@ static bool visit_member(void *context, const struct brain_member *member)
            !address_towards(&peer, &search->found) || !is_outward(search->agent, &search->found);
 }
 
-/* Where members reach us, as far as the routes tell. */
+/* Infers from the routing table the address at which peers reach this node. */
 static bool find_own(const struct agent *agent, struct address *ret_address)
 {
     struct search search = {.agent = agent};
@@ -265,7 +267,8 @@ bool machine_moved(const struct agent *agent, struct address *ret_address)
     struct address bound = net_address(agent->net);
     if (agent->options->advertise != NULL || !is_wildcard(&bound) || !find_own(agent, ret_address))
         return false;
-    /* Of several addresses the one that others know is kept; one that was lost is taken back. */
+    /* Among several addresses, keep the advertised one, but switch back to a lost address that
+     * returns. */
     bool kept = !is_loopback(&agent->advertise) && is_here(&agent->advertise) &&
                 !address_equal(ret_address, &agent->lost_address);
     return !kept && !address_equal(ret_address, &agent->advertise);

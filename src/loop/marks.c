@@ -1,8 +1,6 @@
-/*
- * What marks this node for placement: labels, taints, and whether it takes pods at all. It begins
- * with the agent's flags; what users change since (`kubectl label node`, `taint`, `cordon`) is kept
- * as the difference, so that a flag that is added later counts all the same.
- */
+/* The node's labels, taints and cordon. They start from the agent's flags. Changes by users
+ * (`kubectl label node`, `taint`, `cordon`) are stored as a difference, so that flags added later
+ * still take effect. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,7 +11,7 @@
 #include "devices.h"
 #include "spec/field.h"
 
-#define MARKS_KEY "marks" /* in DISK_META: JSON */
+#define MARKS_KEY "marks" /* JSON in DISK_META. */
 
 static struct bytes text_bytes(const char *text)
 {
@@ -22,7 +20,7 @@ static struct bytes text_bytes(const char *text)
 
 /* ---- labels */
 
-/* Those of the flags and of the machine. */
+/* Lists the built-in labels and those from flags. */
 static size_t first_labels(const struct agent *agent,
                            struct wire_pair labels[static WIRE_MEMBER_LABELS_COUNT_MAX])
 {
@@ -58,7 +56,8 @@ static bool is_text(struct bytes bytes, const char *text)
     return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
 
-/* {"disk": "ssd", "old": null}: how the labels of `node` differ from the first ones. */
+/* Returns how the labels of `node` differ from the initial ones, as in {"disk": "ssd", "old":
+ * null}. */
 static json_t *changed_labels(const struct agent *agent, const json_t *node)
 {
     struct wire_pair first[WIRE_MEMBER_LABELS_COUNT_MAX];
@@ -80,7 +79,7 @@ static json_t *changed_labels(const struct agent *agent, const json_t *node)
     return changes;
 }
 
-/* ---- in the member record */
+/* ---- the member record */
 
 void marks_fill(const struct agent *agent, struct marks *marks, struct wire_member *ret_record)
 {
@@ -115,7 +114,7 @@ void marks_fill(const struct agent *agent, struct marks *marks, struct wire_memb
     ret_record->unschedulable = field_true(agent->marks, "unschedulable");
 }
 
-/* ---- kept */
+/* ---- persistence */
 
 int marks_load(struct agent *agent, struct error *error)
 {

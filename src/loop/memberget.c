@@ -7,12 +7,12 @@
 #include "bridge.h"
 #include "spec/field.h"
 
-/* Of an answer that is none. */
+/* Maximum size of an error response. */
 #define REFUSAL_BYTES_MAX 4096
 
 struct connection_question {
     uint64_t node;
-    int fd; /* the loop's end of the connection */
+    int fd; /* The event loop's end of the connection. */
 };
 
 static void answer_connect(void *owner, void *context)
@@ -25,7 +25,7 @@ static int connect_to(struct jobs *jobs, uint64_t node, struct error *error)
 {
     int fds[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0)
-        return error_set(error, ERROR_UNAVAILABLE, "no connection");
+        return error_set(error, ERROR_UNAVAILABLE, "cannot create a socket pair");
     struct connection_question question = {.node = node, .fd = fds[1]};
     jobs_ask(jobs, answer_connect, &question);
     return fds[0];
@@ -40,7 +40,7 @@ static int refuse(struct http_exchange *exchange, struct error *error)
                        : NULL;
     const char *message = field_text(json, "message");
     (void)error_set(error, ERROR_NOT_FOUND, "%s",
-                    message[0] != '\0' ? message : "it does not have it");
+                    message[0] != '\0' ? message : "not found on that node");
     json_decref(json);
     buf_fini(&body);
     http_end(exchange);

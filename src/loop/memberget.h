@@ -1,4 +1,4 @@
-/* Asks the API of another member from a job's thread. */
+/* Sends requests to a peer's API from a job's thread. */
 #ifndef SHOAL_LOOP_MEMBERGET_H
 #define SHOAL_LOOP_MEMBERGET_H
 
@@ -6,8 +6,8 @@
 #include "http/client.h"
 #include "jobs.h"
 
-/* Sends an anonymous GET. Only 200 is a success. ERROR_NOT_FOUND: another response, whose message
- * `error` has. ERROR_INVALID: the target is invalid or too long. */
+/* Sends an anonymous GET. Any status but 200 fails with ERROR_NOT_FOUND and the response's message.
+ * Fails with ERROR_INVALID if the target is invalid or too long. */
 int member_get(struct jobs *jobs, uint64_t node, const struct peer_target *target,
                uint32_t head_ms_max, const atomic_bool *cancelled,
                struct http_exchange **ret_exchange, struct error *error);

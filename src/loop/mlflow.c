@@ -16,9 +16,9 @@
 #include "spec/mlflow.h"
 #include "spec/owner.h"
 
-/* Runs that are sent at a time; the controller asks again for others. */
+/* Maximum concurrent exports. The controller requests the others again. */
 #define SENDINGS_MAX 8
-/* A server that says nothing for so long is not there. */
+/* Timeout for an unresponsive server. */
 #define SILENCE_MS       10000
 #define ANSWER_BYTES_MAX ((size_t)1 << 20)
 
@@ -28,7 +28,7 @@ struct mlflow_sending {
     char uid[SPEC_UID_TEXT_BYTES];
     json_t *run, *status;
     char base[HTTP_TARGET_BYTES_MAX]; /* "http://10.0.0.1:5000" */
-    struct address server;            /* looked up once and checked; all requests go there */
+    struct address server;            /* Resolved and checked once, then used for all requests. */
     struct buf headers;
     char run_id[64];
     struct error error;
@@ -46,8 +46,8 @@ static void resolve(void *context)
                            &sending->error);
 }
 
-/* A POST with a body, else a GET. False: `error` says why. An answer that is not there is
- * ERROR_NOT_FOUND. */
+/* Sends a POST if there is a body, or else a GET. Returns NULL on error, with ERROR_NOT_FOUND for
+ * status 404. */
 static json_t *ask(const struct mlflow_sending *sending, const char *path, const json_t *body,
                    struct error *error)
 {
@@ -76,8 +76,8 @@ static json_t *ask(const struct mlflow_sending *sending, const char *path, const
         if (http_status(exchange) != 200 || json == NULL) {
             const char *message = field_text(json, "message");
             (void)error_set(error, http_status(exchange) == 404 ? ERROR_NOT_FOUND : ERROR_IO,
-                            "MLflow answers %s with %d%s%.200s", path, http_status(exchange),
-                            message[0] != '\0' ? ": " : "", message);
+                            "MLflow request %s failed with status %d%s%.200s", path,
+                            http_status(exchange), message[0] != '\0' ? ": " : "", message);
             json_decref(json);
             json = NULL;
         }
@@ -90,7 +90,7 @@ static json_t *ask(const struct mlflow_sending *sending, const char *path, const
     return json;
 }
 
-/* True if it was answered. Takes `body`. */
+/* Sends a POST and returns true on success. Takes ownership of `body`. */
 static bool tell(const struct mlflow_sending *sending, const char *path, json_t *body,
                  struct error *error)
 {
@@ -101,7 +101,7 @@ static bool tell(const struct mlflow_sending *sending, const char *path, json_t 
     return told;
 }
 
-/* Percent-encoded (RFC 3986 2.1). */
+/* Appends the string percent-encoded (RFC 3986 2.1). */
 static void append_encoded(const char *text, struct buf *path)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
@@ -134,7 +134,7 @@ static bool find_experiment(const struct mlflow_sending *sending, char ret_id[st
     return ret_id[0] != '\0';
 }
 
-/* The run that an earlier attempt made, or a new one. */
+/* Finds the MLflow run that an earlier attempt created, or creates one. */
 static bool find_run(struct mlflow_sending *sending, const char *experiment, struct error *error)
 {
     json_t *body = json_pack("{s:[s], s:o, s:i}", "experiment_ids", experiment, "filter",
@@ -165,7 +165,7 @@ static void run(void *context)
     json_t *batch = NULL;
     if (!find_experiment(sending, experiment, error) || !find_run(sending, experiment, error)) {
         if (error->code == ERROR_NONE)
-            (void)error_set(error, ERROR_CORRUPT, "that is no MLflow server");
+            (void)error_set(error, ERROR_CORRUPT, "the server is not an MLflow server");
         return;
     }
     for (size_t part = 0;
@@ -178,7 +178,7 @@ static void run(void *context)
                    error);
 }
 
-/* ---- on the loop */
+/* ---- on the event loop */
 
 static void sending_free(struct mlflow_sending *sending)
 {
@@ -193,10 +193,10 @@ static void on_noted(void *user, enum error_code code, const char *message, stru
     (void)user;
     (void)code;
     (void)message;
-    (void)object; /* not written: the run is sent again, and found there */
+    (void)object; /* If the write failed, the export is repeated and finds the existing run. */
 }
 
-/* Into the status as it is now. */
+/* Records the outcome in the run's current status. */
 static void note(const struct mlflow_sending *sending)
 {
     struct agent *agent = sending->agent;
@@ -216,8 +216,8 @@ static void note(const struct mlflow_sending *sending)
         free(text);
     }
     if (!sent)
-        agent_log(agent, "%s is not sent to MLflow: %s", field_text(sending->run, "metadata.name"),
-                  error->message);
+        agent_log(agent, "cannot export %s to MLflow: %s",
+                  field_text(sending->run, "metadata.name"), error->message);
     json_decref(progress);
 }
 
@@ -252,7 +252,7 @@ static void on_resolved(void *context)
         start(sending, run, finish);
 }
 
-/* "Authorization: ...", from a Secret with a token, or a username and password. */
+/* Builds the Authorization header from a Secret with a token, or with a username and password. */
 static int read_secret(struct mlflow_sending *sending, const char *namespace_name,
                        struct error *error)
 {
@@ -284,7 +284,8 @@ static int read_secret(struct mlflow_sending *sending, const char *namespace_nam
     return 0;
 }
 
-/* "http://mlflow.ml.svc:5000/x": the machine does not know names of Services. */
+/* Builds the base URL. A Service name, as in "http://mlflow.ml.svc:5000/x", is replaced by its
+ * address, because the host cannot resolve it. */
 static void name_server(struct mlflow_sending *sending)
 {
     const char *uri = field_text(sending->run, "spec.mlflow.uri");

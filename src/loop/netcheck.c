@@ -18,26 +18,26 @@
 #include "edge_entries.h"
 #include "service/service.h"
 
-/* Who asks all members waits no longer for one of them. */
+/* A client that checks all nodes waits no longer than this for each. */
 #define ANSWER_MS_MAX 1000
-/* This node's name server, while it refuses, is asked again this often: it starts in some tens of
+/* Retry interval while this node's DNS server refuses connections. It starts in tens of
  * milliseconds. */
 #define AGAIN_MS 50
-/* Of larger clusters and many Services a part is enough to find what is wrong. */
+/* In a large cluster, a sample is enough to find the problem. */
 #define MEMBERS_MAX  256
 #define SERVICES_MAX 32
-/* Every name server has it, from the start. */
+/* A name that every node's DNS server always has. */
 #define KNOWN_NAME "kubernetes.default.svc." CLUSTER_DOMAIN
 
 struct probe {
     char what[16]; /* "machine", "pods", "names", "service", "node port", "outside" */
     char to[320];
     struct sockaddr_in at;
-    const char *hint;     /* what is known of the way there; NULL: nothing */
-    bool plain;           /* by VXLAN, which others on the way can read and forge */
-    const char *name;     /* that is asked for there, by UDP; NULL: a TCP connection is enough */
-    const char *wrong;    /* with the answer; NULL: nothing */
-    bool may_be_starting; /* this node's name server, which the check starts if need be */
+    const char *hint;     /* A description of the network path, or NULL. */
+    bool plain;           /* The path uses VXLAN, which can be read and forged in transit. */
+    const char *name;     /* The name to query over UDP, or NULL to test only a TCP connection. */
+    const char *wrong;    /* What is wrong with the DNS answer, or NULL. */
+    bool may_be_starting; /* Targets this node's DNS server, which the check starts if needed. */
     int fd;
     bool answered;
     int errnum;
@@ -54,7 +54,7 @@ struct netcheck {
     size_t members_count, services_count;
 };
 
-/* ---- what to try: on the loop */
+/* ---- listing the probes, on the event loop */
 
 static struct probe *add(struct netcheck *check, const char *what, uint32_t ip, uint16_t port)
 {
@@ -76,15 +76,15 @@ static const char *hint_of(const struct agent *agent, const struct address *mach
 {
     enum podnet_way way;
     if (!podnet_way(agent->podnet, machine, &way))
-        return "its pods are not known here yet";
+        return "its pod subnet is not known yet";
     return way == PODNET_WAY_NONE
-               ? "there is no route, or only one that would need WireGuard, which a kernel lacks"
-           : way == PODNET_WAY_WIREGUARD ? "packets go by WireGuard, UDP port 7602"
-           : way == PODNET_WAY_VXLAN     ? "packets go by VXLAN, UDP port 7601"
-                                         : "packets go straight to the machine";
+               ? "there is no route, or the route requires WireGuard and a kernel lacks it"
+           : way == PODNET_WAY_WIREGUARD ? "packets use WireGuard, UDP port 7602"
+           : way == PODNET_WAY_VXLAN     ? "packets use VXLAN, UDP port 7601"
+                                         : "packets are routed directly to the node";
 }
 
-/* A name server listens at the gateway of each node's pods. */
+/* A DNS server listens on each node's pod gateway. */
 static bool add_member(void *context, const struct brain_member *member)
 {
     struct netcheck *check = context;
@@ -105,7 +105,7 @@ static bool add_member(void *context, const struct brain_member *member)
             add(check, member->self ? "names" : "pods", number_of(subnet.network.ip) + 1, DNS_PORT);
         (void)snprintf(probes[1]->to, sizeof(probes[1]->to), "%.*s", (int)record->name.size_bytes,
                        (const char *)record->name.data);
-        probes[1]->hint = member->self ? "the process shoal edge does not answer"
+        probes[1]->hint = member->self ? "the DNS server (shoal edge) does not respond"
                                        : hint_of(check->agent, &machine);
         probes[1]->may_be_starting = member->self;
         probes[1]->name = member->self ? KNOWN_NAME : NULL;
@@ -123,7 +123,7 @@ static bool add_service(void *context, const struct service *service)
     bool ready = false;
     for (size_t i = 0; i < service->endpoints_count; i++)
         ready = ready || service->endpoints[i].ready;
-    /* With the policy Local, machines without such a pod do not answer. */
+    /* With the traffic policy Local, nodes without a pod of the Service do not respond. */
     for (size_t i = 0; i < spec->ports_count && ready && !spec->internal_local; i++) {
         if (spec->ports[i].protocol != SPEC_PROTOCOL_TCP || service->cluster_ip == 0)
             continue;
@@ -142,7 +142,7 @@ static bool add_service(void *context, const struct service *service)
     return check->services_count < SERVICES_MAX;
 }
 
-/* ---- trying: in the worker */
+/* ---- running the probes, in the worker */
 
 static uint64_t now_ms(void)
 {
@@ -184,7 +184,7 @@ static void read_answer(struct probe *probe)
         probe->errnum = errno;
     else if (!dns_reader_init(&reader, (struct bytes){answer, (size_t)size_bytes}) ||
              reader.code != DNS_CODE_OK || reader.answers_count == 0)
-        probe->wrong = "the name server does not know " KNOWN_NAME;
+        probe->wrong = "the DNS server cannot resolve " KNOWN_NAME;
 }
 
 static void look(struct probe *probe, uint64_t began_ms)
@@ -198,7 +198,7 @@ static void look(struct probe *probe, uint64_t began_ms)
         read_answer(probe);
 }
 
-/* Tries all probes that have no answer yet, and waits for them. */
+/* Runs all probes that have no result yet, and waits for them. */
 static void try_unanswered(struct netcheck *check, uint64_t began_ms)
 {
     struct pollfd *waits = MEM_NEW_ARRAY(struct pollfd, check->count + 1);
@@ -230,7 +230,8 @@ static void try_unanswered(struct netcheck *check, uint64_t began_ms)
     mem_free(waits);
 }
 
-/* Forgets the refusal of a name server that may be starting. Returns true if there was one. */
+/* Resets probes that were refused by a DNS server that may be starting. Returns true if there were
+ * any. */
 static bool forget_refusals(struct netcheck *check)
 {
     bool any = false;
@@ -250,14 +251,14 @@ static void work(uv_work_t *request)
     struct netcheck *check = request->data;
     uint64_t began_ms = now_ms();
     try_unanswered(check, began_ms);
-    /* The last try needs time for its answer, too. */
+    /* Leave time for the response to the last attempt. */
     while (now_ms() - began_ms + 2 * AGAIN_MS < ANSWER_MS_MAX && forget_refusals(check)) {
         uv_sleep(AGAIN_MS);
         try_unanswered(check, began_ms);
     }
 }
 
-/* ---- telling: on the loop */
+/* ---- reporting, on the event loop */
 
 static json_t *present(const struct probe *probe)
 {
@@ -272,7 +273,7 @@ static json_t *present(const struct probe *probe)
     if (probe->errnum == ECONNREFUSED)
         (void)json_object_set_new(json, "refused", json_true());
     if (!probe->answered)
-        buf_append_text(&error, "no answer within 1 s: something on the way drops the packets");
+        buf_append_text(&error, "no response within 1 s: packets are being dropped in transit");
     else if (probe->errnum != 0)
         buf_append_text(&error, strerror(probe->errnum));
     else if (probe->wrong != NULL)
@@ -285,11 +286,12 @@ static json_t *present(const struct probe *probe)
     return json;
 }
 
-/* Nothing is sent: only the route is looked up. */
+/* Looks up the route without sending anything. */
 static bool has_route_outside(void)
 {
     struct sockaddr_in anywhere = {.sin_family = AF_INET, .sin_port = htons(9)};
-    (void)inet_pton(AF_INET, "192.0.2.1", &anywhere.sin_addr); /* RFC 5737: nobody's */
+    /* A documentation address (RFC 5737). */
+    (void)inet_pton(AF_INET, "192.0.2.1", &anywhere.sin_addr);
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     bool found = fd >= 0 && connect(fd, (const struct sockaddr *)&anywhere, sizeof(anywhere)) == 0;
     if (fd >= 0)
@@ -297,16 +299,16 @@ static bool has_route_outside(void)
     return found;
 }
 
-/* Whether pods reach the world is seen by what they send. */
+/* Reports external connectivity, which is inferred from the pods' own traffic. */
 static json_t *present_outside(const struct agent *agent)
 {
     struct brain_member self;
-    json_t *json = json_pack("{s:s, s:s}", "what", "outside", "to", "the world");
+    json_t *json = json_pack("{s:s, s:s}", "what", "outside", "to", "external networks");
     if (brain_member(agent->brain, agent->identity.id, &self) && self.cut_off.size_bytes > 0)
         (void)json_object_set_new(
             json, "error", json_stringn((const char *)self.cut_off.data, self.cut_off.size_bytes));
     else if (!has_route_outside())
-        (void)json_object_set_new(json, "error", json_string("the machine has no default route"));
+        (void)json_object_set_new(json, "error", json_string("the host has no default route"));
     return json;
 }
 

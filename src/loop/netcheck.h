@@ -1,11 +1,11 @@
-/* Whom this machine reaches: other machines, their pods, names, Services. */
+/* Checks this node's connectivity to other nodes, their pods, DNS and Services. */
 #ifndef SHOAL_LOOP_NETCHECK_H
 #define SHOAL_LOOP_NETCHECK_H
 
 #include <jansson.h>
 
-/* For struct api_host; `context` is the agent. Tries everything at once, for a second at most, in a
- * worker; then `done` comes from the loop with an array that it takes. */
+/* Runs all probes concurrently in a worker, for at most a second. Then calls `done` on the event
+ * loop with an array that it takes ownership of. `context` is the agent. */
 void netcheck_begin(void *context, void (*done)(void *user, json_t *probes), void *user);
 
 #endif

@@ -1,4 +1,4 @@
-/* The node's pod network as the agent keeps it. */
+/* Sets up the node's pod network and connects it to the runtime. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,9 +9,10 @@
 #include "base/memory.h"
 #include "spec/service.h"
 
-/* ---- opening */
+/* ---- startup */
 
-/* Several agents of one machine have a device and a table each, by the folder of their state. */
+/* Derives the name of the device and the table from the data directory, so that several agents can
+ * share a host. */
 static void choose_name(const struct agent *agent, char name[static PODNET_NAME_BYTES_MAX])
 {
     char path[PATH_MAX];
@@ -46,13 +47,13 @@ int network_open(struct agent *agent, struct error *error)
     config.virtual_bits = SPEC_SERVICE_PREFIX_BITS;
     if (podnet_open(&config, &agent->podnet, error) < 0)
         return -1;
-    /* Pods have no business at the port of the members. */
+    /* Pods must not reach the gossip port. */
     return net_shut_out(agent->net, &config.subnet, config.prefix_bits, error);
 }
 
-/* ---- what the runtime asks of it */
+/* ---- runtime callbacks */
 
-/* The two modules do not see each other. */
+/* Converts the pod, because the runtime and the pod network do not depend on each other. */
 static struct podnet_pod pod_of(const struct runtime_pod *pod)
 {
     struct podnet_port *ports = MEM_NEW_ARRAY(struct podnet_port, pod->ports_count + 1);

@@ -1,8 +1,5 @@
-/*
- * Keeps the network of pods as it has to be, and notices that the machine has another address. The
- * kernel tells when something changes; until then nothing here runs. What blocks is done by a
- * worker, one at a time.
- */
+/* Repairs the pod network and detects changes of the host's address. It is idle until the kernel
+ * reports a change. Blocking operations run in a worker, one at a time. */
 #include <stdio.h>
 #include <string.h>
 
@@ -12,56 +9,57 @@
 #include "policies.h"
 #include "problems.h"
 
-/* What belongs together comes within this. */
+/* Related notifications arrive within this time. */
 #define GATHER_MS 20
-/* Somebody who removes again and again what is made again is answered more and more slowly. */
+/* Repairs back off exponentially if something keeps undoing them. */
 #define PAUSE_MS_MAX 5000
 #define CALM_MS      10000
-/* An address that is exchanged is gone for a moment, and one by DHCP often comes back. */
+/* Delay before reacting to a lost address. One that is being replaced or renewed by DHCP often
+ * returns. */
 #define MOVED_MS 300
 
-/* After a change, whether pods reach other machines is looked at once pods had time to try, then
- * less and less often, and not at all without pods. */
+/* After a change, connectivity from pods to other nodes is checked once pods have had time to send
+ * traffic, then with exponential backoff. It is not checked without pods. */
 #define LOOK_MS     10000
 #define LOOK_MS_MAX 320000
 
-/* Invariant: the descriptor is polled exactly while neither `timer` nor `work` is under way. */
+/* The descriptor is polled if and only if neither `timer` nor `work` is active. */
 struct network {
     struct agent *agent;
     uv_poll_t poll;
     uv_timer_t timer, moved_timer, look_timer;
     uv_work_t work;
     bool working, stopped;
-    bool unsettled; /* podnet_settle has not succeeded yet */
+    bool unsettled; /* `podnet_settle` has not succeeded yet. */
     bool nodes_changed, look_due;
     uint32_t pause_ms, look_pause_ms;
-    const char *trouble; /* of podnet_trouble */
+    const char *trouble; /* The last reported connectivity problem, or NULL. */
     boot_ms_t repaired_boot_ms;
-    /* Of the work: */
+    /* Inputs and results of the worker: */
     bool tell_nodes, look;
     const char *found_trouble;
     struct podnet_node *nodes;
     size_t nodes_count, nodes_capacity;
-    bool move; /* another member has the subnet of our pods */
+    bool move; /* Another node has this node's pod subnet. */
     struct subnet move_to;
     struct podnet_news news;
     struct error error;
 };
 
-/* ---- the worker's part */
+/* ---- in the worker */
 
-/* The nodes first: with a table that lacks them, connections that begin meanwhile through a port of
- * this machine to a pod of another one would never get an answer. */
+/* Sets the nodes first. Otherwise, new connections through a port of this node to a pod on another
+ * node would never get a response. */
 static int settle(struct network *network)
 {
     struct podnet *podnet = network->agent->podnet;
-    struct error ignored = ERROR_INIT; /* work() tells the nodes again */
+    struct error ignored = ERROR_INIT; /* `work` sets the nodes again. */
     (void)podnet_set_nodes(podnet, network->nodes, network->nodes_count, &ignored);
     if (podnet_settle(podnet, &network->error) == 0)
         return 0;
     if (network->error.code != ERROR_UNSUPPORTED)
         return -1;
-    network->error = ERROR_INIT; /* podnet_trouble will say it */
+    network->error = ERROR_INIT; /* The connectivity check reports it. */
     return 0;
 }
 
@@ -82,7 +80,7 @@ static void work(uv_work_t *request)
         network->found_trouble = podnet_trouble(podnet);
 }
 
-/* ---- another address of the machine */
+/* ---- address changes */
 
 static void on_moved(uv_timer_t *timer)
 {
@@ -94,14 +92,13 @@ static void on_moved(uv_timer_t *timer)
         return;
     agent->lost_address = old;
     agent->advertise = new;
-    agent_log(agent, "this machine has another address: members are told %s",
-              address_format(&new, text));
+    agent_log(agent, "the host's address has changed; advertising %s", address_format(&new, text));
     runtime_set_host_address(agent->runtime, &new);
     net_leave_address(agent->net, &old);
     agent_step(agent, &(struct event){.kind = EVENT_MOVED, .address = new});
 }
 
-/* ---- the loop's part */
+/* ---- on the event loop */
 
 static void wake(struct network *network);
 
@@ -124,15 +121,15 @@ static void tell_trouble(struct agent *agent, const char *trouble)
     struct event event = {.kind = EVENT_CUT_OFF};
     if (trouble != NULL)
         event.payload = (struct bytes){(const uint8_t *)trouble, strlen(trouble)};
-    agent_log(agent, "pods %s%s", trouble != NULL ? "do not reach other machines: " : "",
-              trouble != NULL ? trouble : "reach other machines again");
+    agent_log(agent, "pods %s%s", trouble != NULL ? "cannot reach other nodes: " : "",
+              trouble != NULL ? trouble : "can reach other nodes again");
     agent_step(agent, &event);
 }
 
 static void tell_overlap(struct agent *agent, const char *overlap)
 {
     agent_log(agent, "%s",
-              overlap[0] != '\0' ? overlap : "no route overlaps the cluster's subnets any more");
+              overlap[0] != '\0' ? overlap : "no route overlaps the cluster's subnets anymore");
     agent_step(agent, &(struct event){.kind = EVENT_OVERLAP,
                                       .payload = {(const uint8_t *)overlap, strlen(overlap)}});
 }
@@ -140,7 +137,7 @@ static void tell_overlap(struct agent *agent, const char *overlap)
 static void take_look(struct network *network)
 {
     struct agent *agent = network->agent;
-    if (!network->look) { /* something has changed */
+    if (!network->look) { /* Something changed, so restart the backoff. */
         network->look_pause_ms = LOOK_MS;
     } else {
         if (network->found_trouble != network->trouble)
@@ -171,9 +168,9 @@ static void slow_down(struct network *network)
     network->repaired_boot_ms = now_boot_ms;
 }
 
-/* ---- other members */
+/* ---- peers */
 
-/* Plain VXLAN can be read and forged by whoever is on the way: not between zones. */
+/* Allows VXLAN only within a zone, because it can be read and forged in transit. */
 static bool may_tunnel(const struct agent *agent, const struct brain_member *member)
 {
     const char *zone = agent->options->zone != NULL ? agent->options->zone : "";
@@ -200,7 +197,7 @@ static bool visit_node(void *context, const struct brain_member *member)
         return true;
     node->subnet = subnet.network;
     node->prefix_bits = subnet.prefix_bits;
-    /* The one with the larger id moves. */
+    /* The node with the larger ID changes its subnet. */
     if (subnet_overlaps(&subnet, &agent->pod_subnet) && member->node < agent->identity.id)
         network->move = agent->options->pod_cidr == NULL;
     return true;
@@ -223,7 +220,7 @@ static void take_move(struct network *network)
     network->move = false;
     agent->pod_subnet = network->move_to;
     subnet_keep(agent, &agent->pod_subnet);
-    agent_log(agent, "another member has the subnet of this node's pods: they get another one");
+    agent_log(agent, "another node uses this node's pod subnet; switching to a new subnet");
     edge_serve_here(agent);
     if (net_shut_out(agent->net, &agent->pod_subnet.network, agent->pod_subnet.prefix_bits,
                      &error) < 0)
@@ -232,7 +229,7 @@ static void take_move(struct network *network)
                                       .payload = subnet_encode(&agent->pod_subnet, encoded)});
 }
 
-/* ---- between the two */
+/* ---- scheduling the worker */
 
 static void on_worked(uv_work_t *request, int status)
 {
@@ -244,9 +241,8 @@ static void on_worked(uv_work_t *request, int status)
         return;
     bool failed = error->code != ERROR_NONE;
     if (!failed && network->news.repaired && !network->unsettled)
-        agent_log(network->agent, "somebody has changed the network of pods; it is put right");
-    agent_failure(network->agent, "PodNetworkFailure", "the pod network cannot be configured",
-                  error);
+        agent_log(network->agent, "repaired the pod network after an external change");
+    agent_failure(network->agent, "PodNetworkFailure", "cannot configure the pod network", error);
     if (failed || network->news.repaired)
         slow_down(network);
     network->unsettled = network->unsettled && failed;

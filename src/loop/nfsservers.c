@@ -8,21 +8,21 @@
 #include "spec/field.h"
 
 #define SERVERS_MAX 64
-/* An answer is used for so long, a failure until the pod is tried again. */
+/* How long successful and failed lookups are cached. */
 #define KNOWN_MS  30000
 #define FAILED_MS 5000
 
 struct server {
     char name[SPEC_NAME_CHARS_MAX + 1];
-    struct net_resolve *resolve;          /* under way; NULL: it has ended */
-    char address[ADDRESS_TEXT_BYTES_MAX]; /* "": `error` says why there is none */
+    struct net_resolve *resolve;          /* The lookup in progress, or NULL. */
+    char address[ADDRESS_TEXT_BYTES_MAX]; /* "" if the lookup failed with `error`. */
     struct error error;
     boot_ms_t until_boot_ms;
     struct agent *agent;
 };
 
 struct nfsservers {
-    struct server servers[SERVERS_MAX]; /* name "": free */
+    struct server servers[SERVERS_MAX]; /* Unused entries have an empty name. */
 };
 
 static void on_resolved(void *context, const struct address *addresses, size_t addresses_count,
@@ -39,7 +39,7 @@ static void on_resolved(void *context, const struct address *addresses, size_t a
         pods_try_waiting(server->agent);
 }
 
-/* The entry of the name, or one that is free or out of date. NULL: all are in use. */
+/* Returns the entry for the name, or a free or expired one. Returns NULL if all are in use. */
 static struct server *entry_of(struct nfsservers *servers, const char *name)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
@@ -94,7 +94,7 @@ static int find(struct agent *agent, const char *name, json_t *found, struct err
         agent->nfsservers = MEM_NEW(struct nfsservers);
     struct server *server = entry_of(agent->nfsservers, name);
     if (server == NULL)
-        return error_set(error, ERROR_UNAVAILABLE, "node %s looks up too many NFS servers",
+        return error_set(error, ERROR_UNAVAILABLE, "node %s is resolving too many NFS servers",
                          agent->name);
     if (server->name[0] == '\0') {
         *server = (struct server){.agent = agent, .error = ERROR_INIT};
@@ -102,7 +102,7 @@ static int find(struct agent *agent, const char *name, json_t *found, struct err
         server->resolve = net_resolve(agent->loop, name, 0, on_resolved, server);
     }
     if (server->resolve != NULL)
-        return error_set(error, ERROR_UNAVAILABLE, "looking up the NFS server %s", name);
+        return error_set(error, ERROR_UNAVAILABLE, "resolving NFS server %s", name);
     if (server->address[0] != '\0')
         return json_object_set_new(found, name, json_string(server->address));
     *error = server->error;
@@ -121,11 +121,10 @@ int nfsservers_find(struct agent *agent, struct podspec *podspec, struct error *
                 ? field_text(json_object_get(podspec->claims, volume->claim), "server")
                 : "";
         if (name[0] != '\0' && spec->own_users)
-            return error_set(
-                error, ERROR_UNSUPPORTED,
-                "volume %s is on an NFS server, which knows the machine's users alone: "
-                "hostUsers must not be false",
-                volume->name);
+            return error_set(error, ERROR_UNSUPPORTED,
+                             "volume %s is on an NFS server, which does not support user "
+                             "namespaces: hostUsers must not be false",
+                             volume->name);
         if (name[0] != '\0' && find(agent, name, podspec->servers, error) < 0)
             return error_prefix(error, "volume %s", volume->name);
     }

@@ -1,7 +1,5 @@
-/*
- * Where the servers of NFS volumes are: addresses by name, from /etc/hosts, DNS, and the cluster's
- * own Services. The kernel mounts by address only.
- */
+/* Resolves the names of NFS servers through /etc/hosts, DNS and the cluster's Services, because the
+ * kernel mounts only by address. */
 #ifndef SHOAL_LOOP_NFSSERVERS_H
 #define SHOAL_LOOP_NFSSERVERS_H
 
@@ -10,14 +8,14 @@
 
 struct nfsservers;
 
-/* Fills podspec->servers, once podspec->claims is there. ERROR_UNAVAILABLE: a name is being looked
- * up; then pods that wait are tried again. */
+/* Fills in `podspec->servers`; requires `podspec->claims`. Fails with ERROR_UNAVAILABLE while a
+ * name is being resolved; waiting pods are retried afterward. */
 int nfsservers_find(struct agent *agent, struct podspec *podspec, struct error *error);
-/* "nfs.storage.svc", "nfs.storage.svc.cluster.local": the address of the Service, for whoever the
- * machine's own names are not enough. False: it is no Service's name. */
+/* Resolves "nfs.storage.svc" or "nfs.storage.svc.cluster.local" to the Service's address, which the
+ * host's resolver cannot do. Returns false if no Service has that name. */
 bool nfsservers_find_service(const struct agent *agent, const char *name,
                              char text[static ADDRESS_TEXT_BYTES_MAX]);
-/* Before the loop ends. */
+/* Call it before the event loop stops. */
 void nfsservers_close(struct agent *agent);
 
 #endif

@@ -26,7 +26,7 @@ static int pull(struct agent *agent, const char *reference, const char *name,
     return result;
 }
 
-/* From members alone: exactly what was loaded, under its name. */
+/* Fetches a manually loaded image from peers, by digest, and stores it under its name. */
 static int obtain_loaded(struct agent *agent, const struct loaded_image *loaded,
                          struct peers_options *from, struct image_progress *progress,
                          struct error *error)
@@ -37,7 +37,7 @@ static int obtain_loaded(struct agent *agent, const struct loaded_image *loaded,
     return pull(agent, reference, loaded->name, from, progress, error);
 }
 
-/* Pulls from a registry, and records who may use the image. One that is public stays public. */
+/* Pulls from a registry, and records who may use the image. A public image stays public. */
 static int pull_and_grant(struct agent *agent, const char *text, struct peers_options *from,
                           struct image_progress *progress, struct error *error)
 {
@@ -48,8 +48,8 @@ static int pull_and_grant(struct agent *agent, const char *text, struct peers_op
         return -1;
     bool has = image_store_has(agent->images, &reference, &before);
     bool was_public = has && imagescope_is_granted(data_dir, &before, "");
-    /* A replica of a running version may get the manifest from a peer. That proves the right of its
-     * own namespace, but not that the image is public. */
+    /* A replica of a running version may get the manifest from a peer. That proves that its
+     * namespace has access, but not that the image is public. */
     bool pinned = from->twin_digest[0] != '\0';
     from->authorizes = !pinned && !(has && reference.digest[0] != '\0' &&
                                     imagescope_is_granted(data_dir, &before, from->secrets));
@@ -62,8 +62,8 @@ static int pull_and_grant(struct agent *agent, const char *text, struct peers_op
     return imagescope_grant(data_dir, agent->images, &known, from->secrets, error);
 }
 
-/* From members and the registry that the name says. With a `digest` the image comes without the
- * name: for others the tag may mean something else by now. */
+/* Fetches from peers and the image's registry. An image with a pinned digest is stored without its
+ * tag, which may refer to another image by now. */
 static int obtain_registered(struct agent *agent, const struct obtain_order *order,
                              struct peers_options *from, struct image_progress *progress,
                              struct error *error)

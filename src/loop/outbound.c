@@ -28,7 +28,7 @@ static bool visit_member(void *context, const struct brain_member *member)
     } else if (search->place == REQUEST_OUTSIDE &&
                subnet_decode(member->record->pod_subnet, &pods) &&
                subnet_overlaps(&pods, &(struct subnet){*address, 32})) {
-        pods.network.ip[15]++; /* the gateway */
+        pods.network.ip[15]++; /* The gateway. */
         search->place = memcmp(pods.network.ip, address->ip, sizeof(address->ip)) == 0
                             ? REQUEST_RESERVED
                             : REQUEST_POD_NETWORK;
@@ -41,7 +41,7 @@ static bool is_local(const struct address *address)
     struct ifaddrs *all;
     bool found = false;
     if (getifaddrs(&all) < 0)
-        return true; /* the stricter case */
+        return true; /* Assume the stricter case. */
     for (const struct ifaddrs *at = all; at != NULL && !found; at = at->ifa_next)
         found = at->ifa_addr != NULL && at->ifa_addr->sa_family == AF_INET &&
                 memcmp(&((const struct sockaddr_in *)(void *)at->ifa_addr)->sin_addr,

@@ -8,8 +8,8 @@
 struct agent;
 
 /* Checks that a pod with the namespace and labels of the object `key` could connect to `to`, and
- * replaces `to` by the address to use. Do not look up the host's name again afterwards. Call it on
- * the event loop. ERROR_DENIED gives the reason; ERROR_NOT_FOUND: the object is gone. */
+ * replaces `to` with the address to use. Do not resolve the host name again afterward. Call it on
+ * the event loop. Fails with ERROR_DENIED, or with ERROR_NOT_FOUND if the object is gone. */
 int outbound_route(struct agent *agent, const char *key, struct address *to, struct error *error);
 
 #endif

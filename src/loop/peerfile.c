@@ -14,7 +14,7 @@ static void path_of(const struct agent *agent, const char *name, char path[stati
     (void)snprintf(path, PATH_BYTES_MAX, "%.4000s/%s", agent->options->data_dir, name);
 }
 
-/* The text is empty if the file cannot be read. */
+/* Returns an empty string if the file cannot be read. */
 static void read_file(const struct agent *agent, char text[static FILE_BYTES_MAX])
 {
     char path[PATH_BYTES_MAX];
@@ -34,7 +34,8 @@ static void write_file(const struct agent *agent, const struct buf *text)
     int fd = open(new_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
         return;
-    /* No fsync, which would stall the loop: the next start rewrites what a power cut loses. */
+    /* Skip fsync, which would stall the event loop. The next start rewrites the file after a power
+     * loss. */
     bool written = write(fd, text->data, text->size_bytes) == (ssize_t)text->size_bytes;
     if (close(fd) != 0 || !written || rename(new_path, path) != 0)
         (void)unlink(new_path);
@@ -65,7 +66,7 @@ void peerfile_recall(struct agent *agent)
             agent->seeds_count++;
     if (agent->seeds_count > 0)
         agent_log(agent,
-                  "the state names no other node, but %s/peers does: joining them. If they are all "
+                  "the state lists no other node, but %s/peers does; joining them. If they are all "
                   "lost, run `shoal restore`, or move state.mdb and peers away to start alone",
                   agent->options->data_dir);
 }
@@ -99,7 +100,7 @@ void peerfile_update(const struct agent *agent)
 {
     char stored[FILE_BYTES_MAX];
     struct listing listing = {.agent = agent, .text = BUF_INIT};
-    if (!brain_has_synchronized(agent->brain)) /* it does not know its peers yet */
+    if (!brain_has_synchronized(agent->brain)) /* The peers are not known yet. */
         return;
     buf_printf(&listing.text, "%s\n", agent->cluster_id);
     brain_each_member(agent->brain, list_member, &listing);

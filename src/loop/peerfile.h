@@ -1,15 +1,15 @@
-/* DATA_DIR/peers: the cluster's ID and the addresses of some other nodes, one per line. It outlives
- * state.mdb. Without it, a node that was started without --join and then lost its state would take
- * itself for a cluster of one: it would accept writes and be its own majority. */
+/* Maintains DATA_DIR/peers: the cluster's ID and the addresses of some other nodes, one per line.
+ * The file survives the loss of state.mdb. Without it, a node that was started without --join and
+ * lost its state would act as a one-node cluster, accepting writes as its own majority. */
 #ifndef SHOAL_LOOP_PEERFILE_H
 #define SHOAL_LOOP_PEERFILE_H
 
 #include "agent_internal.h"
 
-/* Makes the addresses the agent's seeds, if it has no --join and its state names no other node.
- * Call it after the state is open. A missing file, or one of another cluster, gives no seeds. */
+/* Uses the stored addresses as seeds if the agent has no --join and its state lists no other node.
+ * Call it after opening the state. Ignores a missing file or one from another cluster. */
 void peerfile_recall(struct agent *agent);
-/* Brings the file up to date. If that fails, the next call tries again. */
+/* Updates the file. If that fails, the next call tries again. */
 void peerfile_update(const struct agent *agent);
 
 #endif

@@ -12,15 +12,15 @@
 #include "memberget.h"
 #include "ranking.h"
 
-/* Whose turn it is to ask the registry for a blob: two may fail. */
+/* Nodes that may fetch a blob from the registry. Two of them may fail. */
 #define HOMES_MAX 3
-/* Of those that run the image: one may just be stopping. */
+/* Nodes to try among those that run the image. One may be stopping. */
 #define HOLDERS_MAX    2
 #define CANDIDATES_MAX (HOLDERS_MAX + RANKING_MAX + 1)
-/* A member that has nothing to say within that is asked no more; one that waits for the registry
- * says so at once. */
+/* A peer that sends no headers within this time is not used again. A peer that waits for the
+ * registry sends them immediately. */
 #define HEAD_MS_MAX 1000
-/* Nobody but members has what was loaded by hand: a busy one gets more time. */
+/* Only peers have manually loaded images, so a busy peer gets more time. */
 #define HEAD_LOADED_MS_MAX 5000
 #define BODY_MS_MAX        10000
 #define FAILED_MAX         32
@@ -28,23 +28,24 @@
 struct peers {
     struct peers_options options;
     struct image_source source;
-    pthread_mutex_t lock; /* for the following: layers come in several threads */
-    /* The index or manifest, as claims name it; "" until it is there. */
+    pthread_mutex_t lock; /* Guards the following fields; layers download in parallel. */
+    /* Digest of the index or manifest as it appears in assignments, or "" until it is known. */
     char running[IMAGE_DIGEST_BYTES_MAX];
     uint64_t failed[FAILED_MAX];
     size_t failed_count;
-    bool doubted; /* some member lied: the registry alone from here on */
+    bool doubted; /* A peer sent bad data, so only the registry is used. */
 };
 
-/* ---- who is asked: answered by the loop */
+/* ---- choosing peers, on the event loop */
 
 struct question {
     const struct peers_options *options;
     const char *digest;
-    const char *running; /* of the manifest: see struct peers */
+    const char *running; /* See `struct peers`. */
     uint64_t nodes[CANDIDATES_MAX];
     size_t count;
-    size_t holders_count; /* of them: they are not to go to the registry */
+    /* Leading entries that run the image and must not contact the registry. */
+    size_t holders_count;
 };
 
 struct holders {
@@ -82,8 +83,8 @@ static void answer_whom(void *owner, void *context)
         .running = question->running,
         .ranking = {.digest = question->digest, .count_max = HOLDERS_MAX},
     };
-    /* A loaded image is kept as a whole, by three; a newcomer may have taken the turn of one that
-     * still has it. */
+    /* Three nodes keep a loaded image in full. A new node may have displaced one that still has
+     * it. */
     struct ranking homes = {.digest = question->digest, .count_max = HOMES_MAX};
     if (loaded != NULL)
         homes = (struct ranking){.digest = loaded->digest,
@@ -99,16 +100,16 @@ static void answer_whom(void *owner, void *context)
     question->holders_count = question->count;
     for (size_t i = 0; i < homes.count; i++) {
         if (homes.nodes[i] == self && loaded == NULL)
-            return; /* it is this node's turn: the registry is next */
+            return; /* This node is the coordinator, so the registry is next. */
         add(question, homes.nodes[i], self);
     }
     if (loaded != NULL)
         add(question, loaded->node, self);
 }
 
-/* ---- asking one */
+/* ---- requesting from one peer */
 
-/* Remembers bytes that were handed on, and whose fault a failure was. */
+/* Records whether any bytes reached the sink, and whether the sink caused a failure. */
 struct transfer {
     const struct image_sink *sink;
     bool begun, refused;
@@ -179,7 +180,8 @@ static void remember_failure(struct peers *peers, uint64_t node)
     pthread_mutex_unlock(&peers->lock);
 }
 
-/* By the digest of the first document the claims of those who run the image name it. */
+/* Records the digest of the first manifest, which identifies the image in the assignments of nodes
+ * that run it. */
 static void learn_digest(struct peers *peers, const struct buf *manifest)
 {
     char digest[IMAGE_DIGEST_BYTES_MAX];
@@ -210,8 +212,8 @@ static struct peer_target blob_target(const struct peers *peers, const char *dig
     peer_target_segment(&target, digest);
     peer_target_number(&target, "offset", offset_bytes);
     peer_target_number(&target, "size", size_bytes);
-    /* From the registry a blob comes to one first and to the others through it, in one order;
-     * what was loaded has no such order. */
+    /* A registry blob can be streamed from a peer that is still downloading it, because peers are
+     * ordered. A loaded image has no such order. */
     if (peers->options.registry == NULL)
         peer_target_query(&target, "complete", "1");
     if (may_fetch)
@@ -221,8 +223,8 @@ static struct peer_target blob_target(const struct peers *peers, const char *dig
     return target;
 }
 
-/* Returns 0 when a member has sent all of it, -1 when something was sent or refused (`error` says
- * what), 1 when nobody has it. */
+/* Returns 0 if a peer sent the whole blob, 1 if no peer has it, and -1 if the transfer was
+ * interrupted or the sink rejected the data. */
 static int from_members(struct peers *peers, const char *digest, uint64_t size_bytes,
                         uint64_t offset_bytes, const struct image_sink *sink, struct error *error)
 {
@@ -232,7 +234,7 @@ static int from_members(struct peers *peers, const char *digest, uint64_t size_b
     ask_whom(peers, &question, running);
     for (size_t i = 0; i < question.count; i++) {
         uint64_t node = question.nodes[i];
-        /* A manifest has no size here: the registry is asked for it directly. */
+        /* A manifest has no size here. It is requested from the registry directly. */
         bool may_fetch =
             i >= question.holders_count && peers->options.registry != NULL && size_bytes > 0;
         if (has_failed(peers, node))
@@ -246,8 +248,8 @@ static int from_members(struct peers *peers, const char *digest, uint64_t size_b
             return -1;
         if (error->code != ERROR_NOT_FOUND)
             remember_failure(peers, node);
-        if (transfer.begun) /* the store knows from where to go on */
-            return error_set(error, ERROR_UNAVAILABLE, "a member broke off");
+        if (transfer.begun) /* The store knows where to resume. */
+            return error_set(error, ERROR_UNAVAILABLE, "a peer interrupted the transfer");
     }
     return 1;
 }
@@ -255,7 +257,7 @@ static int from_members(struct peers *peers, const char *digest, uint64_t size_b
 static int not_there(const struct peers *peers, struct error *error)
 {
     return error_set(error, ERROR_NOT_FOUND,
-                     "somebody loaded it by hand, and no living member has it: load \"%s\" again",
+                     "the image was loaded manually and no live node has it: load \"%s\" again",
                      peers->options.image);
 }
 
@@ -280,7 +282,7 @@ static int on_manifest_bytes(void *context, const void *data, size_t size_bytes,
 {
     struct buf *text = context;
     buf_append(text, data, size_bytes);
-    return text->overflowed ? error_set(error, ERROR_LIMIT, "its manifest is too long") : 0;
+    return text->overflowed ? error_set(error, ERROR_LIMIT, "the manifest is too large") : 0;
 }
 
 static int manifest(void *context, const struct image_reference *reference, struct buf *text,
@@ -289,8 +291,8 @@ static int manifest(void *context, const struct image_reference *reference, stru
     struct peers *peers = context;
     const struct image_source *registry = peers->options.registry;
     const struct image_sink sink = {.context = text, .write = on_manifest_bytes};
-    /* What a tag means the registry says. For a digest, too, it is asked first: it knows who may
-     * have the image, members do not. What the workload runs already it may have. */
+    /* Only the registry can resolve a tag. It is also tried first for a digest, because peers
+     * cannot authorize access. An image that the workload already runs needs no authorization. */
     int result = 1;
     if (reference->digest[0] != '\0' && (registry == NULL || peers->options.twin_digest[0] != '\0'))
         result = from_members(peers, reference->digest, 0, 0, &sink, error);

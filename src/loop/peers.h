@@ -1,9 +1,7 @@
-/*
- * Members as a source of images: those that run the image, then those whose turn it is for this
- * blob. Of an image from a registry only these go there, so that it sends each blob about once,
- * however many nodes start the image. One that somebody loaded by hand comes from members alone.
- * Digests are verified by the store; a member that fails or lies is not asked again.
- */
+/* An image source that fetches blobs from peers: first from nodes that run the image, then from the
+ * blob's coordinators. Only coordinators contact the registry, so it serves each blob about once,
+ * however many nodes start the image. Manually loaded images come only from peers. The store
+ * verifies digests. A peer that fails or sends bad data is not used again. */
 #ifndef SHOAL_LOOP_PEERS_H
 #define SHOAL_LOOP_PEERS_H
 
@@ -13,32 +11,32 @@
 #include "jobs.h"
 #include "loaded.h"
 
-/* For the loop to look at. */
+/* Progress that the event loop reads. */
 struct peers_news {
-    atomic_uint_fast64_t node; /* that sends; 0: the registry */
+    atomic_uint_fast64_t node; /* The node that is sending, or 0 for the registry. */
 };
 
-/* All outlive the source. */
+/* Everything referenced must outlive the source. */
 struct peers_options {
     struct jobs *jobs;
-    const char *image;                   /* for the registry */
-    const char *secrets;                 /* its passwords (logins.h), for members that ask it */
-    const struct image_source *registry; /* NULL: the image was loaded by hand */
-    const char *twin_digest;             /* of a manifest that the pod's version runs already */
-    const struct loaded_image *loaded;   /* then: what is known of it */
-    bool authorizes;                     /* see struct image_source */
+    const char *image;   /* The name in the registry. */
+    const char *secrets; /* Pull secrets (logins.h) for peers that contact the registry. */
+    const struct image_source *registry; /* NULL for a manually loaded image. */
+    const char *twin_digest;             /* The manifest that the pod's version already runs. */
+    const struct loaded_image *loaded;   /* Set for a manually loaded image. */
+    bool authorizes;                     /* See `struct image_source`. */
     const atomic_bool *cancelled;
     struct peers_news *news;
 };
 
 struct peers;
 
-/* From a job's thread, as everything here. */
+/* All functions in this file must be called from a job's thread. */
 struct peers *peers_new(const struct peers_options *options);
 void peers_free(struct peers *peers);
 const struct image_source *peers_source(struct peers *peers);
 
-/* Does this member have the blob? One that does not answer within a second has not. */
+/* Returns true if the node has the blob. Returns false if it does not respond within a second. */
 bool peers_has_blob(struct jobs *jobs, uint64_t node, const char *digest,
                     const atomic_bool *cancelled);
 

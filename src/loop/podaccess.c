@@ -12,13 +12,13 @@
 #include "spec/stored.h"
 
 #define VOLUME_NAME "kube-api-access"
-#define CA_OBJECT   "configmaps/kube-root-ca.crt" /* there is one in each namespace */
+#define CA_OBJECT   "configmaps/kube-root-ca.crt" /* Exists implicitly in every namespace. */
 #define CA_KEY      "ca.crt"
 #define MODE        0644
 
 /* ---- the account */
 
-/* New reference; NULL: nobody has made it. */
+/* Returns a new reference to the service account, or NULL if it does not exist. */
 static json_t *find_account(const struct agent *agent, const struct spec_pod *spec,
                             uint8_t ret_uid[static 16])
 {
@@ -33,7 +33,7 @@ static json_t *find_account(const struct agent *agent, const struct spec_pod *sp
     return spec_stored_parse(object.body.data, object.body.size_bytes);
 }
 
-/* What the pod says counts before what its account says. */
+/* The pod's setting overrides its account's. */
 static bool wants_token(const struct agent *agent, const struct spec_pod *spec)
 {
     uint8_t uid[16];
@@ -55,7 +55,7 @@ static bool has_volume(const struct spec_pod *spec, const char *name)
     return false;
 }
 
-/* A name that no volume of the pod has. */
+/* Returns a volume name that the pod does not use. */
 static const char *name_volume(struct podspec *podspec)
 {
     char name[64] = VOLUME_NAME;
@@ -94,7 +94,8 @@ static void add_volume(struct podspec *podspec)
 
 /* ---- containers */
 
-/* Whoever mounts something at the place, or in it, has its own way to the API. */
+/* Returns false if the container mounts something at or below the path, and so has its own API
+ * access. */
 static bool is_free(const struct spec_container *container)
 {
     const size_t length = strlen(PODACCESS_PATH);
@@ -121,7 +122,7 @@ static void add_mount(struct podspec *podspec, struct spec_container *container)
     container->mounts = mounts;
 }
 
-/* The container's own come later, and count. */
+/* The container's own variables come later and take precedence. */
 static void add_variables(struct podspec *podspec, struct spec_container *container)
 {
     static const struct {
@@ -166,7 +167,7 @@ void podaccess_add(const struct agent *agent, struct podspec *podspec)
     spec->containers = change(podspec, spec->containers, spec->containers_count, mounted);
 }
 
-/* ---- what is in the files */
+/* ---- file contents */
 
 static void put_authority(const struct agent *agent, json_t *configs)
 {
@@ -179,7 +180,7 @@ static void put_authority(const struct agent *agent, json_t *configs)
     buf_fini(&pem);
 }
 
-/* Made of times in steps, so that it stays the same for a while, and its file, too. */
+/* Rounds the issue time down, so that the token and its file stay the same for a while. */
 static void put_token(const struct agent *agent, const struct spec_pod *spec,
                       const struct podspec_place *place, const char *name, json_t *configs)
 {
@@ -207,7 +208,7 @@ static void put_token(const struct agent *agent, const struct spec_pod *spec,
         buf_printf(&text, "serviceaccount \"%s\" not found", spec->service_account);
         spec_config_put_broken(configs, name, buf_text(&text));
     } else if (!keys_secret(agent, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
-        spec_config_put_broken(configs, name, "the cluster has no key for tokens yet");
+        spec_config_put_broken(configs, name, "the cluster has no token signing key yet");
     } else {
         token_format(&authority, &claims, &text);
         spec_config_put_text(configs, name, SPEC_CONFIG_TOKEN_KEY, buf_text(&text));

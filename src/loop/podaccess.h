@@ -1,8 +1,6 @@
-/*
- * How a pod reaches the API, as Kubernetes' client libraries expect it: the token of its service
- * account, the certificate authority and its namespace are files in PODACCESS_PATH, and variables
- * say where the API listens.
- */
+/* Gives pods in-cluster API access as Kubernetes client libraries expect it. The service account
+ * token, CA certificate and namespace are files in SERVICE_ACCOUNT_PATH, and environment variables
+ * give the API's address. */
 #ifndef SHOAL_LOOP_PODACCESS_H
 #define SHOAL_LOOP_PODACCESS_H
 
@@ -10,13 +8,14 @@
 #include "podspec.h"
 
 #define PODACCESS_PATH "/var/run/secrets/kubernetes.io/serviceaccount"
-/* Tokens are made anew within the first fifth of their life; none lives less than 600 s. */
+/* Tokens are renewed within the first fifth of their lifetime, which is at least 600 s. */
 #define PODACCESS_RENEW_MS 300000
 
-/* Adds variables, and the volume with the files unless pod or account do not want it. Before its
- * objects are read. */
+/* Adds the variables, and the token volume unless the pod or its account opts out. Call it before
+ * reading the pod's objects. */
 void podaccess_add(const struct agent *agent, struct podspec *podspec);
-/* Puts among the objects what `name` (spec/config.h) stands for; false: it is an object's. */
+/* Adds the token or CA certificate that `name` (spec/config.h) refers to. Returns false if `name`
+ * refers to a stored object. */
 bool podaccess_read(const struct agent *agent, const struct spec_pod *spec,
                     const struct podspec_place *place, const char *name, json_t *configs);
 

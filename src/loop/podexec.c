@@ -73,7 +73,7 @@ void podexec_close(void *context, void *exec)
     runtime_exec_close(exec);
 }
 
-/* ---- ports */
+/* ---- port forwarding */
 
 int poddial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port,
                  const struct api_dial_callbacks *callbacks, void **ret_dial, struct error *error)

@@ -1,5 +1,4 @@
-/* Programs in containers that clients talk to, and ports of pods: what struct api_host offers, from
- * the runtime. */
+/* Exec, attach and port forwarding for pods. Implements `struct api_host` on top of the runtime. */
 #ifndef SHOAL_LOOP_PODEXEC_H
 #define SHOAL_LOOP_PODEXEC_H
 

@@ -1,4 +1,5 @@
-/* The images of a pod's containers and volumes: got before it starts, held while it runs. */
+/* Fetches the images of a pod's containers and volumes before it starts, and pins them while it
+ * runs. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,20 +18,20 @@
 #include "stepfiles.h"
 #include "twin.h"
 
-/* The image configurations of one pod. They are parsed on the event loop, once for each container
- * and volume; a usual one has 10 KB. */
+/* Limit for all image configurations of one pod. They are parsed on the event loop, once per
+ * container and volume. A typical one is 10 KB. */
 #define CONFIGS_BYTES_MAX ((size_t)4 << 20)
 
-/* ---- are they here? */
+/* ---- checking availability */
 
 struct wanted_image {
     const char *name;
     enum spec_pull_policy policy;
-    const char *container; /* that runs it; NULL: a volume has its files */
+    const char *container; /* The container that runs the image, or NULL for a volume. */
     const char *namespace_name;
 };
 
-/* Has the node what is wanted, without asking anybody? */
+/* Returns true if the node has the image and needs no network request. */
 static bool has_it(struct agent *agent, const struct wanted_image *wanted,
                    const struct image_reference *reference, const struct obtain_order *order)
 {
@@ -47,8 +48,8 @@ static bool has_it(struct agent *agent, const struct wanted_image *wanted,
            imagescope_is_granted(agent->options->data_dir, &known, order->secrets);
 }
 
-/* Is the image there, as its policy wants it? If not, somebody has to do something: `wait` says who
- * and what. */
+/* Returns true if the image is available under its pull policy. Otherwise starts a pull, or sets
+ * the reason in `wait`. */
 static bool is_there(struct agent *agent, struct agent_pod *pod, const struct wanted_image *wanted,
                      const char *secrets, struct pulls_wait *wait)
 {
@@ -77,8 +78,8 @@ static bool is_there(struct agent *agent, struct agent_pod *pod, const struct wa
     return false;
 }
 
-/* True if all images are there as their policies want it. Otherwise they are on their way, or never
- * will be: `ret_wait` says which. */
+/* Returns true if all images are available under their pull policies. Otherwise `ret_wait`
+ * describes the pull in progress or the failure. */
 static bool all_are_there(struct agent *agent, struct agent_pod *pod, const struct podspec *podspec,
                           struct pulls_wait *ret_wait)
 {
@@ -109,15 +110,15 @@ static bool all_are_there(struct agent *agent, struct agent_pod *pod, const stru
     return ready;
 }
 
-/* ---- holding them */
+/* ---- pinning */
 
-/* Pins the image under the container's place and adds it to `podspec`. */
+/* Pins the image under the container's index and adds it to `podspec`. */
 static int hold_image(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
                       const struct spec_container *container, struct error *error)
 {
     char name[PIN_NAME_BYTES];
     struct image **image = &podspec->images[podspec->images_count];
-    /* What the other pods of this version run comes before what the name means by now. */
+    /* Prefer the digest that other pods of this version run to the tag's current digest. */
     char twin_digest[IMAGE_DIGEST_BYTES_MAX];
     twin_image(agent, pod, container->name, twin_digest);
     if ((twin_digest[0] == '\0' ||
@@ -151,7 +152,7 @@ static int count_config(const struct image *image, size_t *size_bytes, struct er
     *size_bytes += image != NULL ? image->config_bytes : 0;
     return *size_bytes > CONFIGS_BYTES_MAX
                ? error_set(error, ERROR_LIMIT,
-                           "the configurations of a pod's images may have %zu MiB together, "
+                           "the configurations of a pod's images are limited to %zu MiB in total, "
                            "counting each use; remove large labels from the images",
                            CONFIGS_BYTES_MAX >> 20)
                : 0;
@@ -180,7 +181,7 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
 {
     struct wire_resources capacity = {.pods = 0};
     struct error ignored = ERROR_INIT;
-    (void)machine_capacity(agent, &capacity, &ignored); /* it was right when the agent began */
+    (void)machine_capacity(agent, &capacity, &ignored); /* Validated at startup. */
     (void)address_format_ip(agent->advertise.ip, host_ip);
     struct address gateway;
     podnet_gateway(agent->podnet, &gateway);

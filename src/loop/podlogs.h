@@ -1,4 +1,4 @@
-/* Logs of this node's pods: what struct api_host offers, from the runtime. */
+/* Logs of this node's pods. Implements `struct api_host` on top of the runtime. */
 #ifndef SHOAL_LOOP_PODLOGS_H
 #define SHOAL_LOOP_PODLOGS_H
 

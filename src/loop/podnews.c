@@ -1,4 +1,4 @@
-/* What the runtime says of a pod, in the words of the brain. */
+/* Converts the runtime's pod status into the core's. */
 #include <stdio.h>
 #include <string.h>
 
@@ -70,7 +70,8 @@ bool podnews_is_refusal(const char *reason)
     return false;
 }
 
-/* A container waits because it could not be started; one that ran and ended does not count. */
+/* Returns true if the pod or a container is waiting because it could not be started. A container
+ * that ran and exited does not count. */
 static bool is_refused(const struct runtime_status *status)
 {
     bool refused = podnews_is_refusal(status->reason);
@@ -104,7 +105,7 @@ static enum wire_claim_state state_of(const struct runtime_status *status)
                                                   : WIRE_CLAIM_STATE_STARTING;
 }
 
-/* The first container that has something to say says it for the pod. */
+/* Takes the pod's reason and message from the first container that has one. */
 static void summarize(const struct runtime_status *status, const struct podnews *told,
                       const char **ret_reason, const char **ret_message)
 {
@@ -125,8 +126,8 @@ static void summarize(const struct runtime_status *status, const struct podnews 
     }
 }
 
-/* "back-off 10 s restarting failed container web: open volume: ...": the pause alone would hide the
- * cause. */
+/* Appends the last termination message, as in "back-off 10 s restarting failed container web: open
+ * volume: ...". The backoff message alone would hide the cause. */
 static void explain(const struct runtime_container_status *from, char *message, size_t bytes_max)
 {
     const char *last = from->has_terminated ? from->last.message : "";
@@ -134,8 +135,7 @@ static void explain(const struct runtime_container_status *from, char *message, 
     (void)snprintf(message, bytes_max, "%s%s%s", from->message, both ? ": " : "", last);
 }
 
-/* What a registry and other members call the image that the pin holds, whatever processor they
- * have. */
+/* Gets the architecture-independent digest by which registries and peers know the pinned image. */
 static bool find_manifest(const struct agent *agent, const char *pin,
                           char ret_digest[static IMAGE_DIGEST_BYTES_MAX])
 {
@@ -144,7 +144,7 @@ static bool find_manifest(const struct agent *agent, const char *pin,
     if (!image_store_pinned(agent->images, pin, reference.digest) ||
         !image_store_has(agent->images, &reference, &known))
         return false;
-    /* What was loaded by hand is for one processor, and known by its manifest (loaded.h). */
+    /* A manually loaded image has one architecture and is identified by its manifest (loaded.h). */
     bool any = known.is_pulled && known.index_digest[0] != '\0';
     memcpy(ret_digest, any ? known.index_digest : known.manifest_digest, IMAGE_DIGEST_BYTES_MAX);
     return true;
@@ -167,7 +167,7 @@ void podnews_say_first(struct podnews *told, const struct brain_pod *pod, const 
     }
 }
 
-/* Whole names only, as many as there is room for. */
+/* Lists as many complete device names as fit. */
 static void name_devices(const struct runtime_container_status *from, struct podnews *told,
                          struct wire_container_status *to)
 {

@@ -1,5 +1,5 @@
-/* The brain's pods and the runtime's: images in between, and the news of one in the words of the
- * other. */
+/* Starts and stops pods in the runtime as the core requests, and reports their status back to the
+ * core. */
 #include <stdio.h>
 #include <string.h>
 
@@ -83,7 +83,7 @@ static void drop(struct agent *agent, struct agent_pod *pod)
     mem_free(pod);
 }
 
-/* ---- telling the brain */
+/* ---- reporting to the core */
 
 void pin_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES])
 {
@@ -111,7 +111,7 @@ static struct deferred *defer_status(struct agent *agent, const struct agent_pod
     return deferred;
 }
 
-/* For a pod that the runtime does not have yet; what was told already is not told again. */
+/* Reports why a pod that is not in the runtime yet is waiting, unless the reason is unchanged. */
 static void tell_waiting(struct agent *agent, struct agent_pod *pod, const char *reason,
                          const char *message)
 {
@@ -123,7 +123,7 @@ static void tell_waiting(struct agent *agent, struct agent_pod *pod, const char 
         podnews_is_refusal(reason);
 }
 
-/* Outside of a step: tells the brain what has been deferred. */
+/* Delivers deferred events to the core, unless a step is in progress. */
 static void flush(struct agent *agent)
 {
     if (agent->deferred_count > 0 && !agent->stepping)
@@ -144,7 +144,7 @@ void pods_tell_progress(struct agent *agent)
 
 /* ---- images */
 
-/* What the node kept for the pod: its images, the files of ConfigMaps and Secrets. */
+/* Releases the pod's image pins, config files and step files. */
 static void unpin(struct agent *agent, const uint8_t uid[static 16])
 {
     struct error error = ERROR_INIT;
@@ -162,8 +162,8 @@ static void unpin(struct agent *agent, const uint8_t uid[static 16])
 
 /* ---- starting */
 
-/* What the runtime refuses it will refuse again, unless its limit was reached: tried as seldom as a
- * container that keeps failing. */
+/* Schedules a retry with exponential backoff, like a crashing container. The runtime will usually
+ * reject the pod again, unless the cause was a limit. */
 static void try_later(struct agent_pod *pod)
 {
     pod->retry_pause_ms = pod->retry_pause_ms == 0 ? REFUSED_RETRY_MS : pod->retry_pause_ms * 2;
@@ -232,8 +232,8 @@ static void start_in_next_turn(struct agent *agent)
     (void)uv_timer_start(&agent->start_timer, on_start_timer, 1, 0);
 }
 
-/* Tries the queued pods in order until this turn of the loop has spent its share on them. A pod
- * that is expensive and cannot start backs off, so that its retries do not keep the loop busy. */
+/* Tries the queued pods in order until this loop iteration has used its CPU budget. A pod that is
+ * expensive and cannot start backs off, so that its retries do not keep the loop busy. */
 static void start_queued(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
@@ -282,7 +282,7 @@ void pods_stop(struct agent *agent, const struct effect *effect)
     pod_id_format(effect->pod_uid, id);
     if (pod == NULL)
         pod = add(agent, effect->pod_uid);
-    if (pod->remains) { /* it was never started again */
+    if (pod->remains) { /* The pod was never restarted. */
         pod->start_when_gone = false;
         (void)defer_status(agent, pod, WIRE_CLAIM_STATE_RELEASED, "", "");
         return;
@@ -320,9 +320,10 @@ void pods_try_waiting(struct agent *agent)
     flush(agent);
 }
 
-/* ---- what the runtime says */
+/* ---- runtime callbacks */
 
-/* The remains of an earlier life are gone: start the new one, if it was asked for meanwhile. */
+/* Handles the removal of a previous run's leftovers, and starts the pod if that was requested
+ * meanwhile. */
 static void on_remains_gone(struct agent *agent, struct agent_pod *pod)
 {
     bool start = pod->start_when_gone;
@@ -343,14 +344,14 @@ static void on_gone(struct agent *agent, struct agent_pod *pod, struct event *ev
         drop(agent, pod);
 }
 
-/* A pod has ended, and may have released a volume. */
+/* Retries pods that wait for a volume, which a terminated pod may have released. */
 static void retry_writers(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
     RB_FOREACH (pod, agent_pods, &agent->pods)
         if (!pod->in_runtime && strcmp(pod->reason, WRITERS_REASON) == 0)
             enqueue(agent, pod);
-    /* Not now: the runtime holds the ID of a pod that is gone until its callback returns. */
+    /* Defer the start: the runtime holds a removed pod's ID until its callback returns. */
     if (!TAILQ_EMPTY(&agent->start_queue))
         start_in_next_turn(agent);
 }
@@ -411,11 +412,11 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
     bool finished =
         event.pod.state == WIRE_CLAIM_STATE_SUCCEEDED || event.pod.state == WIRE_CLAIM_STATE_FAILED;
     if (lost && !finished) {
-        /* The machine restarted: whether the slot is still ours the brain decides; here only
-         * remains are left. */
+        /* The host rebooted. Remove the leftovers; the core decides whether this node still has the
+         * slot. */
         pod->remains = true;
-        (void)runtime_stop_pod(agent->runtime, status->id, 0, "the machine restarted", &error);
-        agent_log(agent, "pod %s does not run any more", status->id);
+        (void)runtime_stop_pod(agent->runtime, status->id, 0, "the node restarted", &error);
+        agent_log(agent, "pod %s is no longer running", status->id);
         return;
     }
     stepfiles_tell(agent, pod, &told, &event.pod);
@@ -449,7 +450,7 @@ static void on_adoption_done(void *user)
     unpin_strangers(agent);
     stepfiles_settle(agent);
     network_settle(agent);
-    configs_look_again(agent); /* tokens may have ended meanwhile */
+    configs_look_again(agent); /* Tokens may have expired meanwhile. */
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
     volumereview_open(agent);
 }
@@ -468,7 +469,7 @@ static void on_disk_low(void *user, const char *reason)
     struct event event = {.kind = EVENT_PRESSURE};
     if (reason != NULL)
         event.payload = (struct bytes){(const uint8_t *)reason, strlen(reason)};
-    agent_log(agent, "this node takes %s%s", reason != NULL ? "no new pods: " : "pods again",
+    agent_log(agent, "this node accepts %s%s", reason != NULL ? "no new pods: " : "pods again",
               reason != NULL ? reason : "");
     agent_step(agent, &event);
 }
@@ -536,7 +537,7 @@ int pods_open(struct agent *agent, struct error *error)
     return 0;
 }
 
-/* ---- closing */
+/* ---- shutdown */
 
 struct retreat {
     uv_timer_t limit;
@@ -560,8 +561,8 @@ static void on_retreat_closed(uv_handle_t *handle)
     mem_free(handle->data);
 }
 
-/* With no pod to keep, keeper and cgroup go with the agent, and the bridge after them. Takes
- * milliseconds; a keeper that hangs, or holds pods that were never told of, keeps the bridge. */
+/* Removes the shim, the cgroup and then the bridge when no pods remain. Takes milliseconds. The
+ * bridge stays if the shim hangs or holds unreported pods. */
 static void leave_nothing(struct agent *agent)
 {
     struct error error = ERROR_INIT;
@@ -586,8 +587,8 @@ static bool find_address(void *context, const struct service *service)
     return !*found;
 }
 
-/* Returns true if clients may reach pods of other machines through this one. Its agent may end
- * only to be restarted, and they must not notice. */
+/* Returns true if clients may reach pods on other nodes through this one. Forwarding must then
+ * continue, because the agent may only be restarting. */
 static bool forwards(struct agent *agent)
 {
     bool found = edge_serves_http(agent);

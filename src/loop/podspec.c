@@ -16,7 +16,7 @@
 #include "spec/kind.h"
 #include "spec/process.h"
 
-/* Leaves room for the tables around the largest pod that the runtime takes. */
+/* The largest pod that the runtime accepts, plus space for its tables. */
 #define EXPANDED_BYTES_MAX (4 * RUNTIME_POD_BYTES_MAX)
 
 const char *podspec_keep(struct podspec *podspec, const char *text)
@@ -32,15 +32,15 @@ void podspec_format_uid(const uint8_t uid[static 16], char text[static 37])
     }
 }
 
-/* The runtime's name for the pod: the same without dashes. */
+/* Formats the runtime's pod ID, which is the UID without dashes. */
 static void format_id(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_CHARS + 1])
 {
     for (int i = 0; i < 16; i++)
         (void)snprintf(id + 2 * i, 3, "%02x", uid[i]);
 }
 
-/* Images, ConfigMaps and $(NAME) make a small pod large. One container or volume adds a bounded
- * amount, so the total is checked after each of them. */
+/* Images, ConfigMaps and $(NAME) expansion can make a small pod large. Each container or volume
+ * adds a bounded amount, so the total is checked after each. */
 static int check_size(const struct podspec *podspec, struct error *error)
 {
     return podspec->arena.used_bytes > EXPANDED_BYTES_MAX
@@ -57,7 +57,7 @@ static uint32_t ms_of(uint32_t seconds)
     return seconds > UINT32_MAX / 1000 ? UINT32_MAX : seconds * 1000;
 }
 
-/* `command` is that of the action, $(NAME) replaced. */
+/* `command` is the action's command with $(NAME) expanded. */
 static void build_action(struct podspec *podspec, const struct spec_action *spec,
                          const struct spec_texts *command, struct runtime_action *action)
 {
@@ -183,7 +183,7 @@ static int build_process(struct podspec *podspec, const struct spec_container *s
     if (process->argv_count == 0)
         return error_set(
             error, ERROR_INVALID,
-            "container %s: neither the image %s nor the pod says what to run; set command",
+            "container %s: neither image %s nor the pod specifies a command; set command",
             spec->name, spec->image);
     struct runtime_env *env = arena_alloc(&podspec->arena, process->env_count + 1, sizeof(*env));
     for (size_t i = 0; i < process->env_count; i++)
@@ -195,7 +195,7 @@ static int build_process(struct podspec *podspec, const struct spec_container *s
     return 0;
 }
 
-/* What the devices bring counts more than what the image says of them. */
+/* Sets a device's variable, overriding any value from the image. */
 static void set_variable(struct runtime_env *env, size_t *count, const struct runtime_env *variable)
 {
     size_t at = 0;
@@ -322,7 +322,7 @@ static void build_claim(struct podspec *podspec, const char *claim, struct runti
     volume->persistent = true;
 }
 
-/* For a container that is added later the volume is there already. */
+/* `image` is NULL for an ephemeral container, whose pod already has the volume. */
 static void build_image(const struct image *image, struct runtime_volume *volume)
 {
     volume->kind = RUNTIME_VOLUME_IMAGE;
@@ -372,7 +372,8 @@ static int build_volumes(struct podspec *podspec, const struct podspec_place *pl
     return 0;
 }
 
-/* "db.shop.svc.cluster.local", of the pods of the headless Service "db". */
+/* Returns the pod's DNS domain, such as "db.shop.svc.cluster.local" for the headless Service "db",
+ * or NULL. */
 static const char *domain_of(struct podspec *podspec)
 {
     const struct spec_pod *spec = &podspec->spec;
@@ -422,7 +423,7 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
     };
 }
 
-/* The ports of the machine that lead to the pod. With the host's network they are the same. */
+/* Lists the host ports to forward to the pod. A pod on the host network needs none. */
 static int build_ports(struct podspec *podspec, struct error *error)
 {
     static const uint8_t protocols[] = {
@@ -461,13 +462,13 @@ const struct spec_container *podspec_container(const struct podspec *podspec, si
                : &spec->containers[index - spec->init_containers_count];
 }
 
-/* The arrays of a podspec have room for this many. The API's limit on volumes does not cover those
- * that volumeClaimTemplates add. */
+/* Checks that the pod fits the podspec's arrays. The API's limit on volumes does not cover those
+ * from volumeClaimTemplates. */
 static int check_counts(const struct spec_pod *spec, struct error *error)
 {
     if (spec->init_containers_count + spec->containers_count > POD_CONTAINERS_MAX ||
         spec->volumes_count > POD_VOLUMES_MAX)
-        return error_set(error, ERROR_LIMIT, "a pod may have %d containers and %d volumes",
+        return error_set(error, ERROR_LIMIT, "a pod is limited to %d containers and %d volumes",
                          POD_CONTAINERS_MAX, POD_VOLUMES_MAX);
     return 0;
 }
@@ -475,7 +476,7 @@ static int check_counts(const struct spec_pod *spec, struct error *error)
 struct podspec *podspec_new(struct bytes canonical, struct error *error)
 {
     struct podspec *podspec = MEM_NEW(struct podspec);
-    arena_init(&podspec->arena, SIZE_MAX); /* see check_size */
+    arena_init(&podspec->arena, SIZE_MAX); /* Limited by `check_size`. */
     if (spec_pod_decode(canonical, &podspec->spec, error) == 0 &&
         check_counts(&podspec->spec, error) == 0)
         return podspec;

@@ -1,12 +1,11 @@
-/* Seals the descriptions of pods on this node's disk: they hold values that pods took from Secrets.
- */
+/* Encrypts the pod descriptions on this node's disk, because they contain values from Secrets. */
 #include <string.h>
 
 #include "agent_internal.h"
 #include "seal/text.h"
 
-/* Only this node reads its descriptions, so their key follows from the node's own key. It stays the
- * same when the cluster's keys change. */
+/* Derives the key from the node's own key, since only this node reads the descriptions. Cluster key
+ * rotation does not affect it. */
 static void derive_key(const struct agent *agent, uint8_t ret_key[static SEAL_TEXT_KEY_BYTES])
 {
     uint8_t seed[SEAL_SEED_BYTES];

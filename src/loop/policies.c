@@ -12,28 +12,28 @@
 #include "quarantine.h"
 #include "spec/owner.h"
 
-/* Changes that come together, such as the pods of a rollout, are worked off together. */
+/* Batches changes that arrive together, such as the pods of a rollout. */
 #define GATHER_MS 5
 #define RETRY_MS  30000
 
-/* Invariant: `arena` holds what the worker reads while `working`. */
+/* While `working`, the worker reads data in `arena`. */
 struct policy_feed {
     struct agent *agent;
     uv_timer_t timer;
     uv_work_t work;
-    struct trail_subject suspect; /* if the worker crashes */
+    struct trail_subject suspect; /* Blamed if the worker crashes. */
     bool working, stopped;
-    uint64_t revision; /* of what the fences were made from; 0: make them in any case */
+    uint64_t revision; /* Revision of the installed rules; 0 forces a rebuild. */
     struct arena arena;
     struct podnet_policies policies;
     struct policy_result result;
     struct error error;
-    uint64_t reported_hash; /* of the problems that Events last reported */
+    uint64_t reported_hash; /* Hash of the problems last reported as Events. */
 };
 
-/* ---- the same in the words of the pod network */
+/* ---- conversion to the pod network's types */
 
-_Static_assert(POLICY_ANY == PODNET_ANY, "indexes of sets are copied as they are");
+_Static_assert(POLICY_ANY == PODNET_ANY, "set indexes are copied unchanged");
 
 static struct podnet_fence fence_of(struct arena *arena, const struct policy_fence *fence)
 {
@@ -71,7 +71,7 @@ struct podnet_policies policies_convert(const struct policy_result *result, stru
                                     .known = result->pods};
 }
 
-/* ---- the worker's part */
+/* ---- in the worker */
 
 static void install(void *context)
 {
@@ -109,7 +109,7 @@ static void report(const struct policy_feed *feed, const struct policy_namespace
     bool isolated = feed->error.code == ERROR_NONE;
     if (!spec_key_set(&key, SPEC_KIND_NETWORKPOLICY, space->name, space->policy_name) ||
         !brain_object(agent->brain, spec_key_format(&key, key_text), &object))
-        return; /* it was deleted meanwhile */
+        return; /* The policy was deleted meanwhile. */
     buf_printf(&message, "namespace %s is %s on node %s: %s", space->name,
                isolated ? "isolated" : "not protected by its current policies", agent->name,
                problem);
@@ -156,7 +156,7 @@ static void report_isolation(const struct policy_feed *feed)
     buf_fini(&message);
 }
 
-/* ---- the loop's part */
+/* ---- on the event loop */
 
 static void on_timer(uv_timer_t *timer);
 
@@ -187,7 +187,7 @@ static void on_timer(uv_timer_t *timer)
 {
     struct policy_feed *feed = timer->data;
     struct brain *brain = feed->agent->brain;
-    /* Until it has heard of all pods, the fences of the agent before it know better. */
+    /* Keep the previous agent's rules until this agent knows about all pods. */
     uint64_t revision = 1 + services_policies_revision(brain_services(brain));
     if (revision == feed->revision || !feed->agent->listening)
         return;
@@ -206,7 +206,7 @@ static void on_timer(uv_timer_t *timer)
 
 void policies_look(struct agent *agent)
 {
-    /* Not put off by each further change, but what failed is tried again at once. */
+    /* Further changes do not postpone a pending update, but they do bring a retry forward. */
     if (agent->policies != NULL && (!uv_is_active((uv_handle_t *)&agent->policies->timer) ||
                                     uv_timer_get_due_in(&agent->policies->timer) > GATHER_MS))
         plan(agent->policies, GATHER_MS);

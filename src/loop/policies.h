@@ -1,7 +1,5 @@
-/*
- * NetworkPolicies on this machine: what the brain says that they come to, as fences of the pod
- * network. One worker at a time does what blocks.
- */
+/* Installs the core's compiled NetworkPolicies as rules of the pod network. Blocking operations run
+ * in a worker, one at a time. */
 #ifndef SHOAL_LOOP_POLICIES_H
 #define SHOAL_LOOP_POLICIES_H
 
@@ -11,18 +9,20 @@
 
 struct agent;
 
-/* Returns `result` in the types of the pod network. It points into `result` and `arena`. */
+/* Converts `result` to the pod network's types. The return value points into `result` and
+ * `arena`. */
 struct podnet_policies policies_convert(const struct policy_result *result, struct arena *arena);
 
-/* After services_open. */
+/* Call it after `services_open`. */
 void policies_open(struct agent *agent);
-/* The brain's table of Services and policies is fresh. Cheap when nothing has changed. */
+/* Schedules an update after the core's Service and policy table was refreshed. Cheap if nothing
+ * changed. */
 void policies_look(struct agent *agent);
-/* See policy_result.budget_percent; 0 in safe mode. */
+/* Returns `policy_result.budget_percent`, or 0 in safe mode. */
 uint32_t policies_budget_percent(const struct agent *agent);
-/* Somebody has removed the fences. */
+/* Installs the rules again after something removed them. */
 void policies_again(struct agent *agent);
-/* policies_release after the loop has ended. */
+/* Call `policies_release` after the event loop has stopped. */
 void policies_close(struct agent *agent);
 void policies_release(struct agent *agent);
 

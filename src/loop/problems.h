@@ -5,11 +5,13 @@
 #include "agent_internal.h"
 #include "shoal/problems.h"
 
-/* As brain_set_problem. Logs each change, and publishes it in the next iteration of the loop. Never
- * steps the core, so it may be called from anywhere on the loop's thread once the core exists. */
+/* Calls `core_set_problem`, logs any change, and publishes it in the next loop iteration. Never
+ * steps the core, so it may be called from anywhere on the event loop's thread once the core
+ * exists. */
 void agent_problem(struct agent *agent, const char *reason, enum problem_level level,
                    const char *message);
-/* Sets the error "`what`: the message of `error`", or clears it if the code is ERROR_NONE. */
+/* Sets the problem to `what` followed by the message of `error`, or clears it if the code is
+ * ERROR_NONE. */
 void agent_failure(struct agent *agent, const char *reason, const char *what,
                    const struct error *error);
 

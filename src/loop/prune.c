@@ -8,15 +8,15 @@
 #include "loaded.h"
 #include "shoal/quarantine.h"
 
-/* Between two looks for room, which delete all there is to delete. */
+/* Minimum interval between automatic prunes. Each removes all that it can. */
 #define PAUSE_MS 60000
-/* An image that has just come may be about to start. */
+/* Newer images are kept, because their pods may be about to start. */
 #define NEW_S 120
 
 struct prune {
     struct agent *agent;
-    char *name;                /* to forget; NULL: all that nobody names */
-    struct image_texts wanted; /* canonical names and digests */
+    char *name;                /* The image to remove, or NULL for all unused images. */
+    struct image_texts wanted; /* Canonical names and digests to keep. */
     uint64_t before_wall_s;
     struct image_texts removed;
     uint64_t freed_bytes;
@@ -25,10 +25,10 @@ struct prune {
     void *user;
 };
 
-/* ---- who names what */
+/* ---- finding referenced images */
 
-/* Adds every value of `member` ("\"image\":\"") in a canonical JSON text: in any kind of object, at
- * any depth. */
+/* Adds every value of `member`, such as "\"image\":\"", found at any depth of a canonical JSON
+ * object. */
 static void add_values(struct image_texts *wanted, struct bytes body, const char *member)
 {
     const char *at = (const char *)body.data;
@@ -53,8 +53,8 @@ static void add_values(struct image_texts *wanted, struct bytes body, const char
     }
 }
 
-/* Adds every digest in a text: of images that were loaded by hand, and of those that the versions
- * in a history run. */
+/* Adds every digest in the body. This covers manually loaded images and those in a workload's
+ * history. */
 static void add_digests(struct image_texts *wanted, struct bytes body)
 {
     static const char begin[] = "sha256:";
@@ -73,7 +73,7 @@ static void add_digests(struct image_texts *wanted, struct bytes body)
 static void add_body(struct image_texts *wanted, struct bytes body)
 {
     add_values(wanted, body, "\"image\":\"");
-    add_values(wanted, body, "\"reference\":\""); /* of a volume */
+    add_values(wanted, body, "\"reference\":\""); /* Image volumes. */
     add_digests(wanted, body);
 }
 
@@ -129,7 +129,8 @@ static void finish(void *context)
 static void start(struct prune *prune)
 {
     if (prune->agent->closing || !jobs_start(prune->agent->jobs, run, finish, prune)) {
-        (void)error_set(&prune->error, ERROR_UNAVAILABLE, "this agent ends, or has no thread left");
+        (void)error_set(&prune->error, ERROR_UNAVAILABLE,
+                        "the agent is stopping or cannot start a thread");
         finish(prune);
     }
 }
@@ -152,7 +153,7 @@ static void prune_all(struct prune *prune, uint64_t before_wall_s)
     start(prune);
 }
 
-/* ---- by a command */
+/* ---- on request */
 
 static void on_untold(void *user, enum error_code code, const char *message, struct bytes object)
 {
@@ -175,8 +176,9 @@ static int check_removal(struct agent *agent, const char *name, struct image_ref
         return -1;
     bool has = image_store_has(agent->images, reference, &known);
     if (has && known.pins_count > 0)
-        return error_set(error, ERROR_CONFLICT, "image \"%s\" runs on node %s (containers: %u)",
-                         name, agent->name, known.pins_count);
+        return error_set(error, ERROR_CONFLICT,
+                         "image \"%s\" is in use on node %s (containers: %u)", name, agent->name,
+                         known.pins_count);
     if (!has && !loaded_find(agent, reference, &loaded))
         return error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on node %s", name,
                          agent->name);
@@ -202,7 +204,7 @@ void prune_or_remove(void *context, const char *name,
         loaded_forget(agent, &reference, on_untold, prune);
 }
 
-/* ---- when the disk fills */
+/* ---- on low disk space */
 
 static void on_room_made(void *user, const char *names, uint64_t freed_bytes,
                          const struct error *error)
@@ -212,9 +214,10 @@ static void on_room_made(void *user, const char *names, uint64_t freed_bytes,
     for (; *names != '\0'; names++)
         count += *names == '\n';
     if (error != NULL)
-        agent_log(agent, "the disk fills, and unused images stay: %s", error->message);
+        agent_log(agent, "disk space is low and unused images cannot be removed: %s",
+                  error->message);
     else if (count > 0)
-        agent_log(agent, "the disk fills: %zu images that nobody names are gone, %llu MB", count,
+        agent_log(agent, "disk space is low: removed %zu unused images, %llu MB", count,
                   (unsigned long long)(freed_bytes / 1000000));
 }
 

@@ -1,4 +1,4 @@
-/* `shoal image pull`: a client that waits for an image as a pod does. */
+/* Lets an API client such as `shoal image pull` wait for an image as a pod does. */
 #include "base/assert.h"
 #include "base/memory.h"
 #include "pulls.h"
@@ -30,7 +30,8 @@ static void on_look(uv_timer_t *timer)
     struct waiting *waiting = timer->data;
     struct api_pull state;
     pulls_look(waiting->pull, &state);
-    waiting->tell(waiting->user, &state); /* ends with pullclient_leave() when it has ended */
+    /* Calls `pull_client_leave` once the pull has finished. */
+    waiting->tell(waiting->user, &state);
 }
 
 int pullclient_join(void *context, const char *image,
@@ -43,7 +44,7 @@ int pullclient_join(void *context, const char *image,
     if (image_reference_parse(image, &reference, error) < 0)
         return -1;
     if (agent->pulls == NULL || agent->closing)
-        return error_set(error, ERROR_UNAVAILABLE, "this agent begins or ends");
+        return error_set(error, ERROR_UNAVAILABLE, "the agent is starting or stopping");
     (void)loaded_find(agent, &reference, &order.loaded);
     struct waiting *waiting = MEM_NEW(struct waiting);
     waiting->pull = pulls_hold(agent, &order);

@@ -1,8 +1,6 @@
-/*
- * Images that pods wait for. Each pull runs in a thread of its own, at a low priority, so that
- * neither TLS nor unpacking delays the loop; pods that want the same image wait for the same pull.
- * A pull ends when nobody waits for it any more.
- */
+/* Runs each image pull in its own low-priority thread, so that neither TLS nor unpacking delays the
+ * event loop. Pods that need the same image share a pull. A pull is canceled when it has no
+ * waiters. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -15,34 +13,34 @@
 #include "obtain.h"
 #include "pulls.h"
 
-/* At once; the others wait. Each has three connections. */
+/* Maximum concurrent pulls; the rest are queued. Each uses three connections. */
 #define RUNNING_MAX 3
-/* How often waiting pods are told how far it is: each time is an update for every member. */
+/* Interval between progress reports. Each report is gossiped to every node. */
 #define TICK_MS 2000
-/* Kubernetes' pauses after a failure. */
+/* Kubernetes' backoff after a failed pull. */
 #define PAUSE_FIRST_MS 10000
 #define PAUSE_MAX_MS   300000
-/* Members are asked again sooner: one that has just joined does not know all of them yet. */
+/* Pulls from peers are retried sooner, because a new node may not know all peers yet. */
 #define PAUSE_MEMBERS_MS 1000
 
 enum pull_state {
     PULL_QUEUED,
-    PULL_RUNNING, /* in a job */
-    PULL_FAILED,  /* is queued again at next_boot_ms */
-    PULL_DONE,    /* stays until those who waited have started */
+    PULL_RUNNING, /* A job is running. */
+    PULL_FAILED,  /* Queued again at `next_boot_ms`. */
+    PULL_DONE,    /* Kept until the waiting pods have started. */
 };
 
 struct pull {
-    TAILQ_ENTRY(pull) entry; /* in the order of asking */
+    TAILQ_ENTRY(pull) entry; /* In request order. */
     struct pulls *pulls;
     char *image, *secrets;
-    struct obtain_order order; /* of these texts */
-    bool kept, still_kept;     /* for others: counts as a pod that waits */
+    struct obtain_order order; /* Points to `image` and `secrets`. */
+    bool kept, still_kept;     /* A replica for the cluster; counts as a waiting pod. */
     enum pull_state state;
-    size_t pods_count; /* that wait for it */
+    size_t pods_count; /* Number of waiters. */
     struct image_progress progress;
-    struct peers_news news; /* who sends */
-    bool succeeded;         /* this and the error are the job's while it runs */
+    struct peers_news news; /* The current sender. */
+    bool succeeded;         /* The running job owns this field and `error`. */
     struct error error;
     unsigned int failures_count;
     boot_ms_t failed_boot_ms, next_boot_ms;
@@ -57,7 +55,7 @@ struct pulls {
     uv_timer_t tick, review;
     size_t handles_count;
     uv_work_t clean_work;
-    bool cleaning, dirty; /* what given-up pulls left has to go */
+    bool cleaning, dirty; /* Another cleanup is due after the current one. */
 };
 
 /* ---- the job */
@@ -78,7 +76,7 @@ static void start(struct pull *pull)
     atomic_store(&pull->progress.total_bytes, 0);
     atomic_store(&pull->progress.done_bytes, 0);
     if (!jobs_start(pull->pulls->agent->jobs, run, on_ended, pull))
-        return; /* stays queued: the next tick tries again */
+        return; /* The pull stays queued, and the next tick retries. */
     pull->state = PULL_RUNNING;
     pull->pulls->running_count++;
 }
@@ -97,7 +95,7 @@ static void clean_in_worker(uv_work_t *work)
 {
     const struct pulls *pulls = work->data;
     struct error ignored = ERROR_INIT;
-    (void)image_store_clean(pulls->agent->images, &ignored); /* the next one tries again */
+    (void)image_store_clean(pulls->agent->images, &ignored); /* The next cleanup retries. */
 }
 
 static void clean(struct pulls *pulls);
@@ -126,7 +124,7 @@ static void clean(struct pulls *pulls)
     ASSERT(uv_queue_work(pulls->agent->loop, &pulls->clean_work, clean_in_worker, on_cleaned) == 0);
 }
 
-/* ---- who waits for what */
+/* ---- waiters */
 
 static void forget(struct pull *pull)
 {
@@ -180,7 +178,6 @@ bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct obtain_
     return pull->state == PULL_DONE;
 }
 
-/* One less waits for it. */
 void pulls_release(struct pull *pull)
 {
     if (--pull->pods_count > 0)
@@ -207,10 +204,10 @@ void pulls_login_changed(struct agent *agent, const char *secret)
         return;
     TAILQ_FOREACH (pull, &agent->pulls->list, entry)
         if (pull->state == PULL_FAILED && strstr(pull->secrets, secret) != NULL)
-            pull->next_boot_ms = 0; /* the next tick queues it */
+            pull->next_boot_ms = 0; /* The next tick queues the pull. */
 }
 
-/* ---- for others */
+/* ---- replicas of loaded images */
 
 void pulls_keep_begin(struct agent *agent)
 {
@@ -247,7 +244,7 @@ static void on_review(uv_timer_t *timer)
 {
     const struct pulls *pulls = timer->data;
     loaded_review(pulls->agent);
-    pods_try_waiting(pulls->agent); /* for one that was not known here yet */
+    pods_try_waiting(pulls->agent); /* A pod may be waiting for a newly announced image. */
 }
 
 void pulls_review_soon(struct agent *agent)
@@ -255,14 +252,14 @@ void pulls_review_soon(struct agent *agent)
     (void)uv_timer_start(&agent->pulls->review, on_review, 0, 0);
 }
 
-/* ---- in words */
+/* ---- progress messages */
 
 static uint64_t megabytes(uint64_t size_bytes)
 {
     return (size_bytes + 999999) / 1000000;
 }
 
-/* ", from m2"; nothing for the registry itself. */
+/* Formats the sender as ", from m2", or as "" for the registry. */
 static void name_sender(const struct pull *pull, char text[static 80])
 {
     struct brain_member member;
@@ -290,9 +287,9 @@ static void describe(const struct pull *pull, struct pulls_wait *wait)
                        pull->error.message);
     else if (pull->state == PULL_QUEUED)
         (void)snprintf(wait->message, sizeof(wait->message),
-                       "image \"%s\" waits until others have come", pull->image);
+                       "image \"%s\": waiting for other pulls to finish", pull->image);
     else if (total_bytes == 0)
-        (void)snprintf(wait->message, sizeof(wait->message), "image \"%s\": looking for it",
+        (void)snprintf(wait->message, sizeof(wait->message), "image \"%s\": resolving",
                        pull->image);
     else
         (void)snprintf(wait->message, sizeof(wait->message), "image \"%s\": %llu of %llu MB%s",
@@ -322,7 +319,7 @@ void pulls_describe(const struct agent_pod *pod, struct pulls_wait *wait)
         describe(first, wait);
 }
 
-/* ---- the loop's side */
+/* ---- on the event loop */
 
 static void fail(struct pull *pull)
 {
@@ -339,7 +336,7 @@ static void fail(struct pull *pull)
 static void finish(struct pull *pull)
 {
     pull->pulls->running_count--;
-    if (pull->succeeded && pull->kept) { /* it is kept by being there */
+    if (pull->succeeded && pull->kept) { /* The stored image needs no further hold. */
         pull->kept = false;
         pull->pods_count--;
     }
@@ -348,9 +345,9 @@ static void finish(struct pull *pull)
         forget(pull);
     } else if (pull->succeeded) {
         pull->state = PULL_DONE;
-        agent_log(pull->pulls->agent, "image \"%s\" has come", pull->image);
+        agent_log(pull->pulls->agent, "pulled image \"%s\"", pull->image);
     } else if (atomic_load(&pull->progress.cancelled)) {
-        pull->state = PULL_QUEUED; /* somebody wants it again */
+        pull->state = PULL_QUEUED; /* The image was requested again after the cancellation. */
     } else {
         fail(pull);
     }

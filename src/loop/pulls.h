@@ -1,4 +1,4 @@
-/* Images that pods wait for: pulls.c gets them, pods.c starts the pods. */
+/* Pulls the images that pods are waiting for. pods.c starts the pods afterward. */
 #ifndef SHOAL_LOOP_PULLS_H
 #define SHOAL_LOOP_PULLS_H
 
@@ -6,47 +6,47 @@
 #include "loaded.h"
 #include "obtain.h"
 
-/* Why a pod waits, in Kubernetes' words. */
+/* Why a pod is waiting, as a Kubernetes reason and message. */
 struct pulls_wait {
     char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
 };
 
 void pulls_open(struct agent *agent);
-/* After the last pod was dropped. Waits for the threads: they end within a second. */
+/* Waits for the threads, which exit within a second. Call it after the last pod was dropped. */
 void pulls_close(struct agent *agent);
 
-/* The pod waits for this image; true when it has come. Until then pods_try_waiting() is called
- * whenever one has. */
+/* Makes the pod wait for this image, and returns true if it has been pulled. `pods_try_waiting` is
+ * called whenever a pull finishes. */
 bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct obtain_order *order);
-/* Pulls that failed and take their password from this Secret, "NAMESPACE/NAME", are tried again. */
+/* Retries failed pulls that use this Secret, given as "NAMESPACE/NAME". */
 void pulls_login_changed(struct agent *agent, const char *secret);
-/* How far the first pull is that the pod waits for, failures before all others; leaves `wait` as it
- * is if there is none. */
+/* Describes the first unfinished pull that the pod waits for, preferring failed ones. Leaves `wait`
+ * unchanged if there is none. */
 void pulls_describe(const struct agent_pod *pod, struct pulls_wait *wait);
-/* Between begin and end: all images that this node is to keep for others. They are pulled as if a
- * pod waited for them; those that are not named any more are given up. */
+/* Between begin and end, call `pulls_keep` for every image that this node must replicate. They are
+ * pulled as if a pod waited for them. Pulls of images that are no longer listed are canceled. */
 void pulls_keep_begin(struct agent *agent);
 void pulls_keep(struct agent *agent, const struct loaded_image *image);
 void pulls_keep_end(struct agent *agent);
-/* Calls loaded_review() outside of the step under way. */
+/* Schedules `loaded_reconcile` to run after the current step. */
 void pulls_review_soon(struct agent *agent);
-/* For others than pods: takes part in the pull of an image, begun now if there is none. */
+/* `pulls_hold` joins or starts the pull of an image for a caller other than a pod. */
 struct pull;
 struct pull *pulls_hold(struct agent *agent, const struct obtain_order *order);
 void pulls_release(struct pull *pull);
-/* Texts live until the next turn of the loop. */
+/* Gets the pull's state. Its strings are valid until the next loop iteration. */
 void pulls_look(const struct pull *pull, struct api_pull *ret_state);
 
-/* pullclient.c, for struct api_host; `context` is the agent. */
+/* Defined in pullclient.c for `struct api_host`. `context` is the agent. */
 int pullclient_join(void *context, const char *image,
                     void (*tell)(void *user, const struct api_pull *state), void *user,
                     void **ret_handle, struct error *error);
 void pullclient_leave(void *context, void *handle);
 
-/* Deletes what pulls have left that no image needs, in a worker. */
+/* Deletes downloaded data that no image needs, in a worker. */
 void pulls_clean(struct agent *agent);
-/* The pod waits for nothing any more. What nobody else wants is given up. */
+/* Stops the pod's waiting, and cancels pulls that have no other waiter. */
 void pulls_leave(struct agent_pod *pod);
 
 #endif

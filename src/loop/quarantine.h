@@ -6,14 +6,14 @@
 #include "crashes.h"
 #include "shoal/quarantine.h"
 
-/* Before EVENT_START: begins to record crashes, and gives the core the culprits of earlier ones.
- * A failure is logged, and the agent runs without that protection. */
+/* Starts recording crashes, and passes the culprits of earlier ones to the core. Call it before
+ * EVENT_START. On failure, logs the error and continues without this protection. */
 void quarantine_open(struct agent *agent);
-/* After a commit: forgets the culprits once the core's records of them are on disk. */
+/* Forgets the culprits once the core's records of them are on disk. Call it after a commit. */
 void quarantine_committed(struct agent *agent);
 
-/* Enters the trail with the workload of a pod of this node; call brain_leave afterward in any case.
- * Returns false if the workload is quarantined: then do not read the pod's specification. */
+/* Enters the crash trail with the workload of a local pod. Always call `core_leave` afterward.
+ * Returns false if the workload is quarantined, in which case the pod's spec must not be read. */
 bool quarantine_enter_pod(struct agent *agent, const uint8_t pod_uid[static 16]);
 
 #endif

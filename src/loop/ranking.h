@@ -1,5 +1,5 @@
-/* Whose turn it is for something named by a digest: members by rendezvous hashing, the same on all
- * that know the same members. A change of members moves the turn only of what it concerns. */
+/* Ranks nodes for a digest by rendezvous hashing. Nodes with the same membership view get the same
+ * order, and a membership change affects only the digests of the nodes involved. */
 #ifndef SHOAL_LOOP_RANKING_H
 #define SHOAL_LOOP_RANKING_H
 
@@ -11,19 +11,20 @@
 
 #define RANKING_MAX 5
 
-/* Invariant: at most count_max nodes, each once, the first has the highest score. */
+/* Holds at most `count_max` distinct nodes, highest score first. */
 struct ranking {
     const char *digest;
-    size_t count_max;         /* at most RANKING_MAX */
-    const char *architecture; /* only members with this processor; NULL or "": all */
+    size_t count_max;         /* At most RANKING_MAX. */
+    const char *architecture; /* Required CPU architecture; NULL or "" for any. */
     uint64_t nodes[RANKING_MAX];
     size_t count;
 };
 
 void ranking_add(struct ranking *ranking, uint64_t node);
-/* Does the member have the processor? One that does not say which it has does. */
+/* Returns true if the node has the required architecture or does not report one. */
 bool ranking_fits(const struct ranking *ranking, const struct wire_member *record);
-/* This node and all living members, as far as they have the processor. Returns this node. O(n). */
+/* Adds this node and all live peers that have the required architecture. Returns this node's ID.
+ * O(n). */
 uint64_t ranking_add_members(struct ranking *ranking, const struct brain *brain);
 bool ranking_has(const struct ranking *ranking, uint64_t node);
 

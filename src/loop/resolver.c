@@ -17,7 +17,7 @@ const char *resolver_text(const struct spec_dns *dns, const char *namespace_name
         return NULL;
     if (cluster || dns->searches.count > 0)
         buf_append_text(&text, "search");
-    /* The edge process adds the machine's own domains at the end of the list (dns/resolve.h). */
+    /* The DNS server appends the host's own search domains (dns/resolve.h). */
     if (cluster)
         buf_printf(&text, " %s.svc." CLUSTER_DOMAIN " svc." CLUSTER_DOMAIN " " CLUSTER_DOMAIN,
                    namespace_name);
@@ -25,10 +25,10 @@ const char *resolver_text(const struct spec_dns *dns, const char *namespace_name
     if (cluster)
         buf_printf(&text, "\nnameserver %s", dns_ip);
     put_list(&text, "\nnameserver ", &dns->servers);
-    /* Programs find both "web" and "web.shop" with it; as in Kubernetes. */
+    /* As in Kubernetes, this lets programs resolve both "web" and "web.shop". */
     if (cluster)
         buf_append_text(&text, "\noptions ndots:5");
-    if (dns->options[0] != '\0') /* a later option of the same name counts */
+    if (dns->options[0] != '\0') /* A later option overrides one with the same name. */
         buf_printf(&text, "\noptions %s", dns->options);
     buf_append_byte(&text, '\n');
     const char *kept = (const char *)arena_copy(arena, text.data, text.size_bytes).data;

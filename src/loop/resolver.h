@@ -1,11 +1,11 @@
-/* /etc/resolv.conf of a pod's containers, from its dnsPolicy and dnsConfig. Pure. */
+/* Generates a pod's /etc/resolv.conf from its dnsPolicy and dnsConfig. Performs no I/O. */
 #ifndef SHOAL_LOOP_RESOLVER_H
 #define SHOAL_LOOP_RESOLVER_H
 
 #include "base/arena.h"
 #include "spec/pod.h"
 
-/* In the arena; NULL: the machine's own. */
+/* Returns the contents in `arena`, or NULL if the pod uses the host's file. */
 const char *resolver_text(const struct spec_dns *dns, const char *namespace_name,
                           const char *dns_ip, struct arena *arena);
 

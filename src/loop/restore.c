@@ -15,7 +15,7 @@ static struct bytes text_bytes(const char *text)
     return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
 }
 
-/* Leaves out all that a node is beside what the cluster knows. */
+/* Returns an edit that removes all node-specific state and keeps the cluster's. */
 static struct disk_edit leave_identity(struct disk_batch *changes)
 {
     disk_batch_delete(changes, DISK_META, text_bytes("node-seed"));
@@ -25,7 +25,7 @@ static struct disk_edit leave_identity(struct disk_batch *changes)
                               .changes = changes};
 }
 
-/* The ring stands in a file of its own; in a backup it is part of the state. */
+/* Adds the key ring, which is a separate file on a node but part of the state in a backup. */
 static int add_ring(const char *data_dir, struct disk_batch *changes, struct error *error)
 {
     uint8_t cluster_id[SEAL_CLUSTER_ID_BYTES];
@@ -60,7 +60,7 @@ int backup_of_stopped(const char *data_dir, const char *file, bool with_keys, st
     struct disk *disk = NULL;
     const struct disk_config config = {.path = data_dir};
     (void)snprintf(path, sizeof(path), "%s/state.mdb", data_dir);
-    if (access(path, F_OK) != 0) /* opening would make one */
+    if (access(path, F_OK) != 0) /* Opening would create the file. */
         return error_set_errno(error, errno, "there is no state in %s", data_dir);
     if (disk_open(&config, &disk, error) < 0)
         return -1;
@@ -72,7 +72,7 @@ int backup_of_stopped(const char *data_dir, const char *file, bool with_keys, st
 /* ---- reading objects */
 
 struct reading {
-    struct wire_ring_key keys[2 * BRAIN_KEYS_MAX]; /* those for data */
+    struct wire_ring_key keys[2 * BRAIN_KEYS_MAX]; /* Data keys only. */
     size_t keys_count;
     backup_object_visit visit;
     void *context;
@@ -99,7 +99,7 @@ static void add_keys(struct reading *reading, const struct buf *ring)
                               reading->keys + reading->keys_count);
 }
 
-/* Those that came with the state, and those of this machine. */
+/* Loads the keys in the backup and those of this node. */
 static void load_keys(struct disk *disk, const char *data_dir, struct reading *reading)
 {
     uint8_t cluster_id[SEAL_CLUSTER_ID_BYTES];
@@ -137,7 +137,7 @@ static bool read_record(void *context, struct bytes key, struct bytes value)
     struct wire_object object;
     wire_arena_init(&arena, value.size_bytes * WIRE_EXPANSION_MAX);
     if (wire_object_decode(value, &arena, &object) != WIRE_OK)
-        reading->result = error_set(reading->error, ERROR_CORRUPT, "%.*s cannot be decoded",
+        reading->result = error_set(reading->error, ERROR_CORRUPT, "cannot decode %.*s",
                                     (int)key.size_bytes, (const char *)key.data);
     else if (!object.deleted)
         visit_object(reading, &object);

@@ -1,5 +1,5 @@
-/* The key ring in a file of its own, DIR/ring: cluster id, then the encoded ring. So the state file
- * holds no key that opens the Secrets in it. */
+/* Stores the key ring in DIR/ring: the cluster ID, then the encoded ring. The file is separate so
+ * that the state file holds no key that decrypts its Secrets. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 
 #include "agent_internal.h"
 
-/* More than a ring with all its tombstones. */
+/* Larger than any ring, including its tombstones. */
 #define FILE_BYTES_MAX ((size_t)64 << 10)
 #define PATH_BYTES_MAX 4096
 
@@ -27,7 +27,7 @@ static int write_whole(int fd, const uint8_t *data, size_t size_bytes)
     return fsync(fd) == 0 ? 0 : errno;
 }
 
-/* Until then the new name may be lost with the machine's power. */
+/* Makes the rename survive a power loss. */
 static int sync_directory(const char *data_dir)
 {
     int fd = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -43,7 +43,7 @@ int ring_file_write(const char *data_dir, const uint8_t cluster_id[static SEAL_C
     char path[PATH_BYTES_MAX], new_path[PATH_BYTES_MAX];
     (void)snprintf(path, sizeof(path), "%.4000s/ring", data_dir);
     (void)snprintf(new_path, sizeof(new_path), "%.4000s/ring.new", data_dir);
-    (void)unlink(new_path); /* of an earlier attempt */
+    (void)unlink(new_path); /* May be left over from an earlier attempt. */
     int fd = open(new_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int errnum = fd < 0 ? errno : write_whole(fd, cluster_id, SEAL_CLUSTER_ID_BYTES);
     if (errnum == 0)
@@ -70,7 +70,7 @@ int ring_file_read(const char *data_dir, uint8_t ret_cluster_id[static SEAL_CLUS
     (void)snprintf(path, sizeof(path), "%.4000s/ring", data_dir);
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0 && errno == ENOENT)
-        return error_set(error, ERROR_NOT_FOUND, "there is no %s", path);
+        return error_set(error, ERROR_NOT_FOUND, "%s does not exist", path);
     while (fd >= 0 && size_bytes < sizeof(data) &&
            (got = read(fd, data + size_bytes, sizeof(data) - size_bytes)) > 0)
         size_bytes += (size_t)got;
@@ -80,12 +80,11 @@ int ring_file_read(const char *data_dir, uint8_t ret_cluster_id[static SEAL_CLUS
     if (errnum != 0)
         return error_set_errno(error, errnum, "cannot read the cluster's keys from %s", path);
     if (size_bytes <= SEAL_CLUSTER_ID_BYTES || size_bytes == sizeof(data))
-        return error_set(
-            error, ERROR_CORRUPT,
-            "%s is damaged: move it away, and start the agent with --join and a token. "
-            "If this is the only node, restore a backup that has the keys: Secrets "
-            "cannot be opened without them",
-            path);
+        return error_set(error, ERROR_CORRUPT,
+                         "%s is damaged: move it away, and start the agent with --join and a "
+                         "token. If this is the only node, restore a backup that has the keys: "
+                         "Secrets cannot be decrypted without them",
+                         path);
     memcpy(ret_cluster_id, data, SEAL_CLUSTER_ID_BYTES);
     buf_clear(ret_ring);
     buf_append(ret_ring, data + SEAL_CLUSTER_ID_BYTES, size_bytes - SEAL_CLUSTER_ID_BYTES);

@@ -11,7 +11,8 @@
 #include <sys/stat.h>
 #include <sys/sysinfo.h>
 
-/* Files of Secrets are in nobody's memory limit: all together take this part of the machine. */
+/* Secret files count toward no pod's memory limit. Together they may use 1/16 of the host's
+ * memory. */
 #define MEMORY_SHARE   16
 #define SIZE_BYTES_MIN ((uint64_t)32 << 20)
 
@@ -31,14 +32,14 @@ static int mount_it(const char *run_dir, struct error *error)
     if (size_bytes < SIZE_BYTES_MIN)
         size_bytes = SIZE_BYTES_MIN;
     (void)snprintf(path, sizeof(path), "%s/" SECRETDIR_NAME, run_dir);
-    /* What is swapped out is on a disk, too; kernels before 6.4 do not know the option. */
+    /* Swapping would put Secrets on disk. Kernels before 6.4 do not support noswap. */
     for (int i = 0; i < 2; i++) {
         (void)snprintf(options, sizeof(options), "mode=0700,size=%" PRIu64 "%s", size_bytes,
                        i == 0 ? ",noswap" : "");
         if (mount("shoal-secrets", path, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options) == 0)
             return 0;
     }
-    return error_set_errno(error, errno, "mount a tmpfs for Secrets on %s", path);
+    return error_set_errno(error, errno, "cannot mount a tmpfs for Secrets on %s", path);
 }
 
 int secretdir_open(const char *run_dir, struct error *error)
@@ -58,6 +59,7 @@ void secretdir_remove(const char *run_dir)
 {
     char path[4096];
     (void)snprintf(path, sizeof(path), "%s/" SECRETDIR_NAME, run_dir);
-    (void)umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW); /* EINVAL: it was never mounted */
+    /* Fails with EINVAL if it was never mounted. */
+    (void)umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW);
     (void)rmdir(path);
 }

@@ -1,7 +1,5 @@
-/*
- * A folder that no disk holds, for the files of Secrets: RUN_DIR/secrets, a tmpfs of the agent's
- * own that outlives the agent and ends with the node's last pod.
- */
+/* Manages RUN_DIR/secrets, a private tmpfs that keeps Secret files off the disk. It outlives the
+ * agent, and is removed when an agent stops with no pods left. */
 #ifndef SHOAL_LOOP_SECRETDIR_H
 #define SHOAL_LOOP_SECRETDIR_H
 
@@ -9,7 +7,7 @@
 
 #define SECRETDIR_NAME "secrets"
 
-/* Mounts it if need be; a descriptor, or -1. */
+/* Opens the directory, mounting it if needed. Returns a descriptor or -1. */
 int secretdir_open(const char *run_dir, struct error *error);
 void secretdir_remove(const char *run_dir);
 

@@ -1,10 +1,10 @@
-/* The cluster's keys with another purpose than to seal packets (proto/keys.md 8). */
+/* The cluster's authority and data keys, which do not seal packets (proto/keys.md 8). */
 #include <string.h>
 
 #include "agent_internal.h"
 #include "base/assert.h"
 
-/* A member without such a key waits this long for the ring of another before it makes one. */
+/* How long a node that lacks a key waits for a peer's ring before it generates one. */
 #define MAKE_MS 10000
 
 static enum wire_key_purpose purpose_at(size_t index)
@@ -50,13 +50,13 @@ void secrets_make(struct agent *agent, enum wire_key_purpose purpose, struct wir
     ret_key->phase = WIRE_KEY_PHASE_USED;
 }
 
-/* ---- after an update from a version that had none */
+/* ---- upgrading from a version without these keys */
 
 static void on_made(void *user, enum error_code code, const char *message, struct bytes object)
 {
     (void)object;
     if (code != ERROR_NONE && code != ERROR_EXISTS)
-        agent_log(user, "cannot make a key for the cluster: %s", message);
+        agent_log(user, "cannot create a cluster key: %s", message);
 }
 
 static void make_missing(uv_timer_t *timer)

@@ -13,7 +13,7 @@ struct links {
 static void put(struct links *links, const char *value, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Letters of the name become capitals, and '-' becomes '_'. */
+/* Adds a variable. Its name is converted to uppercase, with '_' for '-'. */
 static void put(struct links *links, const char *value, const char *format, ...)
 {
     char name[2 * SPEC_NAME_CHARS_MAX];
@@ -31,7 +31,7 @@ static void put(struct links *links, const char *value, const char *format, ...)
         .value = {.text = (const char *)arena_copy(arena, value, strlen(value)).data}};
 }
 
-/* What Docker once gave to linked containers. */
+/* Adds the variables of Docker's legacy container links. */
 static void put_port(struct links *links, const struct service *service, const char *ip,
                      const struct spec_service_port *port, bool first)
 {

@@ -13,36 +13,35 @@
 #include "quarantine.h"
 #include "service/service.h"
 
-/* Objects and workloads that are looked at in one turn of the loop: a millisecond. */
+/* Objects and workloads processed per loop iteration; about a millisecond. */
 #define STEPS_PER_TURN 500
-/* What failed, or a port that a program of the machine had, is tried again this often. */
+/* Retry interval after a failure, or while a host process holds a port. */
 #define RETRY_MS 30000
-/* At first after a port was given back: its former owner needs a moment to close it. */
+/* First retry after a port was released. Its previous owner needs a moment to close it. */
 #define RETRY_SOON_MS 250
 
-/* Invariant: `arena` holds all that `owners` points to; both belong to the worker while `working`.
- */
+/* `owners` points only into `arena`. The worker owns both while `working`. */
 struct service_feed {
     struct agent *agent;
     uv_timer_t timer, retry_timer;
-    uint64_t retry_ms; /* doubles up to RETRY_MS */
+    uint64_t retry_ms; /* Doubles up to RETRY_MS. */
     uv_work_t work;
-    struct trail_subject suspect; /* if the worker crashes */
+    struct trail_subject suspect; /* Blamed if the worker crashes. */
     bool working, stopped;
-    bool changed;          /* since the last batch */
-    uint64_t revision;     /* of the table when the last batch was made; 0: begin with everything */
-    uint64_t api_revision; /* of the Service that leads to the API, likewise */
-    /* Of the work: */
+    bool changed;          /* Set if anything changed since the last batch. */
+    uint64_t revision;     /* Table revision of the last batch; 0 forces a full update. */
+    uint64_t api_revision; /* Revision of the API Service in the last batch. */
+    /* Inputs and results of the worker: */
     struct arena arena;
     struct podnet_owner *owners;
-    const char **names; /* "namespace/name" of each */
+    const char **names; /* "namespace/name" of each owner. */
     size_t owners_count, owners_capacity, names_capacity;
     bool begin, settle;
     bool settled;
     struct error error;
 };
 
-/* ---- one Service as frontends */
+/* ---- converting a Service to frontends */
 
 static uint8_t protocol_of(enum spec_protocol protocol)
 {
@@ -52,7 +51,8 @@ static uint8_t protocol_of(enum spec_protocol protocol)
     return numbers[protocol];
 }
 
-/* No pod with an address of its own: one of the machine's network, or an address outside. */
+/* Returns true if the endpoint is outside the pod network: a host-network pod or an external
+ * address. */
 static bool is_foreign(const struct service_feed *feed, const struct service_endpoint *endpoint)
 {
     struct brain_member member;
@@ -71,8 +71,8 @@ static bool is_here(const struct service_feed *feed, const struct service_endpoi
            strcmp(endpoint->node_name, feed->agent->name) == 0;
 }
 
-/* `local`: only pods of this machine, so that they see the client's address, and no packet travels
- * twice. */
+/* If `local` is set, uses only this node's pods, which preserves the client's address and avoids a
+ * second hop. */
 static void put_backends(struct service_feed *feed, const struct service *service, size_t port,
                          bool local, struct podnet_frontend *frontend)
 {
@@ -112,7 +112,8 @@ static void put_port(struct service_feed *feed, const struct service *service, s
                                              .port = places[i].port,
                                              .sticky = spec->client_affinity};
         put_backends(feed, service, port, places[i].local, frontend);
-        /* externalTrafficPolicy is about clients outside: the machine and its pods are served. */
+        /* externalTrafficPolicy applies only to external clients. The host and its pods are still
+         * served. */
         frontend->inside_only =
             frontend->ip == 0 && places[i].local && frontend->backends_count == 0;
         if (frontend->inside_only)
@@ -120,7 +121,7 @@ static void put_port(struct service_feed *feed, const struct service *service, s
     }
 }
 
-/* By its name: a Service that is removed is known by nothing else. */
+/* Derives the owner's ID from the name, which is all that remains of a deleted Service. */
 static void name_owner(struct service_feed *feed, const struct service *service,
                        struct podnet_owner *owner)
 {
@@ -150,7 +151,7 @@ static bool visit(void *context, const struct service *service)
     return true;
 }
 
-/* ---- the worker's part */
+/* ---- in the worker */
 
 static void install(void *context)
 {
@@ -169,7 +170,7 @@ static void work(uv_work_t *request)
     crashes_run(&feed->suspect, install, feed);
 }
 
-/* ---- the loop's part */
+/* ---- on the event loop */
 
 static void wake(struct service_feed *feed);
 
@@ -193,7 +194,7 @@ static void tell_refused(struct service_feed *feed)
             if (feed->retry_ms == RETRY_MS)
                 agent_log(
                     feed->agent,
-                    "Service %s: a program of this machine has port %u, which leads to no pod",
+                    "Service %s: port %u is in use by a process on this node and is not forwarded",
                     feed->names[i], (unsigned)frontend->port);
         }
     if (!any)
@@ -221,7 +222,7 @@ static void on_worked(uv_work_t *request, int status)
         wake(feed);
 }
 
-/* Large tables take several turns. */
+/* A large table takes several loop iterations. */
 static void on_timer(uv_timer_t *timer)
 {
     struct service_feed *feed = timer->data;
@@ -253,7 +254,7 @@ static void on_timer(uv_timer_t *timer)
         (void)visit(feed, api);
     feed->revision = services_revision(services);
     feed->api_revision = api->revision;
-    /* Until then, the table of the agent before this one knows better. */
+    /* Keep the previous agent's frontends until this agent has synchronized. */
     feed->settle = feed->agent->listening;
     brain_leave(brain);
     feed->working = true;

@@ -1,22 +1,21 @@
-/*
- * Services on this machine: what the brain says that they come to, as frontends of the pod network.
- * A change is passed on at once; what blocks is done by a worker, one at a time.
- */
+/* Installs the core's Service table as frontends of the pod network. Changes are applied
+ * immediately. Blocking operations run in a worker, one at a time. */
 #ifndef SHOAL_LOOP_SERVICES_H
 #define SHOAL_LOOP_SERVICES_H
 
 struct agent;
 
-/* After network_settle. */
+/* Call it after `network_start_reconciling`. */
 void services_open(struct agent *agent);
-/* From EFFECT_SERVICES, and when the agent has caught up with its peers. */
+/* Schedules an update. Called for EFFECT_SERVICES, and when the agent has synchronized with its
+ * peers. */
 void services_changed(struct agent *agent);
-/* Something is known anew of a member: the API may listen elsewhere. */
+/* Handles a change to a member's record, which may change the API's endpoints. */
 void services_member_changed(struct agent *agent);
-/* services_free after the loop has ended. */
+/* Call `services_release` after the event loop has stopped. */
 void services_close(struct agent *agent);
 void services_release(struct agent *agent);
-/* A port of the machine may be free now that a Service could not have. */
+/* Retries soon, because a host port that a Service needs may have become free. */
 void services_try_again(struct agent *agent);
 
 #endif

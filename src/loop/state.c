@@ -1,4 +1,4 @@
-/* What the node keeps: identity, generation, and the brain's tables, in LMDB. */
+/* Persists the node's identity, its generation and the core's tables in LMDB. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +13,8 @@
 #include "seal/random.h"
 #include "volume/volume.h"
 
-/* An attempt costs time in proportion to the batch, so each of these delays the next one more. */
+/* A commit takes time proportional to the batch, so the retry delay grows with each multiple of
+ * this size. */
 #define RETRY_BYTES ((size_t)64 << 20)
 
 static const enum disk_table disk_tables[] = {
@@ -27,7 +28,7 @@ static struct bytes text_bytes(const char *text)
     return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
 }
 
-/* ---- who we are */
+/* ---- identity */
 
 static int load_identity(struct agent *agent, struct disk_batch *batch, struct error *error)
 {
@@ -35,17 +36,18 @@ static int load_identity(struct agent *agent, struct disk_batch *batch, struct e
     uint8_t seed[SEAL_SEED_BYTES];
     int result = disk_get(agent->disk, DISK_META, text_bytes("node-seed"), &value, error);
     if (result == 0 && value.size_bytes != sizeof(seed))
-        result = error_set(error, ERROR_CORRUPT, "the node key in %s has a wrong size",
+        result = error_set(error, ERROR_CORRUPT, "the node key in %s has the wrong size",
                            agent->options->data_dir);
     else if (result == 0 && !seal_identity_from_seed(value.data, &agent->identity))
-        result = error_set(error, ERROR_CORRUPT, "the node key in %s is not usable",
+        result = error_set(error, ERROR_CORRUPT, "the node key in %s is invalid",
                            agent->options->data_dir);
     else if (result < 0 && error->code == ERROR_NOT_FOUND) {
         seal_random_identity(&agent->identity);
         seal_identity_seed(&agent->identity, seed);
         disk_batch_put(batch, DISK_META, text_bytes("node-seed"),
                        (struct bytes){seed, sizeof(seed)});
-        (void)volume_records_exist(agent->options->data_dir, true); /* it has no volumes yet */
+        /* A new node has no volumes yet. */
+        (void)volume_records_exist(agent->options->data_dir, true);
         result = 0;
     }
     agent->volumes_unrecorded = !volume_records_exist(agent->options->data_dir, false);
@@ -64,7 +66,7 @@ static int load_generation(struct agent *agent, struct disk_batch *batch, struct
         return -1;
     buf_fini(&value);
     uint64_t now_s = agent_now().wall_ms / 1000;
-    if (now_s > UINT32_MAX * UINT64_C(2)) /* before 1970, or after 2242 */
+    if (now_s > UINT32_MAX * UINT64_C(2)) /* Before 1970 or after 2242. */
         now_s = 0;
     agent->generation = last + 1 > now_s ? last + 1 : now_s;
     (void)snprintf(text, sizeof(text), "%" PRIu64, agent->generation);
@@ -83,7 +85,7 @@ int state_open(struct agent *agent, struct error *error)
         result = load_generation(agent, batch, error);
     if (result == 0)
         result = keys_load(agent, batch, error);
-    /* Durable before the first packet: a generation is never used twice. */
+    /* Commit before sending any packet, so that a generation is never used twice. */
     if (result == 0)
         result = disk_commit(agent->disk, batch, error);
     disk_batch_free(batch);
@@ -92,7 +94,7 @@ int state_open(struct agent *agent, struct error *error)
     return result;
 }
 
-/* ---- the brain's tables */
+/* ---- the core's tables */
 
 struct restoring {
     struct agent *agent;
@@ -170,7 +172,7 @@ static void commit_in_worker(uv_work_t *work)
 
 static void start_commit(struct agent *agent);
 
-/* What has changed since the failure joins the same transaction, where it can be compacted. */
+/* Merges the changes since the failure into the same transaction, where they can be compacted. */
 static void on_commit_retry(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
@@ -188,7 +190,7 @@ static void commit_failed(struct agent *agent)
 {
     agent->disk_error = agent->commit_error;
     host_disk_failed(agent);
-    /* The batch has dropped changes, so no retry can bring the disk up to date. A restart does. */
+    /* The batch has dropped changes, so only a restart can bring the disk up to date. */
     if (agent->disk_error.code == ERROR_LIMIT) {
         agent->fatal = agent->disk_error;
         agent_stop(agent);
@@ -236,7 +238,8 @@ static void on_gathered(uv_timer_t *timer)
     state_commit(agent);
 }
 
-/* What is known of other members is nobody's promise, and comes in swarms: it waits for company. */
+/* Starts a commit if one is due. Member records arrive in bursts and need not be durable, so they
+ * are batched. */
 void state_commit(struct agent *agent)
 {
     if (agent->committing ||
@@ -260,14 +263,14 @@ void state_commit(struct agent *agent)
     start_commit(agent);
 }
 
-/* The loop has ended: nothing is under way. What was not yet written is written now. */
+/* Writes any remaining changes. The event loop has stopped, so no commit is in progress. */
 void state_close(struct agent *agent)
 {
     struct error error = ERROR_INIT;
     if (agent->disk != NULL && agent->writing != NULL) {
         if (write_changes(agent, agent->writing, &agent->writing_ring, &error) < 0 ||
             write_changes(agent, agent->filling, &agent->filling_ring, &error) < 0)
-            agent_log(agent, "the last changes could not be written: %s", error.message);
+            agent_log(agent, "cannot write the last changes: %s", error.message);
     }
     buf_fini(&agent->filling_ring);
     buf_fini(&agent->writing_ring);

@@ -26,10 +26,10 @@ static uint64_t clock_us(clockid_t clock)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-/* The core's time minus the boot clock, while that is more reliable than the system clock; else 0.
- * Worker threads read it too. */
+/* The core's time minus the boot clock while that is more reliable than the system clock, or else
+ * 0. Worker threads also read it. */
 static _Atomic int64_t checked_base_ms;
-/* A reading of the system clock that is this close to the core's time is used as it is. */
+/* The system clock is used unchanged if it is this close to the core's time. */
 #define CLOCK_AGREES_MS 100
 
 static struct instant system_now(void)
@@ -99,7 +99,7 @@ static void send_stream(struct agent *agent, const struct effect *effect)
     deferred->address = effect->address;
 }
 
-/* Streams that were open when their peer was banned. */
+/* Closes the open streams of a peer that has been banned. */
 static void drop_banned(struct agent *agent, struct bytes key)
 {
     char text[64];
@@ -214,10 +214,10 @@ static void carry_out(struct agent *agent, const struct effect *effect)
     UNREACHABLE();
 }
 
-/* ---- the one place where the brain is stepped */
+/* ---- stepping the core, which happens nowhere else */
 
-/* Returns free heap pages to the kernel after much data has passed through: records that come and
- * go in bulk leave holes that the C library keeps, several MiB after 100,000 claims. */
+/* Returns free heap pages to the kernel after heavy traffic. Bulk allocations leave holes that the
+ * C library keeps: several MiB after 100,000 assignments. */
 static void tidy(struct agent *agent)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
@@ -228,7 +228,7 @@ static void tidy(struct agent *agent)
     (void)malloc_trim(0);
 }
 
-/* The CPU time after which a turn runs no more controllers, and how long they wait at most. */
+/* The CPU time after which a loop iteration runs no more controllers, and their maximum wait. */
 #define BUSY_TURN_US         20000
 #define CONTROL_PAUSE_MS_MAX 2000
 
@@ -236,14 +236,14 @@ static void on_brain_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     agent_step(agent, &(struct event){.kind = EVENT_TIMER});
-    /* libuv runs a timer that is due again before it polls, so the sockets would starve. */
+    /* libuv reruns a due timer before it polls, which would starve the sockets. */
     if (uv_is_active((uv_handle_t *)timer) && uv_timer_get_due_in(timer) == 0)
         (void)uv_timer_start(timer, on_brain_timer, 1, 0);
     tidy(agent);
 }
 
-/* Many steps can fall into one turn, and each would run the controllers. Once the turn is long they
- * wait for the next one, but not forever. */
+/* Postpones the controllers, for a limited time, once a loop iteration has run long. One iteration
+ * can contain many steps, and each would run them. */
 static void pace_control(struct agent *agent, boot_ms_t now_boot_ms)
 {
     bool is_busy = turns_current_cpu_us(&agent->turns) > BUSY_TURN_US;
@@ -299,7 +299,7 @@ static void step_once(struct agent *agent, const struct event *event)
     brain_step(agent->brain, now, event, &agent->effects);
     brain_clocks(agent->brain, &clocks);
     checked_base_ms = clocks.is_checked ? clocks.base_ms : 0;
-    /* Carrying out never steps the brain (it defers), so the list is ours until it is done. */
+    /* Executing an effect never steps the core, so the list does not change meanwhile. */
     effects = agent->effects;
     for (size_t i = 0; i < effects.count; i++)
         carry_out(agent, &effects.items[i]);
@@ -328,7 +328,8 @@ void agent_step(struct agent *agent, const struct event *event)
     agent->passed_bytes += event->payload.size_bytes + event->request.body.size_bytes;
     step_once(agent, event);
     for (size_t i = 0; i < agent->deferred_count; i++) {
-        struct deferred deferred = agent->deferred[i]; /* the array may move while it is told */
+        /* Copy it, because a step may move the array. */
+        struct deferred deferred = agent->deferred[i];
         step_deferred(agent, &deferred);
     }
     agent->deferred_count = 0;

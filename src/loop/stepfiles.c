@@ -35,7 +35,7 @@ static bool is_well_formed(const json_t *wanted)
     return true;
 }
 
-/* Parses the annotation that says which files the pod gets and leaves. `ret_wanted` is a new
+/* Parses the annotation that lists the pod's input and output files. `ret_wanted` is a new
  * reference, or NULL if there is no annotation. An older build accepted any string in it. */
 static int read_wanted(const struct spec_pod *spec, json_t **ret_wanted, struct error *error)
 {
@@ -51,9 +51,9 @@ static int read_wanted(const struct spec_pod *spec, json_t **ret_wanted, struct 
     return 0;
 }
 
-/* ---- are they here? */
+/* ---- checking availability */
 
-/* Is the image of these files here? Only members have it. */
+/* Returns true if the image with these files is stored locally. Only peers can provide it. */
 static bool is_here(struct agent *agent, struct agent_pod *pod, const char *name,
                     struct pulls_wait *wait)
 {
@@ -72,7 +72,7 @@ static bool is_here(struct agent *agent, struct agent_pod *pod, const char *name
         return pulls_join(agent, pod, &order);
     (void)snprintf(wait->reason, sizeof(wait->reason), "ContainerCreating");
     (void)snprintf(wait->message, sizeof(wait->message),
-                   "the files of an earlier step (%s) are not known here yet", name);
+                   "the files of an earlier step (%s) are not known on this node yet", name);
     return false;
 }
 
@@ -109,7 +109,7 @@ static void add_mount(struct podspec *podspec, struct spec_container *container,
     for (size_t i = 0; i < container->mounts_count; i++) {
         mounts[i] = container->mounts[i];
         if (strcmp(mounts[i].path, path) == 0)
-            return; /* what the user has put there counts */
+            return; /* The user's own mount takes precedence. */
     }
     mounts[container->mounts_count++] =
         (struct spec_mount){.volume = podspec->spec.volumes_count - 1,
@@ -131,7 +131,7 @@ static const struct spec_container *add_mounts(struct podspec *podspec,
     return changed;
 }
 
-/* For all containers, under the name of the step that writes there. */
+/* Adds the volume and mounts it in all containers, under the name of the step that writes it. */
 static void add_volume(struct podspec *podspec, const struct spec_volume *volume, const char *step)
 {
     struct spec_pod *spec = &podspec->spec;
@@ -148,7 +148,8 @@ static void add_volume(struct podspec *podspec, const struct spec_volume *volume
         add_mounts(podspec, spec->containers, spec->containers_count, step, read_only);
 }
 
-/* The image's only layer, as it lies in the store. `place`: of its pin. */
+/* Adds the image's only layer as a volume, directly from the store. `place` is the index of its
+ * pin. */
 static int add_from(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
                     size_t place, const char *step, const char *digest, struct error *error)
 {
@@ -176,7 +177,7 @@ static int add_from(struct agent *agent, const struct agent_pod *pod, struct pod
     return result;
 }
 
-/* Notes before its start that the pod leaves files. */
+/* Records, before the pod starts, that it will produce output files. */
 static int expect_files(const struct agent *agent, const struct agent_pod *pod,
                         const char *namespace_name, struct error *error)
 {

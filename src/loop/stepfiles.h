@@ -1,15 +1,13 @@
-/*
- * Files that steps of pipelines hand on (docs/pipelines.md). A step writes them into a volume of
- * its pod. When the pod has succeeded, the volume becomes an image of one layer, which other nodes
- * get as they get images that were loaded by hand, and only then others hear that the pod has
- * ended. Its claim says the digest. Later steps have the layer as a volume that is read-only.
+/* Passes files between pipeline steps. A step writes them to a volume of its pod. When the pod
+ * succeeds, the volume becomes a single-layer image, which is replicated like a manually loaded
+ * one. Only then is the pod reported as finished, with the digest in its assignment. Later steps
+ * mount the layer as a read-only volume.
  *
- * What is not an image yet lies in `files/POD` in the data directory:
- *   for      the namespace; there from before the pod's start
- *   data     the volume, once nothing of the pod runs
- *   digest   what it has become; `data` is gone then
- *   trouble  why it has not
- */
+ * `files/POD` in the data directory holds:
+ *   for      the namespace; written before the pod starts
+ *   data     the volume, once the pod has stopped
+ *   digest   the resulting layer; replaces `data`
+ *   trouble  the error, if creating the image failed */
 #ifndef SHOAL_LOOP_STEPFILES_H
 #define SHOAL_LOOP_STEPFILES_H
 
@@ -19,38 +17,39 @@
 
 struct pulls_wait;
 
-/* Makes the folder. */
+/* Creates the directory. */
 int stepfiles_open(struct agent *agent, struct error *error);
-/* The pods of the last agent are adopted: removes the files of those that are gone. */
+/* Removes the files of pods that no longer exist. Call it once the previous agent's pods are
+ * adopted. */
 void stepfiles_settle(struct agent *agent);
 
-/* ---- stepfiles.c: for a pod that starts */
+/* ---- stepfiles.c: inputs of a starting pod */
 
-/* Are the files here that the pod gets from earlier steps? Else they are on their way, or `wait`
- * says what is wrong. */
+/* Returns true if the files from earlier steps are on this node. Otherwise starts fetching them, or
+ * sets the reason in `wait`. */
 bool stepfiles_are_there(struct agent *agent, struct agent_pod *pod, const struct spec_pod *spec,
                          struct pulls_wait *wait);
-/* Adds their volumes and that for the pod's own, and holds what is behind them. After the images of
- * the containers, whose pins come first. */
+/* Adds the input and output volumes, and pins the input images. Call it after pinning the
+ * containers' images, whose pins come first. */
 int stepfiles_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
                   struct error *error);
 
-/* ---- stepkeep.c: for one that has ended */
+/* ---- stepkeep.c: outputs of a finished pod */
 
-/* struct runtime_config.keep_volumes */
+/* Implements `runtime_config.keep_volumes`. */
 void stepfiles_keep(void *user, const char *pod_id, const char *folder);
 /* Checks the files in the directory `name` against the limits of a step (ERROR_LIMIT) and resets
  * their times. Blocks. */
 int stepfiles_prepare(int dir_fd, const char *name, struct error *error);
 #define STEPFILES_FOLDER "files"
 #define STEPFILES_VOLUME "shoal-step-files"
-/* Changes the news of a pod that has succeeded and leaves files: it runs until they are kept, then
- * it says their digest; it has failed if they cannot be kept. */
+/* Adjusts the status of a succeeded pod that has output files. The pod is reported as running until
+ * they are saved, then as succeeded with their digest, or as failed if saving fails. */
 void stepfiles_tell(struct agent *agent, struct agent_pod *pod, struct podnews *told,
                     struct brain_pod *news);
-/* Nothing of the pod is left. */
+/* Removes the pod's files. */
 void stepfiles_forget(struct agent *agent, const uint8_t pod_uid[static 16]);
-/* Removes images of files that no run has any more; now and then. */
+/* Removes file images that no run refers to anymore. Call it periodically. */
 void stepfiles_review(struct agent *agent);
 
 #endif

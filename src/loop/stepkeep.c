@@ -1,4 +1,4 @@
-/* What becomes of the files that a pod leaves (stepfiles.h). */
+/* Saves the output files of a pipeline step as an image (stepfiles.h). */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,18 +16,18 @@
 #include "spec/pipeline.h"
 #include "stepfiles.h"
 
-/* An image that has just come may not have its object yet. */
+/* A new image may not have its LoadedImage object yet. */
 #define NEW_S 120
-/* "for", "digest", "trouble" */
+/* Maximum size of the files "for", "digest" and "trouble". */
 #define TEXT_BYTES_MAX ERROR_MESSAGE_BYTES_MAX
 
 struct keeping {
     struct agent *agent;
     uint8_t pod_uid[16];
     char namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
-    char digest[IMAGE_DIGEST_BYTES_MAX]; /* of the layer */
+    char digest[IMAGE_DIGEST_BYTES_MAX]; /* Digest of the layer. */
     struct image_texts references;
-    int fd; /* the pod's folder below files/ */
+    int fd; /* The pod's directory in files/. */
     struct error error;
 };
 
@@ -39,7 +39,7 @@ static int open_folder(const struct agent *agent, const uint8_t pod_uid[static 1
     return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-/* ---- its small files */
+/* ---- state files */
 
 static bool read_text(int dir_fd, const char *name, char ret_text[static TEXT_BYTES_MAX])
 {
@@ -51,7 +51,7 @@ static bool read_text(int dir_fd, const char *name, char ret_text[static TEXT_BY
     return size_bytes > 0;
 }
 
-/* Whole or not at all; lost by a crash of the machine, it is made again. */
+/* Writes the file atomically. It is recreated if a host crash loses it. */
 static void write_text(int dir_fd, const char *name, const char *text)
 {
     int fd = openat(dir_fd, "new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -63,27 +63,28 @@ static void write_text(int dir_fd, const char *name, const char *text)
         (void)renameat(dir_fd, "new", dir_fd, name);
 }
 
-/* ---- from a folder to an image, in a job */
+/* ---- creating the image, in a job */
 
 int stepfiles_prepare(int dir_fd, const char *name, struct error *error)
 {
     struct dirtree_size size = {.bytes = 0};
     dirtree_measure(dir_fd, name, UINT32_MAX, &size);
-    /* Holes take no space here, but they are read and packed like data. */
+    /* Holes in sparse files take no space, but they are read and packed like data. */
     uint64_t size_bytes = size.bytes > size.apparent_bytes ? size.bytes : size.apparent_bytes;
     if (size.is_incomplete)
-        return error_set(error, ERROR_LIMIT, "its directories are nested too deeply");
+        return error_set(error, ERROR_LIMIT, "the directories are nested too deeply");
     if (size_bytes > SPEC_FILES_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "%llu MB of files; a step may hand on %llu MB",
+        return error_set(error, ERROR_LIMIT,
+                         "%llu MB of files; a step's output is limited to %llu MB",
                          (unsigned long long)(size_bytes >> 20),
                          (unsigned long long)(SPEC_FILES_BYTES_MAX >> 20));
-    /* The same files have the same digest, whenever they were written. */
+    /* Reset the times, so that identical files always have the same digest. */
     return dirtree_reset_times(dir_fd, name) < 0
-               ? error_set_errno(error, errno, "reset the times of its files")
+               ? error_set_errno(error, errno, "cannot reset the file times")
                : 0;
 }
 
-/* One layer that suits any processor. */
+/* Adds a single-layer image for any architecture. */
 static int add_image(struct keeping *keeping, struct image_archive *archive, const char *folder,
                      struct error *error)
 {
@@ -158,7 +159,7 @@ static void on_kept(void *context)
     mem_free(keeping);
 }
 
-/* Takes the descriptor of the folder. */
+/* Starts saving the files. Takes ownership of `fd`, the pod's directory. */
 static void keep(struct agent *agent, struct agent_pod *pod, int fd)
 {
     char text[TEXT_BYTES_MAX];
@@ -175,7 +176,7 @@ static void keep(struct agent *agent, struct agent_pod *pod, int fd)
     mem_free(keeping);
 }
 
-/* ---- what the brain hears */
+/* ---- reporting to the core */
 
 void stepfiles_tell(struct agent *agent, struct agent_pod *pod, struct podnews *told,
                     struct brain_pod *news)
@@ -211,13 +212,13 @@ void stepfiles_keep(void *user, const char *pod_id, const char *folder)
     (void)snprintf(from, sizeof(from), "%s/" STEPFILES_VOLUME, folder);
     (void)snprintf(to, sizeof(to), "%s/" STEPFILES_FOLDER "/%s/data", agent->options->data_dir,
                    pod_id);
-    (void)rename(from, to); /* nothing there: the pod leaves no files */
+    (void)rename(from, to); /* Fails if the pod has no output files. */
 }
 
 /* ---- cleaning up */
 
 struct removal {
-    int fd; /* of files/ */
+    int fd; /* The files/ directory. */
     char id[RUNTIME_POD_ID_CHARS + 1];
 };
 

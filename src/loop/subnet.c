@@ -1,8 +1,6 @@
-/*
- * Which subnet the pods of this node have addresses of. It is chosen once, by the node's id, kept
- * on disk and told in the member record. Two nodes can still choose the same before they know each
- * other: then the one with the larger id chooses again (docs/adr/0030).
- */
+/* A node's pod subnet is derived from its ID, stored on disk and published in its member record.
+ * Two nodes may choose the same subnet before they know each other. The one with the larger ID then
+ * chooses again (docs/adr/0030). */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,14 +10,14 @@
 #include "base/hash.h"
 #include "spec/service.h"
 
-/* 10.128.0.0/9 has 32,768 subnets of 24 bits. */
+/* 10.128.0.0/9 contains 32,768 /24 subnets. */
 #define POD_NETWORKS_FIRST 128u
 #define SUBNETS_COUNT      32768u
 #define PREFIX_BITS        24
-/* So many are tried before one is taken that the machine has a route into. */
+/* Candidates to try before accepting a subnet that conflicts with a host route. */
 #define ATTEMPTS_MAX 256u
 
-/* ---- as member records have it */
+/* ---- encoding in member records */
 
 struct bytes subnet_encode(const struct subnet *subnet, uint8_t storage[static 5])
 {
@@ -68,7 +66,7 @@ static bool visit(void *context, const struct brain_member *member)
     return !search->taken;
 }
 
-/* `agent->brain` may be NULL: nobody is known yet. */
+/* `agent->core` is NULL at startup, when no peers are known. */
 void subnet_choose(const struct agent *agent, struct subnet *ret_subnet)
 {
     for (uint32_t attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -91,9 +89,9 @@ void subnet_choose(const struct agent *agent, struct subnet *ret_subnet)
     }
 }
 
-/* ---- as the user gave it */
+/* ---- --pod-cidr */
 
-#define ADVICE "name a subnet that is unused in your network, or leave the option out"
+#define ADVICE "choose a subnet that is unused in your network, or omit the option"
 
 static int parse_given(const struct agent *agent, struct subnet *ret_subnet, struct error *error)
 {
@@ -156,7 +154,7 @@ void subnet_keep(const struct agent *agent, const struct subnet *subnet)
     if (file != NULL)
         written = fclose(file) == 0 && written;
     if (!written || rename(new_path, path) < 0)
-        agent_log(agent, "cannot keep the subnet of the pods in %s: %s", path, strerror(errno));
+        agent_log(agent, "cannot save the pod subnet in %s: %s", path, strerror(errno));
 }
 
 int subnet_open(const struct agent *agent, struct subnet *ret_subnet, struct error *error)

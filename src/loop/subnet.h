@@ -1,4 +1,4 @@
-/* The subnet of this node's pods: choosing and keeping it. */
+/* Chooses and stores this node's pod subnet. */
 #ifndef SHOAL_LOOP_SUBNET_H
 #define SHOAL_LOOP_SUBNET_H
 
@@ -12,19 +12,20 @@ struct agent;
 
 struct subnet {
     struct address network; /* IPv4 */
-    uint8_t prefix_bits;    /* 0: none */
+    uint8_t prefix_bits;    /* 0 if there is no subnet. */
 };
 
-/* Fails if --pod-cidr is malformed, or overlaps the Service range or a network of the machine. */
+/* Fails if --pod-cidr is malformed, or overlaps the Service range or a network of the host. */
 int subnet_check_given(const struct agent *agent, struct error *error);
-/* As the user gave it, as it was kept on disk, or a new one. */
+/* Gets the subnet from --pod-cidr or from disk, or chooses a new one. */
 int subnet_open(const struct agent *agent, struct subnet *ret_subnet, struct error *error);
-/* One that no member has. */
+/* Chooses a subnet that no other node uses. */
 void subnet_choose(const struct agent *agent, struct subnet *ret_subnet);
-/* For the next start. */
+/* Saves the subnet for the next start. */
 void subnet_keep(const struct agent *agent, const struct subnet *subnet);
 
-/* To and from `pod_subnet` of a member record; false: it has none. */
+/* Convert to and from `pod_subnet` in a member record. Decoding returns false if there is no
+ * subnet. */
 struct bytes subnet_encode(const struct subnet *subnet, uint8_t storage[static 5]);
 bool subnet_decode(struct bytes record, struct subnet *ret_subnet);
 bool subnet_overlaps(const struct subnet *a, const struct subnet *b);

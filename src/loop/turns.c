@@ -5,7 +5,7 @@
 #include "base/assert.h"
 
 #define WINDOW_NS UINT64_C(30000000000)
-/* No input may keep the loop busy for longer: peers would begin to suspect this node. */
+/* No input may keep the loop busy for longer, or peers would begin to suspect this node. */
 #define STALL_CPU_US 200000
 
 static uint64_t cpu_ns(void)
@@ -53,7 +53,7 @@ uint64_t turns_longest_cpu_us(const struct turns *turns)
     return larger(turns->longest_cpu_us[0], turns->longest_cpu_us[1]);
 }
 
-/* libuv calls it before it waits for events: all callbacks since the last time were one turn. */
+/* libuv calls this before it polls. All callbacks since the previous call form one iteration. */
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct turns *turns = prepare->data;

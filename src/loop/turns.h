@@ -1,7 +1,5 @@
-/*
- * How long the turns of the agent's loop take: a member that pings this one waits for the end of
- * the turn under way. Costs three clock readings a turn.
- */
+/* Measures the duration of event loop iterations, because a peer's ping waits for the current one
+ * to finish. Costs three clock reads per iteration. */
 #ifndef SHOAL_LOOP_TURNS_H
 #define SHOAL_LOOP_TURNS_H
 
@@ -10,22 +8,22 @@
 
 struct turns {
     uv_prepare_t prepare;
-    uint64_t stalls_count; /* turns that took more than 200 ms of CPU time */
+    uint64_t stalls_count; /* Iterations that took more than 200 ms of CPU time. */
     uint64_t count;
-    uint64_t began_ns, idle_ns, cpu_ns; /* at the beginning of the one under way */
-    uint64_t window_ns;                 /* when the present half minute began */
-    /* The longest of the present half minute and of the one before it: by the clock, in which a
-     * busy machine's other programs count, and of this thread's processor time. */
+    uint64_t began_ns, idle_ns, cpu_ns; /* At the start of the current iteration. */
+    uint64_t window_ns;                 /* Start of the current 30-second window. */
+    /* The longest iteration in the current and previous windows, in elapsed time (which other
+     * processes affect) and in this thread's CPU time. */
     uint64_t longest_us[2], longest_cpu_us[2];
 };
 
-/* Before the loop runs. `prepare` is closed by the caller. */
+/* Call it before the loop runs. The caller closes `prepare`. */
 void turns_open(struct turns *turns, uv_loop_t *loop);
 /* Returns the CPU time that the calling thread has used. */
 uint64_t turns_cpu_us(void);
-/* Returns the CPU time that the current turn has used so far. */
+/* Returns the CPU time that the current iteration has used so far. */
 uint64_t turns_current_cpu_us(const struct turns *turns);
-/* Of the last 30 to 60 seconds. */
+/* Both return the maximum over the last 30 to 60 seconds. */
 uint64_t turns_longest_us(const struct turns *turns);
 uint64_t turns_longest_cpu_us(const struct turns *turns);
 

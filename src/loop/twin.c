@@ -39,7 +39,7 @@ static bool look_at(void *context, const struct wire_claim *claim)
     memcpy(id, status->image_id.data, status->image_id.size_bytes);
     id[status->image_id.size_bytes] = '\0';
     if (!image_digest_is_valid(id))
-        return true; /* it has not started yet */
+        return true; /* The container has not started yet. */
     memcpy(search->digest, id, sizeof(id));
     search->created_wall_ms = claim->created_wall_ms;
     return true;

@@ -1,5 +1,4 @@
-/* Tells the brain every 15 s what this node's pods use, and how many requests its proxy passes on:
- * autoscalers decide by it. */
+/* Reports pod resource usage and ingress request rates to the core every 15 s, for autoscalers. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,7 +18,7 @@ static uint32_t limited(uint64_t value)
     return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
 }
 
-/* All containers of the pod together. */
+/* Adds the total usage of the pod's containers. */
 static void add_pod(void *user, const struct pod_usage *usage)
 {
     struct uses *uses = user;
@@ -39,12 +38,12 @@ static void add_pod(void *user, const struct pod_usage *usage)
 
 struct rates {
     struct agent *agent;
-    uint64_t elapsed_ms; /* since the last time */
+    uint64_t elapsed_ms; /* Time since the last report. */
     struct wire_request_rate *items;
     size_t count, capacity;
 };
 
-/* `name`: "namespace/name". */
+/* `name` has the form "namespace/name". */
 static void add_rate(struct rates *rates, enum spec_kind kind, const char *name,
                      uint64_t requests_count)
 {
@@ -76,7 +75,8 @@ static int compare(const void *a, const void *b)
     return memcmp(x->object_uid, y->object_uid, sizeof(x->object_uid));
 }
 
-/* An Ingress has several routes, and a Service several Ingresses. */
+/* Sums the rates per object. An Ingress has several routes, and a Service may be behind several
+ * Ingresses. */
 static void add_up(struct rates *rates)
 {
     size_t count = 0;
@@ -93,7 +93,7 @@ static void add_up(struct rates *rates)
     rates->count = count;
 }
 
-/* ---- every 15 s */
+/* ---- the timer */
 
 static void on_timer(uv_timer_t *timer)
 {

@@ -12,8 +12,8 @@
 struct assigning {
     struct agent *agent;
     struct api_volume_assignment wanted;
-    bool displaced; /* other data had the new name */
-    bool released;  /* the volume has a PersistentVolume of its own, and no PVC */
+    bool displaced; /* Another volume had the new name. */
+    bool released;  /* The volume has its own PersistentVolume and no PVC. */
     struct error error;
     void (*done)(void *user, const struct error *error);
     void *user;
@@ -37,7 +37,7 @@ static int check(struct assigning *assigning, struct volume_inquiry *ret_inquiry
                          wanted->volume);
     if (!volumefacts_assess(agent, wanted->volume, ret_inquiry))
         return error_set(error, ERROR_UNAVAILABLE,
-                         "an object that concerns the volume is quarantined; see `shoal status`");
+                         "an object related to the volume is quarantined; see `shoal status`");
     enum volume_state state = ret_inquiry->verdict.state;
     if (state != VOLUME_ORPHANED && state != VOLUME_RELEASED)
         return error_set(error, ERROR_CONFLICT, "volume %s is %s, not Orphaned or Released",
@@ -80,7 +80,7 @@ static void on_volume_deleted(void *user, enum error_code code, const char *mess
         agent_log(user, "cannot delete the PersistentVolume of an adopted volume: %s", message);
 }
 
-/* The PersistentVolume of the old name has no data any more. */
+/* Deletes the PersistentVolume with the old name, which no longer has data. */
 static void delete_old_volume(struct agent *agent, const char *name)
 {
     struct spec_key key;
@@ -101,7 +101,8 @@ static void on_ended(void *context)
     if (agent->closing)
         (void)error_set(&assigning->error, ERROR_UNAVAILABLE, "node %s is stopping", agent->name);
     bool assigned = assigning->error.code == ERROR_NONE;
-    if (assigned && wanted->is_bound_here) { /* its pods still have the old directory mounted */
+    /* The PVC's pods still have the old directory mounted. */
+    if (assigned && wanted->is_bound_here) {
         volumefacts_stop_users(agent, wanted->name);
         pods_try_waiting(agent);
     }

@@ -13,19 +13,20 @@
 #include "volumereview.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
-/* Several claims of one file arrive together, and their sources with them. */
+/* PVCs from one manifest arrive together with their sources. */
 #define GATHER_MS 100
-/* After a failure: a full disk does not get room at once, and each attempt fills it. */
+/* Delay after a failure. A full disk does not recover quickly, and each attempt fills it again. */
 #define RETRY_MS 30000
 
-/* One at a time. Any step may be cut short: the next look finds what is still to be done. */
+/* The clone in progress; only one runs at a time. Any step may be interrupted, and the next check
+ * resumes the work. */
 struct clone {
     struct agent *agent;
-    struct spec_key key; /* of the new claim */
+    struct spec_key key; /* Key of the new PVC. */
     char claim[SPEC_KEY_TEXT_BYTES_MAX];
     char source[SPEC_NAME_CHARS_MAX + 1];
-    struct spec_binding binding; /* that it is to get */
-    char *from;                  /* the path of the source's data; NULL: it is copied already */
+    struct spec_binding binding; /* The binding to create. */
+    char *from;                  /* Path of the source's data, or NULL if it is already copied. */
     char *about;
     size_t about_bytes;
     struct error error;
@@ -45,8 +46,8 @@ static void look_soon(struct agent *agent)
 static void tell_failure(const struct clone *clone)
 {
     char uid[SPEC_UID_TEXT_BYTES];
-    agent_log(clone->agent, "%s is no copy of %s yet: %s", clone->claim, clone->source,
-              clone->error.message);
+    agent_log(clone->agent, "cannot create %s as a clone of %s yet: %s", clone->claim,
+              clone->source, clone->error.message);
     api_object_event(clone->agent->api, &(struct api_object_event){
                                             .kind = &spec_kind_persistentvolumeclaim,
                                             .namespace_name = clone->key.namespace_name,
@@ -72,7 +73,7 @@ static void end(struct clone *clone)
     mem_free(clone);
 }
 
-/* ---- binding: as control does for the first pod of other claims (src/control/volumes.c) */
+/* ---- binding, as src/control/volumes.c does for the first pod of other PVCs */
 
 static void on_told(void *user, enum error_code code, const char *message, struct bytes object)
 {
@@ -90,7 +91,7 @@ static void tell_all(struct clone *clone)
     size_t size_bytes = 0;
     if (!spec_binding_key(clone->claim, clone->binding.claim_uid, key) ||
         !spec_key_parse(key, &binding)) {
-        (void)error_set(&clone->error, ERROR_LIMIT, "its name is too long for a volume");
+        (void)error_set(&clone->error, ERROR_LIMIT, "the name is too long for a volume");
         end(clone);
         return;
     }
@@ -138,7 +139,7 @@ static void write_register(struct clone *clone, uint64_t sequence)
     json_decref(json);
 }
 
-/* False: the register has no value. */
+/* Returns false if the register has no value. */
 static bool decode_answer(struct bytes encoded, struct spec_binding *ret_binding,
                           uint64_t *ret_sequence)
 {
@@ -158,8 +159,8 @@ static bool decode_answer(struct bytes encoded, struct spec_binding *ret_binding
     return valid;
 }
 
-/* Whether `other` is of a duplicate of the claim that has a volume, and so becomes current again.
- */
+/* Returns true if `other` belongs to a duplicate of the PVC that has a volume and therefore becomes
+ * current again. */
 static bool is_bound_duplicate(const struct clone *clone, const struct spec_binding *other)
 {
     char key[SPEC_KEY_TEXT_BYTES_MAX];
@@ -184,10 +185,10 @@ static void on_read(void *user, enum error_code code, const char *message, struc
         tell_all(clone);
     } else if (same ||
                (valid && now.claim_created_wall_ms > clone->binding.claim_created_wall_ms)) {
-        end(clone); /* another node was faster, or the claim was made anew */
+        end(clone); /* Another node was faster, or the PVC was recreated. */
     } else if (valid && is_bound_duplicate(clone, &now)) {
         (void)error_set(&clone->error, ERROR_CONFLICT,
-                        "an earlier claim of this name has a volume");
+                        "an earlier claim with this name has a volume");
         end(clone);
     } else {
         write_register(clone, sequence);
@@ -222,14 +223,15 @@ static void on_copied(void *context)
         begin_binding(clone);
 }
 
-/* ---- looking */
+/* ---- finding work */
 
 struct search {
     struct agent *agent;
     struct clone *found;
 };
 
-/* The path of the source's data, if this node has it and it stays; owned. */
+/* Returns the path of the source's data if it is on this node and not being moved, or NULL. The
+ * caller frees it. */
 static char *find_source(const struct agent *agent, const struct spec_key *claim,
                          const char *source, struct error *error)
 {
@@ -271,7 +273,7 @@ static void prepare(struct search *search, const struct brain_object *claim, cha
     search->found = clone;
 }
 
-/* Whether this node has something to do for the claim. */
+/* Prepares a clone and stops the search if this node has work to do for the PVC. */
 static bool consider(void *context, const struct brain_object *object)
 {
     struct search *search = context;
@@ -282,7 +284,7 @@ static bool consider(void *context, const struct brain_object *object)
     struct spec_key name;
     struct error ignored = ERROR_INIT;
     struct buf path = BUF_INIT;
-    /* Before it is parsed: few claims have one. */
+    /* Few PVCs have a data source, so search for it before parsing. */
     if (memmem(object->body.data, object->body.size_bytes, "\"dataSource", 11) == NULL ||
         !spec_binding_key(object->key, object->uid, key) ||
         brain_object(agent->brain, key, &binding) || !spec_key_parse(object->key, &name) ||
@@ -312,7 +314,7 @@ void volumeclone_look(struct agent *agent)
         return;
     (void)spec_key_prefix(&spec_kind_persistentvolumeclaim, NULL, prefix);
     brain_each_object_after(agent->brain, prefix, agent->clone_last, consider, &search);
-    if (search.found == NULL) /* from the beginning */
+    if (search.found == NULL) /* Wrap around. */
         brain_each_object(agent->brain, prefix, consider, &search);
     struct clone *clone = search.found;
     if (clone == NULL)
@@ -322,7 +324,7 @@ void volumeclone_look(struct agent *agent)
     if (clone->from == NULL) {
         begin_binding(clone);
     } else if (!jobs_start(agent->jobs, copy, on_copied, clone)) {
-        (void)error_set(&clone->error, ERROR_UNAVAILABLE, "node %s can start no thread",
+        (void)error_set(&clone->error, ERROR_UNAVAILABLE, "node %s cannot start a thread",
                         agent->name);
         end(clone);
     }

@@ -1,16 +1,13 @@
-/*
- * Claims that begin with a copy of another one's data (spec.dataSource). The node that has this
- * data copies it at once, and binds the new claim to itself when the copy is complete. Until then
- * the claim is Pending, and its pods wait.
- */
+/* Clones PVCs (spec.dataSource). The node with the source data copies it immediately, and binds the
+ * new PVC to itself when the copy is complete. Until then the PVC is Pending and its pods wait. */
 #ifndef SHOAL_LOOP_VOLUMECLONE_H
 #define SHOAL_LOOP_VOLUMECLONE_H
 
 #include "agent_internal.h"
 
-/* An object was written: looks soon, if that may concern it. */
+/* Handles a write to an object, and schedules a check if it may affect a clone. */
 void volumeclone_changed(struct agent *agent, struct bytes key);
-/* From time to time: makes one that is due, the others after it. */
+/* Starts a clone that is due; any others follow it. Call it periodically. */
 void volumeclone_look(struct agent *agent);
 
 #endif

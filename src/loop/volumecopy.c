@@ -14,7 +14,7 @@
 #include "volume/import.h"
 #include "volume/volume.h"
 
-/* The node that has the data may still be ending a pod, or has yet to hear of the move. */
+/* The source node may still be stopping a pod, or may not know about the move yet. */
 #define ATTEMPTS_MAX 50
 #define ATTEMPT_MS   200
 #define HEAD_MS_MAX  5000
@@ -25,7 +25,7 @@ struct volumecopy {
     struct agent *agent;
     uint64_t from;
     char volume[SPEC_NAME_CHARS_MAX + 1];
-    struct peer_target target; /* of the request */
+    struct peer_target target; /* The request target. */
     struct http_exchange *exchange;
     uint64_t digest;
     char *about;
@@ -33,11 +33,11 @@ struct volumecopy {
     atomic_bool cancelled;
     atomic_uint_fast64_t copied_bytes;
     struct error error;
-    void (*done)(void *user, uint64_t digest, const struct error *error); /* NULL: nobody waits */
+    void (*done)(void *user, uint64_t digest, const struct error *error); /* NULL if canceled. */
     void *user;
 };
 
-/* ---- in a thread */
+/* ---- in a job */
 
 static int read_piece(void *context, struct bytes *ret_piece, struct error *error)
 {
@@ -77,7 +77,7 @@ static void run(void *context)
         .context = copy,
         .about = {(const uint8_t *)copy->about, copy->about_bytes},
         .cancelled = &copy->cancelled};
-    volume_forget_received(data_dir); /* of an agent that was killed */
+    volume_forget_received(data_dir); /* Clean up after a killed agent. */
     if (ask(copy, &copy->exchange) < 0) {
         if (copy->error.code == ERROR_NONE)
             (void)error_set(&copy->error, ERROR_UNAVAILABLE, "canceled");
@@ -89,7 +89,7 @@ static void run(void *context)
     http_end(copy->exchange);
 }
 
-/* ---- on the loop */
+/* ---- on the event loop */
 
 static void free_copy(struct volumecopy *copy)
 {
@@ -116,7 +116,8 @@ int volumecopy_begin(void *context, const struct api_volume_copy *wanted,
     bool tidying = agent->volumes_reviewing && !agent->volumes_tidied;
     if (agent->volume_copying || tidying || agent->closing)
         return error_set(error, ERROR_LIMIT, "node %s %s: try again", agent->name,
-                         agent->volume_copying ? "gets another volume" : "has just started");
+                         agent->volume_copying ? "is receiving another volume"
+                                               : "has just started");
     if (claims_check_owner(agent, wanted->claim, wanted->claim_uid, wanted->volume, error) < 0)
         return error_prefix(error, "node %s", agent->name);
     struct volumecopy *copy = MEM_NEW(struct volumecopy);
@@ -136,7 +137,7 @@ int volumecopy_begin(void *context, const struct api_volume_copy *wanted,
     agent->volume_copying = jobs_start(agent->jobs, run, on_ended, copy);
     if (!agent->volume_copying) {
         free_copy(copy);
-        return error_set(error, ERROR_UNAVAILABLE, "node %s can start no thread", agent->name);
+        return error_set(error, ERROR_UNAVAILABLE, "node %s cannot start a thread", agent->name);
     }
     agent->volumes_tidied = true;
     *ret_copy = copy;

@@ -1,10 +1,10 @@
-/* Gets the data of a claim from the machine that has it. */
+/* Receives the data of a PVC from the node that has it. */
 #ifndef SHOAL_LOOP_VOLUMECOPY_H
 #define SHOAL_LOOP_VOLUMECOPY_H
 
 #include "agent_internal.h"
 
-/* For struct api_host; `context` is the agent. */
+/* These implement `struct api_host`. `context` is the agent. */
 int volumecopy_begin(void *context, const struct api_volume_copy *wanted,
                      void (*done)(void *user, uint64_t digest, const struct error *error),
                      void *user, void **ret_copy, struct error *error);

@@ -16,12 +16,12 @@
 #include "volume/volume.h"
 #include "volumesend.h"
 
-/* After synchronizing, a node needs this long to hear from the peers that others think dead. */
+/* After synchronizing, a node needs this long to hear from peers that others consider dead. */
 #define GONE_AFTER_MS 3000
 /* A node that has stopped is declared dead well within this time. */
 #define UP_AFTER_MS 60000
 
-_Static_assert(VOLUME_CLAIM_BYTES_MAX >= SPEC_KEY_TEXT_BYTES_MAX, "a manifest holds any key");
+_Static_assert(VOLUME_CLAIM_BYTES_MAX >= SPEC_KEY_TEXT_BYTES_MAX, "any key must fit in a manifest");
 
 enum volume_presence volumefacts_presence(const struct agent *agent, uint64_t node)
 {
@@ -44,8 +44,8 @@ struct holder_search {
     bool found;
 };
 
-/* Two namespaces can have PVCs with one UID (claims.c), so that a PVC never takes over the volume
- * that merely has its own name. */
+/* Returns true if the PVC holds the volume. PVCs in two namespaces can share a UID (claims.c), so a
+ * matching volume name is not enough. */
 static bool holds(const struct holder_search *search, const struct bound_claim *bound)
 {
     char own[SPEC_NAME_CHARS_MAX + 1];
@@ -77,7 +77,7 @@ static void name_holder(struct volume_manifest *manifest, const struct brain_obj
     json_decref(json);
 }
 
-/* A retained volume may have been handed on to a PVC that the manifest does not name yet. */
+/* A retained volume may have been reassigned to a PVC that the manifest does not name yet. */
 static void find_holder(const struct agent *agent, struct volume_inquiry *inquiry)
 {
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
@@ -144,10 +144,10 @@ static void read_policy(const struct agent *agent, struct volume_inquiry *inquir
 
 static void on_retained(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    (void)user, (void)code, (void)message, (void)object; /* the next review tries again */
+    (void)user, (void)code, (void)message, (void)object; /* The next review retries. */
 }
 
-/* The manifest does not travel with a move, so the PersistentVolume must say Retain too. */
+/* Sets Retain on the PersistentVolume too, because a move does not transfer the manifest. */
 static void publish_retain(struct agent *agent, const char *name)
 {
     struct spec_key key;
@@ -180,8 +180,9 @@ static void stop_user(void *context, const char *id, uint32_t grace_ms)
     pod_id_parse(id, uid);
     struct agent_pod *pod = agent_pod_find(agent, uid);
     if (pod != NULL)
-        pod->stop_asked = true; /* so that it is replaced without a backoff */
-    (void)runtime_stop_pod(agent->runtime, id, grace_ms, "its PVC is bound to other data", &gone);
+        pod->stop_asked = true; /* The pod is then replaced without backoff. */
+    (void)runtime_stop_pod(agent->runtime, id, grace_ms,
+                           "the pod's PVC is now bound to different data", &gone);
 }
 
 void volumefacts_stop_users(struct agent *agent, const char *name)

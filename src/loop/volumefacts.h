@@ -1,4 +1,4 @@
-/* Collects what this node knows about a volume, for volume_assess (volume/state.h). */
+/* Collects what this node knows about a volume, as input for `volume_assess` (volume/state.h). */
 #ifndef SHOAL_LOOP_VOLUMEFACTS_H
 #define SHOAL_LOOP_VOLUMEFACTS_H
 
@@ -7,19 +7,20 @@
 
 struct volume_inquiry {
     const char *name;
-    struct volume_manifest stored;   /* as it is on the disk */
-    struct volume_manifest manifest; /* with what the facts add */
+    struct volume_manifest stored;   /* As stored on disk. */
+    struct volume_manifest manifest; /* Updated with the facts. */
     struct volume_facts facts;
     struct volume_verdict verdict;
     bool answered;
 };
 
-/* In a job's thread: assesses the volume `name`, which must outlive the inquiry. Returns false if
- * that is not possible now, because an object is quarantined or the agent is closing. */
+/* Assesses the volume `name`, which must outlive the inquiry. Returns false if an object is
+ * quarantined or the agent is stopping. Call it from a job's thread. */
 bool volumefacts_assess(struct agent *agent, const char *name, struct volume_inquiry *ret_inquiry);
-/* On the loop: returns whether another node has been running at the same time as this one. */
+/* Returns whether another node has been running at the same time as this one. Call it on the event
+ * loop. */
 enum volume_presence volumefacts_presence(const struct agent *agent, uint64_t node);
-/* On the loop: stops the pods on this node that mount the volume. */
+/* Stops the local pods that mount the volume. Call it on the event loop. */
 void volumefacts_stop_users(struct agent *agent, const char *name);
 
 #endif

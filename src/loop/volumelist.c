@@ -11,7 +11,7 @@
 #include "volumereview.h"
 #include "volumesend.h"
 
-/* For all volumes together: whoever gathers the answers of all members waits for 1.5 s. */
+/* Time limit for all volumes together. The node that collects the responses waits 1.5 s. */
 #define MEASURE_MS_MAX 800
 
 struct volumelist {
@@ -26,7 +26,7 @@ struct volumelist {
 
 /* ---- in the worker */
 
-/* Each volume gets half of the time that is left, so that a large one does not hide the others. */
+/* Each volume gets half of the remaining time, so that a large one does not starve the others. */
 static json_t *add(const struct volumelist *volumelist, json_t *list, const char *name,
                    uint64_t since_seconds, struct bytes about)
 {
@@ -68,16 +68,16 @@ static void work(uv_work_t *request)
 {
     struct volumelist *volumelist = request->data;
     const char *data_dir = volumelist->agent->options->data_dir;
-    struct error ignored = ERROR_INIT; /* what cannot be read is missing from the list */
+    struct error ignored = ERROR_INIT; /* Unreadable volumes are omitted. */
     (void)volume_each(data_dir, add_volume, volumelist, &ignored);
     volumelist->available_bytes = volume_available_bytes(data_dir);
     (void)volume_each_discarded(data_dir, add_discarded, volumelist, &ignored);
 }
 
-/* ---- on the loop */
+/* ---- on the event loop */
 
-/* Returns false if the volume has been deleted since it was measured, which happens right after a
- * move. That is checked last, because the receipt goes with the volume. */
+/* Returns false if the volume was deleted after it was measured, which happens right after a move.
+ * Existence is checked last, because the receipt is deleted with the volume. */
 static bool add_state(const struct agent *agent, json_t *volume)
 {
     struct buf path = BUF_INIT;

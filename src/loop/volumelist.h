@@ -1,10 +1,10 @@
-/* What the volumes of claims take of this node's disk. */
+/* Lists the volumes on this node with their disk usage. */
 #ifndef SHOAL_LOOP_VOLUMELIST_H
 #define SHOAL_LOOP_VOLUMELIST_H
 
 #include <jansson.h>
 
-/* For struct api_host; `context` is the agent. */
+/* Implements `struct api_host`. `context` is the agent. */
 void volumelist_begin(void *context, void (*done)(void *user, json_t *volumes), void *user);
 
 #endif

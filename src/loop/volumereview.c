@@ -17,37 +17,37 @@
 #define REVIEW_MS 30000
 /* Objects that are written together arrive within this time. */
 #define SOON_MS 200
-/* While the node is not synchronized, or waits to bind a volume again. */
+/* Interval while the node is not synchronized or is waiting to rebind a volume. */
 #define RETRY_MS 1000
-/* A restart loses at most this much of the age of the trash. */
+/* How often the age of the trash is saved. A restart loses at most this much. */
 #define TRASH_MS 300000
-/* Bindings that are restored at the same time. */
+/* Maximum number of bindings restored concurrently. */
 #define RECOVERIES_MAX 16
 
 struct volumereview {
     uv_mutex_t lock;
-    json_t *results; /* of the last review, by volume name */
-    bool again;      /* something has changed during this review */
+    json_t *results; /* Results of the last review, by volume name. */
+    bool again;      /* Something changed during this review. */
     size_t recoveries_count;
     bool trash_is_aging;
-    boot_ms_t trash_boot_ms; /* up to when the trash has aged */
-    uint64_t trash_seconds;  /* what the running job adds */
+    boot_ms_t trash_boot_ms; /* The trash has been aged up to this time. */
+    uint64_t trash_seconds;  /* The age that the running job adds. */
     struct error trash_error;
 };
 
-/* One review. Only its thread touches it, or the loop while that thread waits. */
+/* One review. Only its thread accesses it, or the event loop while that thread waits. */
 struct review {
     struct agent *agent;
-    bool first; /* since the agent started */
+    bool first; /* First review since the agent started. */
     bool undecided;
     json_t *results;
-    json_t *expected; /* the volumes that should be on this node */
+    json_t *expected; /* The volumes that should be on this node. */
     struct {
         char claim[SPEC_KEY_TEXT_BYTES_MAX];
         uint64_t from;
     } recoveries[RECOVERIES_MAX];
     size_t recoveries_count, orphans_count, missing_count;
-    char missing[SPEC_KEY_TEXT_BYTES_MAX]; /* the first PVC whose volume is */
+    char missing[SPEC_KEY_TEXT_BYTES_MAX]; /* The first PVC with a missing volume. */
     struct error error;
 };
 
@@ -67,14 +67,14 @@ void volumereview_soon(struct agent *agent)
         schedule(agent, SOON_MS);
 }
 
-/* "NAMESPACE/NAME" */
+/* Returns the "NAMESPACE/NAME" part of the key. */
 static const char *short_name(const char *claim_key)
 {
     const char *slash = strchr(claim_key, '/');
     return slash != NULL ? slash + 1 : claim_key;
 }
 
-/* ---- the volumes that are here: in the thread */
+/* ---- existing volumes, in the job */
 
 static void plan_recovery(struct review *review, const char *claim, uint64_t from)
 {
@@ -98,7 +98,8 @@ static int act(struct review *review, struct volume_inquiry *inquiry)
                                  ? volume_proof_of_move(name, manifest, facts)
                                  : volume_proof_of_tombstone(name, manifest, facts),
                              agent_now().wall_ms / 1000, &review->error);
-    if (state == VOLUME_RECOVERED) { /* before the binding, in case the state is lost again */
+    /* Record this before binding, in case the state is lost again. */
+    if (state == VOLUME_RECOVERED) {
         volume_manifest_add_node(manifest, facts->binding.node);
         volume_manifest_add_node(manifest, facts->self);
     }
@@ -117,7 +118,7 @@ static bool review_volume(void *context, const char *name, struct bytes about)
 {
     struct review *review = context;
     struct volume_inquiry inquiry;
-    (void)about; /* it is read again under the lock */
+    (void)about; /* The manifest is read again under the lock. */
     uv_mutex_lock(&review->agent->volumereview->lock);
     if (volumefacts_assess(review->agent, name, &inquiry)) {
         const char *policy = inquiry.manifest.retain                ? "Retain"
@@ -135,9 +136,9 @@ static bool review_volume(void *context, const char *name, struct bytes about)
     return !atomic_load(jobs_closing(review->agent->jobs));
 }
 
-/* ---- the volumes that should be here */
+/* ---- expected volumes */
 
-/* On the loop. Collects the bindings to this node, and to former nodes of its name. */
+/* Collects the bindings to this node and to former nodes with its name. Runs on the event loop. */
 static bool note_expected(void *context, const struct brain_object *object)
 {
     struct review *review = context;
@@ -200,7 +201,7 @@ static void check_expected(struct review *review, const json_t *item)
         return;
     if (field_true(item, "inherited") && !volume_was_made(data_dir, name))
         (void)volume_note_made(data_dir, name, &review->error);
-    if (from != 0 && has_files(field_text(item, "path"))) /* of a local PersistentVolume */
+    if (from != 0 && has_files(field_text(item, "path"))) /* A local PersistentVolume. */
         plan_recovery(review, claim, from);
     else if ((from != 0 || volume_was_made(data_dir, name)) && review->missing_count++ == 0)
         (void)snprintf(review->missing, sizeof(review->missing), "%s", claim);
@@ -223,7 +224,7 @@ static void run_review(void *context)
         (void)volume_records_exist(data_dir, true);
 }
 
-/* ---- after the review: on the loop */
+/* ---- after the review, on the event loop */
 
 static void on_recovered(void *user, const char *claim, const struct error *error)
 {
@@ -231,7 +232,7 @@ static void on_recovered(void *user, const char *claim, const struct error *erro
     char message[ERROR_MESSAGE_BYTES_MAX] = "";
     agent->volumereview->recoveries_count--;
     if (error == NULL)
-        agent_log(agent, "found the volume of PVC %s on this disk, and bound it again",
+        agent_log(agent, "found the volume of PVC %s on this disk and rebound it",
                   short_name(claim));
     else if (error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT)
         (void)snprintf(message, sizeof(message),
@@ -239,7 +240,7 @@ static void on_recovered(void *user, const char *claim, const struct error *erro
                        "volumes again. If its former identity was a voter and the other voters are "
                        "up, run `shoal lease reset --voters-are-lost`");
     else if (error->code != ERROR_CONFLICT)
-        (void)snprintf(message, sizeof(message), "cannot bind this node's volumes again: %.200s",
+        (void)snprintf(message, sizeof(message), "cannot rebind this node's volumes: %.200s",
                        error->message);
     agent_problem(agent, "VolumeRecovery", PROBLEM_ERROR, message);
 }

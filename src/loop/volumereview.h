@@ -1,6 +1,6 @@
-/* Compares the volumes on this node's disk with the cluster's state, and acts on the result
- * (docs/adr/0061): updates manifests, deletes what has a proof, binds the volumes of a former
- * identity again, and reports orphaned and missing volumes as problems. */
+/* Reconciles the volumes on this node's disk with the cluster's state (docs/adr/0061). Updates
+ * manifests, deletes volumes whose deletion or move is proven, rebinds the volumes of a former
+ * identity, and reports orphaned and missing volumes as problems. */
 #ifndef SHOAL_LOOP_VOLUMEREVIEW_H
 #define SHOAL_LOOP_VOLUMEREVIEW_H
 
@@ -8,14 +8,14 @@
 
 /* Call once the pods of the previous agent are adopted. */
 void volumereview_open(struct agent *agent);
-/* Call after jobs_close. */
+/* Call it after `jobs_close`. */
 void volumereview_close(struct agent *agent);
-/* Schedules a review for the near future. */
+/* Schedules a review soon. */
 void volumereview_soon(struct agent *agent);
 /* Adds "state", "reason" and "reclaimPolicy" from the last review to the volume's `item`. */
 void volumereview_describe(const struct agent *agent, const char *name, json_t *item);
-/* Returns the lock that a job holds while it assesses a volume and acts on the result. The loop
- * never takes it. NULL: the node is not synchronized yet. */
+/* Returns the lock that a job holds while it assesses a volume and acts on the result, or NULL if
+ * the node is not synchronized yet. The event loop never takes it. */
 uv_mutex_t *volumereview_lock(const struct agent *agent);
 
 #endif

@@ -14,25 +14,25 @@
 #include "volume/receipt.h"
 #include "volume/volume.h"
 
-/* Invariant: freed when the thread has ended and the loop's side is closed. */
+/* Freed when the thread has exited and the event loop's side is closed. */
 struct volumesend {
     struct agent *agent;
     char *path;
     char volume[SPEC_NAME_CHARS_MAX + 1];
     struct volume_receipt receipt;
-    int out_fd; /* the thread's end of the pipe */
+    int out_fd; /* The thread's end of the pipe. */
     int in_fd;
-    struct error error; /* the thread's, until it has ended */
+    struct error error; /* Owned by the thread until it exits. */
     bool packed, closed, poll_closed;
     uv_poll_t poll;
     void (*on_more)(void *user);
     void *user;
 };
 
-/* ---- packing: in a thread */
+/* ---- packing, in a job */
 
-/* The receipt is on the disk before the stream ends. Without one, the move still completes, and the
- * copy here becomes an orphaned volume. */
+/* The receipt is on disk before the stream ends. Without one, the move still completes, and the
+ * local copy becomes an orphaned volume. */
 static void pack(void *context)
 {
     struct volumesend *send = context;
@@ -62,12 +62,12 @@ static void on_packed(void *context)
     struct volumesend *send = context;
     send->packed = true;
     if (!send->closed)
-        send->on_more(send->user); /* may close it */
+        send->on_more(send->user); /* May close `send`. */
     else
         release(send);
 }
 
-/* ---- sending: on the loop */
+/* ---- sending, on the event loop */
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
@@ -77,7 +77,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     send->on_more(send->user);
 }
 
-/* The path of the claim's data, which is to go to that node and which nobody uses. */
+/* Finds the path of the PVC's data, and checks that it is moving to node `to` and is not in use. */
 static int find_data(struct agent *agent, const char *claim_key, uint64_t to, struct buf *path,
                      struct spec_binding *ret_binding, struct error *error)
 {
@@ -87,9 +87,9 @@ static int find_data(struct agent *agent, const char *claim_key, uint64_t to, st
     if (!brain_object(agent->brain, claim_key, &claim) ||
         !spec_binding_key(claim_key, claim.uid, key) || !brain_object(agent->brain, key, &object) ||
         !spec_binding_read(object.body, &binding))
-        return error_set(error, ERROR_NOT_FOUND, "node %s does not know this claim", agent->name);
+        return error_set(error, ERROR_NOT_FOUND, "claim not found on node %s", agent->name);
     if (binding.node != agent->identity.id || binding.moving_to != to || to == 0)
-        return error_set(error, ERROR_UNAVAILABLE, "node %s has not heard of the move yet",
+        return error_set(error, ERROR_UNAVAILABLE, "node %s does not know about the move yet",
                          agent->name);
     if (!volume_find(agent->options->data_dir, binding.volume, path))
         return error_set(error, ERROR_NOT_FOUND, "the data of volume %s is missing on %s",
@@ -106,10 +106,10 @@ static int begin(struct volumesend *send, struct error *error)
 {
     int fds[2];
     if (pipe2(fds, O_CLOEXEC) < 0)
-        return error_set_errno(error, errno, "no pipe");
+        return error_set_errno(error, errno, "cannot create a pipe");
     send->in_fd = fds[0];
     send->out_fd = fds[1];
-    /* More at once than 64 KiB costs the loop fewer turns; it is no failure if that is refused. */
+    /* A pipe larger than 64 KiB needs fewer loop iterations. Failure is harmless. */
     (void)fcntl(fds[0], F_SETPIPE_SZ, 1 << 20);
     (void)fcntl(fds[0], F_SETFL, O_NONBLOCK);
     if (jobs_start(send->agent->jobs, pack, on_packed, send)) {
@@ -119,7 +119,7 @@ static int begin(struct volumesend *send, struct error *error)
     }
     (void)close(fds[0]);
     (void)close(fds[1]);
-    return error_set(error, ERROR_UNAVAILABLE, "node %s can start no thread", send->agent->name);
+    return error_set(error, ERROR_UNAVAILABLE, "node %s cannot start a thread", send->agent->name);
 }
 
 int volumesend_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
@@ -164,7 +164,7 @@ int volumesend_read(void *context, void *volume, struct buf *out, size_t size_by
     *ret_state = size_bytes > 0 ? API_LOG_MORE : API_LOG_WAIT;
     if (size_bytes < 0) {
         (void)uv_poll_start(&send->poll, UV_READABLE, on_readable);
-    } else if (size_bytes == 0 && send->packed) { /* else on_packed() comes in a moment */
+    } else if (size_bytes == 0 && send->packed) { /* Otherwise `on_packed` follows shortly. */
         *error = send->error;
         *ret_state = API_LOG_END;
         return send->error.code == ERROR_NONE ? 0 : -1;
@@ -175,7 +175,7 @@ int volumesend_read(void *context, void *volume, struct buf *out, size_t size_by
 static void on_poll_closed(uv_handle_t *handle)
 {
     struct volumesend *send = handle->data;
-    (void)close(send->in_fd); /* a thread that still writes gets EPIPE */
+    (void)close(send->in_fd); /* A thread that is still writing gets EPIPE. */
     send->poll_closed = true;
     release(send);
 }
@@ -188,12 +188,12 @@ void volumesend_close(void *context, void *volume)
     uv_close((uv_handle_t *)&send->poll, on_poll_closed);
 }
 
-/* ---- afterward */
+/* ---- after the move */
 
 struct proof {
     const char *volume;
     struct spec_binding binding;
-    size_t count; /* of the bindings that name the volume */
+    size_t count; /* Number of bindings that name the volume. */
 };
 
 static bool find_binding(void *context, const struct brain_object *object)

@@ -1,10 +1,10 @@
-/* The data of a claim for the machine that is to have it. */
+/* Sends the data of a PVC to the node that it is moving to. */
 #ifndef SHOAL_LOOP_VOLUMESEND_H
 #define SHOAL_LOOP_VOLUMESEND_H
 
 #include "agent_internal.h"
 
-/* For struct api_host; `context` is the agent. */
+/* These implement `struct api_host`. `context` is the agent. */
 int volumesend_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
                     void *user, void **ret_volume, struct error *error);
 int volumesend_read(void *context, void *volume, struct buf *out, size_t size_bytes_max,
@@ -12,7 +12,7 @@ int volumesend_read(void *context, void *volume, struct buf *out, size_t size_by
 void volumesend_close(void *context, void *volume);
 
 /* Returns true if the volume's receipt (volume/receipt.h) and its binding prove that another node
- * has verified a copy of the data as it is here. O(bindings) if there is a receipt. */
+ * has verified a copy of the current data. O(bindings) if there is a receipt. */
 bool volumesend_has_moved(const struct agent *agent, const char *volume);
 
 #endif

@@ -15,15 +15,15 @@ struct search {
     const struct podspec *podspec;
     struct wire_arena arena;
     struct wire_claim own;
-    spec_access_modes_t modes[RUNTIME_VOLUMES_MAX]; /* by volume; 0: it is no claim */
+    spec_access_modes_t modes[RUNTIME_VOLUMES_MAX]; /* By volume; 0 if it is not a PVC. */
     struct error *error;
     bool found;
 };
 
-/* What another pod is to the one that wants to start. */
+/* How another pod relates to the starting pod. */
 struct relation {
-    bool is_replaced;  /* it is the same replica of the same workload, and is terminating */
-    bool is_abandoned; /* its workload is deleted */
+    bool is_replaced;  /* It is the same replica of the same workload, and is terminating. */
+    bool is_abandoned; /* Its workload was deleted. */
 };
 
 static bool is_same_data(const struct runtime_volume *a, const struct runtime_volume *b)
@@ -53,7 +53,7 @@ static bool decode_tag(struct search *search, const struct runtime_pod *pod,
            WIRE_OK;
 }
 
-/* The pod of a deleted workload counts before it is told to stop, which may come a moment later. */
+/* The pod of a deleted workload counts as terminating even before its stop request arrives. */
 static struct relation relation_of(struct search *search, const struct runtime_pod *pod)
 {
     struct wire_claim tag;

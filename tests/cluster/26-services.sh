@@ -42,7 +42,7 @@ table ip cut {
 RULES
     expect_fail 1 machine_exec m1 shoal net check
     machine_exec m4 nft delete table ip cut
-    expect_match "the pair" "m5 +machine +m4 +no answer within 1 s" "$output"
+    expect_match "the pair" "m5 +machine +m4 +no response within 1 s" "$output"
     expect_no_match "others" "m[1-4] +(machine|pods) +m" "$output"
 }
 
@@ -89,7 +89,7 @@ YAML
     expect_match "slices" "web-[0-9a-f]+ +IPv4 +8080 +([0-9.]+,?){3} " "$(machine_exec m4 shoal get endpointslices)"
     expect_match "describe" "web-[a-z0-9-]+ +[0-9.]+ +m[1-5] +Ready" "$(machine_exec m3 shoal describe service web)"
     expect_match "a hint" "no pod matches app=wbe; did you mean app=web\?" "$(machine_exec m3 shoal describe service empty)"
-    expect_match "a port of the agents" "port 6443 of the machines leads to Shoal's agents" "$(machine_exec m3 shoal describe service empty)"
+    expect_match "a port of the agents" "host port 6443 is used by Shoal's agents" "$(machine_exec m3 shoal describe service empty)"
     _net_check_names_a_pair
     kubectl_start
     expect_match "expose" "service/exposed exposed" "$(k m2 expose deployment web --name exposed --port 80 --target-port 8080)"

@@ -35,7 +35,7 @@ case_a_copy_of_a_disk_is_rejected_until_it_takes_over() {
     # A restart of the original is not the copy's chance.
     machine_signal m2 agent KILL
     machine_agent_start "$spare"
-    expect_agent_exits "$spare" "rejected before"
+    expect_agent_exits "$spare" "previously rejected"
     machine_agent_start "$spare" --take-over
     expect_soon 30 "the copy is the node" is_alive_at m1 "$spare"
 

@@ -107,8 +107,8 @@ _files_are_private() {
     machine_exec m1 shoal create namespace neighbor
     neighbor_pod named "files.shoal.dev/default:${1#*:}" "$node"
     neighbor_pod pinned "shoal.example/any@$manifest" "$node"
-    expect_soon 10 "not by name" neighbor_sees named 'do not belong to the namespace neighbor'
-    expect_soon 10 "not by digest" neighbor_sees pinned 'do not belong to the namespace neighbor'
+    expect_soon 10 "not by name" neighbor_sees named 'do not belong to namespace neighbor'
+    expect_soon 10 "not by digest" neighbor_sees pinned 'do not belong to namespace neighbor'
     machine_exec m1 shoal delete namespace neighbor
 }
 _knows_no_files() { [[ $(_files_known "$1") == 0 ]]; }
