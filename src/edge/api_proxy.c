@@ -17,7 +17,7 @@
 #include "tls_memory.h"
 
 #define SWEEP_MS 1000
-/* The process exits after so long without a connection, so an idle node does not pay for it. */
+/* The process exits after this long without a connection, so that it costs an idle node nothing. */
 #define IDLE_MS 30000
 /* Allows about 4,000 connections and streams, several times the requests that the agent accepts. */
 #define FILES_MAX 8192
@@ -31,8 +31,8 @@ struct api_proxy {
     uv_loop_t loop;
     uv_poll_t control;
     uv_timer_t sweep;
-    uint64_t used_ms;        /* when it last had a client */
-    uint32_t requests_count; /* at the last sweep, like the next */
+    uint64_t used_ms;        /* When the proxy last had a client. */
+    uint32_t requests_count; /* This count and the next are from the last sweep. */
     size_t connections_count;
     struct http *http;
     struct dispatch *dispatch;
@@ -48,7 +48,7 @@ static void set_certificate(struct api_proxy *proxy, struct bytes texts)
 {
     struct buf value = BUF_INIT;
     edge_put_u64(&value, 0);
-    edge_put_text(&value, ""); /* no owner: it is the default for every name */
+    edge_put_text(&value, ""); /* No owner, so it is the default for every name. */
     buf_append(&value, texts.data, texts.size_bytes);
     certificates_set(proxy->http->certificates, (struct bytes){(const uint8_t *)"api", 3},
                      (struct bytes){value.data, value.size_bytes});
@@ -70,7 +70,7 @@ static bool take_message(struct api_proxy *proxy)
     int fd = -1;
     ssize_t size_bytes = recvmsg(API_PROXY_FD_CONTROL, &message, MSG_DONTWAIT);
     if (size_bytes <= 0) {
-        if (size_bytes == 0 || (errno != EAGAIN && errno != EINTR)) /* the agent is gone */
+        if (size_bytes == 0 || (errno != EAGAIN && errno != EINTR)) /* The agent is gone. */
             uv_stop(&proxy->loop);
         return false;
     }
@@ -101,7 +101,7 @@ static void on_sweep(uv_timer_t *timer)
     size_t connections_count = dispatch_connections_count(proxy->dispatch);
     if (connections_count > 0 || proxy->requests_count != proxy->http->requests_count)
         proxy->used_ms = uv_now(&proxy->loop);
-    if (connections_count < proxy->connections_count) /* return the memory of a burst */
+    if (connections_count < proxy->connections_count) /* Release the memory used by a burst. */
         (void)malloc_trim(0);
     proxy->connections_count = connections_count;
     proxy->requests_count = proxy->http->requests_count;

@@ -10,16 +10,16 @@
 #include "edge/feed.h"
 #include "h2_pod.h"
 
-/* Requests that one pod gets at a time: more would wait there, and a client that is told so can go
+/* Maximum concurrent requests per pod. More would only queue there, while a rejected client can try
  * elsewhere. */
 #define OPEN_MAX 1024
-/* Servers close theirs after 2 to 75 s. */
+/* Servers close idle connections after 2 to 75 s. */
 #define IDLE_MS_MAX    10000
-#define IDLE_COUNT_MAX 64 /* of a pod */
+#define IDLE_COUNT_MAX 64 /* Per pod. */
 #define REST_MS        5000
 
 struct idle {
-    TAILQ_ENTRY(idle) entry; /* the latest first */
+    TAILQ_ENTRY(idle) entry; /* Most recent first. */
     struct pod *pod;
     struct backends *backends;
     struct stream *stream;
@@ -27,27 +27,27 @@ struct idle {
 };
 TAILQ_HEAD(idle_queue, idle);
 
-/* Invariant: freed when no backend lists it and no request is open there. */
+/* Freed when no backend lists it and it has no open request. */
 struct pod {
-    struct balance_pod balance; /* first: balance_choose returns it */
+    struct balance_pod balance; /* Must be first; pointers to it are cast to the pod. */
     RB_ENTRY(pod) node;
     uint32_t ip;
     uint16_t port;
-    size_t listed_count; /* by backends */
-    size_t taking_count; /* by those of them that send it new requests */
+    size_t listed_count; /* Backends that list the pod. */
+    size_t taking_count; /* Backends that send it new requests. */
     struct idle_queue idle;
     size_t idle_count;
-    struct h2_pod *h2; /* NULL: no connection for new requests */
+    struct h2_pod *h2; /* The connection for new requests, or NULL. */
 };
 
 struct backend {
     RB_ENTRY(backend) node;
-    struct balance_pod **pods; /* that get new requests */
+    struct balance_pod **pods; /* Pods that get new requests. */
     size_t pods_count;
-    struct pod **listed; /* these and those that finish */
+    struct pod **listed; /* All pods, including draining ones. */
     size_t listed_count;
-    size_t held_count; /* by routes */
-    size_t next;       /* among equals */
+    size_t held_count; /* References from routes. */
+    size_t next;       /* Round-robin position for ties. */
     char *key;
 };
 
@@ -72,7 +72,7 @@ struct backends {
     uv_loop_t *loop;
     struct pods pods;
     struct backend_tree all;
-    size_t first; /* `next` of new ones */
+    size_t first; /* Initial `next` of new backends. */
 };
 
 struct backends *backends_new(uv_loop_t *loop, uint64_t seed)
@@ -85,7 +85,7 @@ struct backends *backends_new(uv_loop_t *loop, uint64_t seed)
     return backends;
 }
 
-/* ---- connections that wait */
+/* ---- idle connections */
 
 static struct stream *forget_idle(struct idle *idle)
 {
@@ -96,7 +96,7 @@ static struct stream *forget_idle(struct idle *idle)
     return stream;
 }
 
-/* The pod closes it, or says something that nobody has asked for. */
+/* The pod closed an idle connection or sent unexpected data. */
 static void on_idle_ended(void *user)
 {
     stream_close(forget_idle(user));
@@ -226,7 +226,7 @@ static void drop_backend(struct backends *backends, struct backend *backend)
     mem_free(backend);
 }
 
-/* Takes the pods of the value in. Returns false if it is malformed. */
+/* Adds the pods in the value. Returns false if it is malformed. */
 static bool list_pods(struct backends *backends, struct backend *backend, struct bytes value)
 {
     struct edge_reader reader = {value.data, value.data + value.size_bytes, false};

@@ -1,7 +1,5 @@
-/*
- * The pods behind each route, and connections to them that wait for their next request. A pod that
- * has left the table gets no request any more; those that it has are finished.
- */
+/* The pods behind each route, and pools of idle connections to them. A pod that leaves the table
+ * gets no new requests but finishes its current ones. */
 #ifndef SHOAL_EDGE_BACKENDS_H
 #define SHOAL_EDGE_BACKENDS_H
 
@@ -14,33 +12,34 @@ struct backends;
 struct backend;
 struct pod;
 
-/* `seed`: else all machines would begin with the same pod. */
+/* `seed` keeps all nodes from starting with the same pod. */
 struct backends *backends_new(uv_loop_t *loop, uint64_t seed);
-/* Value as EDGE_BACKEND has it; empty: no pods. */
+/* Applies an INGRESS_BACKEND entry. An empty value means no pods. */
 bool backends_set(struct backends *backends, struct bytes key, struct bytes value);
-/* The pods of that key, which may come later. Kept until backend_release. */
+/* Returns the backend for `key`, whose pods may be added later. It is kept until
+ * `backend_release`. */
 struct backend *backends_hold(struct backends *backends, const char *key);
-void backend_hold(struct backend *backend); /* once more */
+void backend_hold(struct backend *backend); /* Adds a reference. */
 void backend_release(struct backends *backends, struct backend *backend);
-/* Closes connections that nobody has used for a while. Once a second. */
+/* Closes connections that have been idle too long. Call it once a second. */
 void backends_sweep(struct backends *backends);
 
 size_t backend_pods_count(const struct backend *backend);
-/* The pod for a request, which counts as open there until pod_leave. NULL: there is none, or all
- * are busy or were tried by this request (a number that is not 0). */
+/* Chooses a pod and counts the request as open there until `pod_leave`. Returns NULL if there is no
+ * pod, or all are busy or were already tried. `request` must not be 0. */
 struct pod *backend_choose(struct backends *backends, struct backend *backend, uint32_t request);
 void pod_leave(struct backends *backends, struct pod *pod);
-/* The table does not name it any more. */
+/* Returns true if the pod is no longer in the table. */
 bool pod_has_ended(const struct pod *pod);
-/* It took no connection: others come first for some seconds. */
+/* Deprioritizes the pod for a few seconds after a failed connection attempt. */
 void pod_refused(struct backends *backends, struct pod *pod);
 
-/* A connection that waits for a request, or NULL. `idle_ms_max`: not one that has waited longer. */
+/* Returns a connection that has been idle for at most `idle_ms_max`, or NULL. */
 struct stream *pod_take_idle(struct backends *backends, struct pod *pod, uint64_t idle_ms_max);
-/* `h2`: the pod speaks HTTP/2 (h2_pod.h). */
+/* Connects to the pod, with HTTP/2 if `h2` is set (h2_pod.h). */
 struct stream *pod_connect(struct backends *backends, struct pod *pod, bool h2,
                            const struct stream_events *events);
-/* Nothing is under way on it: keeps it for the next request, if the pod is still in the table. */
+/* Pools an idle connection for reuse, if the pod still gets requests. */
 void pod_keep_idle(struct backends *backends, struct pod *pod, struct stream *stream);
 
 #endif

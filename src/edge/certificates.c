@@ -14,22 +14,22 @@
 #include "proxy/routes.h"
 #include "tls/certificate.h"
 
-/* In the index, the host under which an owner's default certificates are listed. */
+/* The host name under which the index lists an owner's default certificates. */
 #define DEFAULT_HOST ":"
 
 struct certificate {
     RB_ENTRY(certificate) node;
     uint64_t order;
     char *owner;
-    uint8_t *hosts; /* texts of the feed */
+    uint8_t *hosts; /* NUL-terminated strings from the feed. */
     size_t hosts_bytes;
-    SSL_CTX *context; /* NULL: the certificate is missing or unusable */
+    SSL_CTX *context; /* NULL if the certificate is missing or unusable. */
     char key[];
 };
 
 static int compare_keys(const struct certificate *a, const struct certificate *b)
 {
-    size_t a_bytes = strlen(a->key), b_bytes = strlen(b->key); /* "web 2" comes before "web 10" */
+    size_t a_bytes = strlen(a->key), b_bytes = strlen(b->key); /* "web 2" sorts before "web 10". */
     return a_bytes != b_bytes ? (a_bytes < b_bytes ? -1 : 1) : strcmp(a->key, b->key);
 }
 
@@ -43,18 +43,18 @@ struct name {
 
 struct certificates {
     struct certificate_tree all;
-    struct name *names; /* by host and owner, then the best certificate first */
+    struct name *names; /* Sorted by host, owner and rank. */
     size_t names_count;
-    const struct certificate *oldest; /* for a host without an owner */
+    const struct certificate *oldest; /* Used for hosts without an owner. */
     bool stale;
-    SSL_CTX *context; /* in which sessions begin; it has no certificate */
+    SSL_CTX *context; /* The initial context of sessions; it has no certificate. */
     certificates_owner_fn *owner_of;
     void *owner_context;
 };
 
 /* ---- lookup */
 
-/* Usable ones first, then by order and key: the same on all nodes. */
+/* Orders usable certificates first, then by order and key, so that all nodes agree. */
 static int compare_ranks(const struct certificate *a, const struct certificate *b)
 {
     if ((a->context == NULL) != (b->context == NULL))
@@ -75,7 +75,7 @@ static int compare_names(const void *left, const void *right)
     return order != 0 ? order : compare_ranks(a->certificate, b->certificate);
 }
 
-/* `owner` NULL: of any owner. */
+/* A NULL `owner` matches any owner. */
 static const struct certificate *find(const struct certificates *certificates, const char *owner,
                                       const char *host, bool usable)
 {
@@ -93,7 +93,7 @@ static const struct certificate *find(const struct certificates *certificates, c
     return certificate->context != NULL || !usable ? certificate : NULL;
 }
 
-/* The exact name comes before its wildcard, which stands for one label (RFC 6125 6.4.3). */
+/* Tries the exact name and then its wildcard, which matches one label (RFC 6125 6.4.3). */
 static const struct certificate *match(const struct certificates *certificates, const char *owner,
                                        struct bytes host, bool usable)
 {
@@ -114,7 +114,8 @@ bool certificates_cover(const struct certificates *certificates, const char *own
            (hostless && find(certificates, owner, "", false) != NULL);
 }
 
-/* Without a match, the owner's oldest certificate: a client that asks by address may not care. */
+/* Falls back to the owner's oldest certificate, because a client that connects by address may not
+ * verify it. */
 static const struct certificate *choose(const struct certificates *certificates, const char *name)
 {
     const struct bytes host = {(const uint8_t *)name, strlen(name)};
@@ -140,7 +141,7 @@ static int on_name(SSL *ssl, int *alert, void *context)
 
 /* ---- contexts */
 
-/* RFC 7301. HTTP/2 shows itself by its first words, too. */
+/* ALPN (RFC 7301). HTTP/2 is also detected by its preface. */
 static int on_protocols(SSL *ssl, const unsigned char **ret_chosen, unsigned char *ret_bytes,
                         const unsigned char *offered, unsigned offered_bytes, void *context)
 {
@@ -177,7 +178,7 @@ struct certificates *certificates_new(certificates_owner_fn *owner_of, void *con
     return certificates;
 }
 
-/* The first certificate is the host's, the others lead to its CA. */
+/* Loads the leaf certificate, followed by the intermediates. */
 static bool use_chain(SSL_CTX *context, const char *text)
 {
     BIO *bio = BIO_new_mem_buf(text, -1);

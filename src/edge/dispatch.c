@@ -7,16 +7,17 @@
 #include "edge/api_proxy.h"
 #include "proxy/anon_pool.h"
 
-/* Connections and HTTP/2 streams in the pool. A burst of so many new clients loses none. */
+/* Maximum connections and HTTP/2 streams in the pool. A burst of this many new clients loses
+ * none. */
 #define POOL_WEIGHT_MAX 1024
-/* Requests from pooled connections that the agent works on at once. The others wait their turn. */
+/* Maximum concurrent requests from pooled connections at the agent. The rest are queued. */
 #define POOLED_REQUESTS_MAX 32
 /* How long an authenticated client may leave data unread: a person may be paging through logs. */
 #define UNREAD_MS_MAX 900000
 
 /* A TCP connection. Its HTTP/2 streams share it. */
 struct connection {
-    struct stream_owner owner; /* first: stream_owner() returns it */
+    struct stream_owner owner; /* Must be first; stream_owner() returns it. */
     struct anon_pool_member member;
     struct dispatch *dispatch;
     struct stream *stream;
@@ -32,11 +33,11 @@ struct dispatch {
     int control_fd;
     struct anon_pool pool;
     size_t connections_count;
-    struct request_queue authenticated, pooled; /* waiting for a channel */
-    size_t asks_count;                          /* unanswered */
-    size_t unverified_count;                    /* from `pooled`, now at the agent */
+    struct request_queue authenticated, pooled; /* Requests waiting for a channel. */
+    size_t asks_count;                          /* Channel requests without a reply. */
+    size_t unverified_count;                    /* Requests from `pooled` that are at the agent. */
     bool pooled_is_next;
-    struct target target; /* only its limits are used; the agent enforces its own */
+    struct target target; /* Used only for its limits; the agent enforces its own. */
 };
 
 struct dispatch *dispatch_new(struct http *http, int control_fd)
@@ -46,7 +47,7 @@ struct dispatch *dispatch_new(struct http *http, int control_fd)
     dispatch->http = http;
     dispatch->control_fd = control_fd;
     dispatch->target.body_bytes_max = UINT64_MAX;
-    dispatch->target.silence_ms_max = UINT64_MAX / 2; /* a watch may be silent for days */
+    dispatch->target.silence_ms_max = UINT64_MAX / 2; /* A watch may be silent for days. */
     anon_pool_init(&dispatch->pool, half < POOL_WEIGHT_MAX ? half : POOL_WEIGHT_MAX, http->seed);
     TAILQ_INIT(&dispatch->authenticated.clients);
     TAILQ_INIT(&dispatch->pooled.clients);
@@ -78,7 +79,7 @@ static void evict(struct anon_pool_member *member)
 {
     struct connection *connection =
         (struct connection *)(void *)((char *)member - offsetof(struct connection, member));
-    stream_abort(connection->stream); /* calls on_closed */
+    stream_abort(connection->stream); /* Calls `on_closed`. */
 }
 
 void dispatch_admit(struct dispatch *dispatch, struct stream *stream, const char *address)
@@ -142,12 +143,12 @@ void dispatch_begin(struct downstream *client)
 {
     struct dispatch *dispatch = client->http->dispatch;
     bool pooled = connection_of(client->stream)->member.weight > 0;
-    client->sent.size_bytes -= 2; /* the empty line */
+    client->sent.size_bytes -= 2; /* Remove the empty line. */
     buf_append_text(&client->sent, "Expect: 100-continue\r\n\r\n");
     client->state = CLIENT_CONNECT;
     client->deadline_ms = UINT64_MAX;
     client->target = &dispatch->target;
-    client->safe = false; /* never sent twice */
+    client->safe = false; /* API requests are never retried. */
     client->unverified = true;
     if (!client->request_body.done)
         stream_pause(client->stream);
@@ -157,7 +158,7 @@ void dispatch_begin(struct downstream *client)
     ask_for_channels(dispatch);
 }
 
-/* The queues take turns, so that busy authenticated clients do not starve new ones. */
+/* Alternates between the queues, so that busy authenticated clients do not starve new ones. */
 static struct downstream *next_request(struct dispatch *dispatch)
 {
     struct downstream *authenticated = TAILQ_FIRST(&dispatch->authenticated.clients);

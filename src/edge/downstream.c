@@ -1,4 +1,4 @@
-/* Clients: reads their requests and finds the route of each. */
+/* Handles client connections: reads requests and routes them. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,11 +8,12 @@
 #include "h2.h"
 #include "http_internal.h"
 
-/* From the first byte of a head to its last: whoever is slower holds a connection for nothing. */
+/* Time limit for receiving a request head, so that slow clients cannot hold connections. */
 #define HEAD_MS 10000
-/* Between requests. Longer than browsers and load balancers wait, so that it is them who close. */
+/* Keep-alive timeout. It is longer than those of browsers and load balancers, so that they close
+ * first. */
 #define IDLE_MS 75000
-/* The same in a process that was replaced, whose list of pods ages. */
+/* Keep-alive timeout in a replaced process, whose pod list is going stale. */
 #define STOPPING_IDLE_MS 2000
 
 static uint64_t now_ms(const struct downstream *client)
@@ -47,7 +48,7 @@ void downstream_free(struct downstream *client)
 static void finish(struct downstream *client)
 {
     stream_resume(
-        client->stream); /* an HTTP/2 client may still be sending a body, which is dropped */
+        client->stream); /* An HTTP/2 client may still be sending a body, which is dropped. */
     stream_finish(client->stream);
     client->stream = NULL;
     downstream_free(client);
@@ -56,7 +57,7 @@ static void finish(struct downstream *client)
 void downstream_answer(struct downstream *client, unsigned status, const char *text)
 {
     struct buf answer = BUF_INIT;
-    /* Where the rest of a body would be taken for the next request, there is none. */
+    /* Close the connection if the rest of the body would be parsed as the next request. */
     client->closes = client->closes || !client->request_body.done || client->http->stopping;
     client->status = status;
     if (client->http->dispatch != NULL && status == 502)
@@ -73,14 +74,14 @@ void downstream_answer(struct downstream *client, unsigned status, const char *t
 static void refuse(struct downstream *client, unsigned status)
 {
     struct buf answer = BUF_INIT;
-    http_answer(status, status == 431 ? "The head of the request is too large." : "", true, true,
+    http_answer(status, status == 431 ? "The request headers are too large." : "", true, true,
                 &answer);
     stream_write(client->stream, (struct bytes){answer.data, answer.size_bytes});
     buf_fini(&answer);
     finish(client);
 }
 
-/* As long as those of ingress-nginx. */
+/* Generates a request ID of the same length as those of ingress-nginx. */
 static const char *next_id(struct http *http, char text[static 33])
 {
     uint64_t high = hash64_pair(http->seed, ++http->ids_count);
@@ -111,8 +112,7 @@ static bool is_secure(const struct downstream *client, const struct http_head *h
     return false;
 }
 
-/* `normal`: the target as routes see it. Pods get it as the client wrote it, unless it is
- * rewritten. */
+/* `normal` is the normalized request target. Pods get the original one unless it is rewritten. */
 static void note_request(struct downstream *client, const struct http_head *head,
                          const struct route *route, struct bytes normal)
 {
@@ -147,7 +147,7 @@ static void note_request(struct downstream *client, const struct http_head *head
     buf_fini(&target);
 }
 
-/* 308 keeps the method, as ingress-nginx does it. */
+/* Uses status 308, which preserves the method, as ingress-nginx does. */
 static void redirect(struct downstream *client, const struct http_head *head)
 {
     struct buf answer = BUF_INIT;
@@ -197,12 +197,12 @@ static void follow_route(struct downstream *client, const struct route *route,
     if (redirects)
         redirect(client, head);
     else if (head->body_bytes > target->body_bytes_max)
-        downstream_answer(client, 413, "The request's body is larger than the Ingress allows.");
+        downstream_answer(client, 413, "The request body is larger than the Ingress allows.");
     else
         exchange_begin(client);
 }
 
-/* No request of HTTP/1.1 begins so. */
+/* No HTTP/1.1 request starts with the HTTP/2 preface. */
 static bool begins_h2(const struct downstream *client)
 {
     size_t size_bytes =
@@ -213,16 +213,16 @@ static bool begins_h2(const struct downstream *client)
 
 void downstream_take_request(struct downstream *client)
 {
-    static struct http_head head; /* large, and used by one at a time */
+    static struct http_head head; /* Static because it is large; never used reentrantly. */
     struct http *http = client->http;
     unsigned status = 0;
-    /* An empty line after a body is an old client's habit (RFC 9112 2.2). */
+    /* Some old clients send an empty line after a body (RFC 9112 2.2). */
     if (client->input.size_bytes >= 2 && memcmp(client->input.data, "\r\n", 2) == 0)
         buf_consume(&client->input, 2);
     if (client->input.size_bytes == 0)
         return;
     if (stream_is_full(client->stream))
-        return; /* the client has to read its responses first; on_drained continues */
+        return; /* The client must read its responses first; `on_drained` continues. */
     if (begins_h2(client)) {
         if (client->input.size_bytes >= H2_PREFACE_BYTES)
             h2_open(client);
@@ -241,7 +241,7 @@ void downstream_take_request(struct downstream *client)
     const struct route *route = routes_find(http->routes, http->found_count, head.host, target);
     note_request(client, &head, route, target);
     buf_fini(&normal);
-    struct buf input = client->input; /* the head points into it */
+    struct buf input = client->input; /* `head` points into this buffer. */
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
     if (input.size_bytes > head.size_bytes)
         buf_append(&client->input, input.data + head.size_bytes,
@@ -280,7 +280,7 @@ void downstream_next(struct downstream *client)
 
 /* ---- the connection */
 
-/* Returns false if the client has sent too far ahead and was freed. */
+/* Buffers the data. Returns false if the buffer overflowed and the client was freed. */
 static bool keep(struct downstream *client, struct bytes data)
 {
     buf_append(&client->input, data.data, data.size_bytes);
@@ -345,7 +345,7 @@ struct downstream *downstream_begin(struct http *http, struct stream *stream, bo
 {
     if (http->dispatch != NULL)
         dispatch_admit(http->dispatch, stream, address);
-    /* Connections that do nothing must not shut out those with requests. */
+    /* Idle connections must not lock out clients with requests. */
     if (http->clients_count >= http->clients_max && !TAILQ_EMPTY(&http->idle))
         downstream_free(TAILQ_FIRST(&http->idle));
     if (http->clients_count >= http->clients_max)

@@ -1,28 +1,27 @@
-/*
- * Exchanges: a request to a pod and what comes back. A pod that takes no connection, or closes one
- * that had served others before, has not seen the request: then another pod gets it.
- */
+/* Forwards a request to a pod and relays the response. If a pod rejects the connection or closes a
+ * reused one, it has not seen the request, which is then retried on another pod. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "dispatch.h"
 #include "http_internal.h"
 
-/* Pods are a hop away. A client still waits when the second pod has had its turn. */
+/* Pods are one hop away. The timeout is short enough to try a second pod before the client gives
+ * up. */
 #define CONNECT_MS 2000
 #define TRIES_MAX  5
-/* A request that must not be sent twice gets no connection that its pod may be about to close. */
+/* A request that cannot be retried avoids connections that the pod may be about to close. */
 #define UNSAFE_IDLE_MS_MAX 1000
-/* A machine that has died closes no connection. What a pod that has ended said last has come long
- * before this. */
+/* Timeout for a pod that has left the table, because a dead node closes no connections. Any final
+ * data arrives well within it. */
 #define ENDED_SILENCE_MS 1000
-/* A body of known size gets so long, and a second more for every so many bytes that have come: the
- * defaults of Apache's mod_reqtimeout. Streams of unknown size may pause as they like. */
+/* A body of known size gets BODY_MS, plus a second for every BODY_BYTES_PER_SECOND_MIN received.
+ * These are the defaults of Apache's mod_reqtimeout. Bodies of unknown size are exempt. */
 #define BODY_MS                   20000
 #define BODY_BYTES_PER_SECOND_MIN 500
-/* Of a request, to be sent to another pod. */
+/* Maximum size of a request that is kept for a retry. */
 #define SENT_BYTES_MAX ((size_t)64 << 10)
-/* An HTTP/2 client has many responses under way, so each is read one frame at a time. */
+/* An HTTP/2 client has many responses in flight, so each is read one frame at a time. */
 #define H2_READ_BYTES ((size_t)16 << 10)
 
 static uint64_t now_ms(const struct downstream *client)
@@ -62,7 +61,7 @@ void exchange_choose(struct downstream *client, struct target *version)
     client->tries = 0;
 }
 
-/* Only a request that was sent on whole, and is still known, has a copy. */
+/* Mirrors the request if it was forwarded completely and is still buffered. */
 static void mirror(struct downstream *client)
 {
     struct target *shadow = client->shadow;
@@ -98,14 +97,14 @@ static struct stream_events events_of(struct downstream *client);
 static void give_up(struct downstream *client)
 {
     if (client->tries > 0)
-        downstream_answer(client, 502, "No pod of the Service takes connections.");
+        downstream_answer(client, 502, "No pod of the Service accepts connections.");
     else if (backend_pods_count(client->backend) == 0)
         downstream_answer(client, 503, "No pod of the Service is ready.");
     else
         downstream_answer(client, 503, "All pods of the Service are busy.");
 }
 
-/* The body as far as it has come. */
+/* Sends the part of the body that is buffered. */
 static void send_input(struct downstream *client)
 {
     struct buf input = client->input;
@@ -145,7 +144,7 @@ static void send_request(struct downstream *client)
         send_body(client);
 }
 
-/* A canary that has no pod for the request leaves it to the other version. */
+/* Falls back to the main version if the canary has no pod for the request. */
 static struct pod *choose_pod(struct downstream *client)
 {
     struct backends *backends = client->http->backends;
@@ -194,7 +193,7 @@ void exchange_attach(struct downstream *client, int fd)
     send_request(client);
 }
 
-/* Keeps what was sent as long as it is little. */
+/* Keeps a copy of the forwarded data, up to SENT_BYTES_MAX. */
 static void remember(struct downstream *client, struct bytes data)
 {
     client->sent_is_whole =
@@ -219,18 +218,18 @@ void exchange_send(struct downstream *client, struct bytes data)
     if (client->state == CLIENT_EXCHANGE) {
         if (!http_framing_take(&client->request_body, data, &size_bytes)) {
             client->closes = true;
-            abort_request(client, 400, "The chunks of the request's body are malformed.");
+            abort_request(client, 400, "The chunked request body is malformed.");
             return;
         }
         client->request_bytes += size_bytes;
         if (client->request_bytes > client->target->body_bytes_max) {
             client->closes = true;
-            abort_request(client, 413, "The request's body is larger than the Ingress allows.");
+            abort_request(client, 413, "The request body is larger than the Ingress allows.");
             return;
         }
         renew_deadline(client);
         remember(client, (struct bytes){data.data, size_bytes});
-        /* The client's next request. */
+        /* The rest belongs to the client's next request. */
         if (data.size_bytes > size_bytes)
             buf_append(&client->input, data.data + size_bytes, data.size_bytes - size_bytes);
     }
@@ -269,13 +268,13 @@ static void pass_body(struct downstream *client, struct bytes data)
     size_t size_bytes;
     renew_deadline(client);
     if (!http_framing_take(&client->response_body, data, &size_bytes)) {
-        downstream_free(client); /* the client must not take it for whole */
+        downstream_free(client); /* Close, so that the client sees the response as incomplete. */
         return;
     }
     pass_on(client, (struct bytes){data.data, size_bytes});
     if (!client->response_body.done)
         return;
-    /* What follows was never asked for. */
+    /* Do not reuse a connection that has bytes after the response. */
     bool reusable =
         !client->pod_closes && client->request_body.done && size_bytes == data.size_bytes;
     client->closes = client->closes || !client->request_body.done;
@@ -286,13 +285,13 @@ static void pass_body(struct downstream *client, struct bytes data)
 static void begin_tunnel(struct downstream *client)
 {
     client->state = CLIENT_TUNNEL;
-    client->deadline_ms = UINT64_MAX; /* the kernel's keep-alive notices who has vanished */
+    client->deadline_ms = UINT64_MAX; /* TCP keepalive detects dead peers. */
     stream_resume(client->stream);
     if (client->input.size_bytes > 0)
         send_input(client);
 }
 
-/* Reads the head off `response`. Returns false if it is not whole, or the exchange has ended. */
+/* Parses the head in `response`. Returns false if it is incomplete or the exchange has ended. */
 static bool read_response(struct downstream *client, struct http_head *head)
 {
     static const uint8_t methods[] = "HEADGET";
@@ -304,18 +303,18 @@ static bool read_response(struct downstream *client, struct http_head *head)
             return false;
         if (verdict == HTTP_REFUSED ||
             (head->upgrades && (!client->upgrades || !client->request_body.done))) {
-            downstream_answer(client, 502, "The pod's answer is no valid HTTP/1.1.");
+            downstream_answer(client, 502, "The pod's response is not valid HTTP/1.1.");
             return false;
         }
         if (head->status >= 200 || head->upgrades)
             return true;
-        buf_consume(&client->response, head->size_bytes); /* 1xx: only a word in between */
+        buf_consume(&client->response, head->size_bytes); /* Skip interim (1xx) responses. */
     }
 }
 
 static void take_response(struct downstream *client)
 {
-    static struct http_head head; /* large, and used by one at a time */
+    static struct http_head head; /* Static because it is large; never used reentrantly. */
     struct buf out = BUF_INIT, response;
     if (!read_response(client, &head))
         return;
@@ -344,7 +343,7 @@ static void take_response(struct downstream *client)
 /* Reads the agent's first response, which is 100 if it accepted the credentials. */
 static void take_verdict(struct downstream *client)
 {
-    static struct http_head head; /* large, and used by one at a time */
+    static struct http_head head; /* Static because it is large; never used reentrantly. */
     enum http_verdict verdict =
         http_read_response((struct bytes){client->response.data, client->response.size_bytes},
                            (struct bytes){0}, &head);
@@ -408,7 +407,7 @@ static void on_ended(void *user)
     } else if (client->safe && client->sent_is_whole && client->response.size_bytes == 0) {
         try_another(client, !client->reused);
     } else {
-        downstream_answer(client, 502, "The pod has closed the connection without an answer.");
+        downstream_answer(client, 502, "The pod closed the connection without a response.");
     }
 }
 
@@ -441,7 +440,7 @@ void exchange_check_pod(struct downstream *client)
         now_ms(client) < heard_ms + ENDED_SILENCE_MS)
         return;
     if (client->responded)
-        downstream_free(client); /* the client must not take it for whole */
+        downstream_free(client); /* Close, so that the client sees the response as incomplete. */
     else
         on_ended(client);
 }
@@ -454,7 +453,7 @@ void exchange_check_time(struct downstream *client)
     else if (client->responded)
         downstream_free(client);
     else if (!client->request_body.done)
-        downstream_answer(client, 408, "The rest of the request has not come.");
+        downstream_answer(client, 408, "Timed out waiting for the rest of the request.");
     else
-        downstream_answer(client, 504, "The pod has not answered in time.");
+        downstream_answer(client, 504, "The pod did not respond in time.");
 }

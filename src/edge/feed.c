@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 
-/* As in the client libraries of Prometheus. */
+/* The default buckets of the Prometheus client libraries. */
 const uint32_t edge_buckets_ms[EDGE_BUCKETS_COUNT] = {5,   10,   25,   50,   100,  250,
                                                       500, 1000, 2500, 5000, 10000};
 

@@ -7,47 +7,47 @@
 #include "base/memory.h"
 #include "h2_text.h"
 
-/* Requests of one connection at a time, as most servers have it; browsers send no more at once. */
+/* Concurrent requests per connection. This is a common server limit, and browsers send no more. */
 #define REQUESTS_MAX 128
-/* Of a request's body, before the pod has taken it. */
+/* Request body bytes that may be buffered for the pod. */
 #define WINDOW_BYTES 65535
-/* Of an answer, before the pod is told to wait. */
+/* Response bytes that are buffered before the pod is paused. */
 #define OUT_BYTES_MAX ((size_t)8 << 10)
-/* The decoded heads of all open requests of a connection: 8 KiB each. More requests are refused,
- * which tells the client to retry them (CVE-2016-6581). */
+/* Limit for the decoded heads of a connection's open requests: 8 KiB each. Further requests get
+ * REFUSED_STREAM, which tells the client to retry them (CVE-2016-6581). */
 #define HEADS_BYTES_MAX ((size_t)1 << 20)
 /* What nghttp2 allocates for a session, with full HPACK tables, and for a stream. */
 #define SESSION_BYTES ((size_t)48 << 10)
 #define STREAM_BYTES  512
-#define FRAME_BYTES   192 /* and for a frame that waits to be sent */
-/* Between requests, as in downstream.c. */
+#define FRAME_BYTES   192 /* Allocated for each queued frame. */
+/* Keep-alive timeout, as in downstream.c. */
 #define IDLE_MS 75000
-/* A finished answer that the client does not take is dropped after this. */
+/* A finished response that the client does not read is dropped after this time. */
 #define UNREAD_MS 30000
-/* Requests that a client may take back at once, and then a second: more is a rapid reset
- * (CVE-2023-44487). The same limit holds for resets that the client provokes (CVE-2025-8671). */
+/* Burst and rate limits on client resets, against rapid reset attacks (CVE-2023-44487). They also
+ * apply to resets that the client provokes (CVE-2025-8671). */
 #define RESETS_BURST      1000
 #define RESETS_PER_SECOND 33
-/* Frames over which a head may be spread (CVE-2024-28182). */
+/* Maximum CONTINUATION frames per head (CVE-2024-28182). */
 #define CONTINUATIONS_MAX 8
 
 struct request {
     LIST_ENTRY(request) entry;
     struct h2 *h2;
     int32_t id;
-    struct stream *stream; /* NULL: downstream.c has let go of it */
-    bool gone;             /* nghttp2 does not know it any more */
-    uint64_t moved_ms;     /* when the client took something last */
+    struct stream *stream; /* NULL once downstream.c has released it. */
+    bool gone;             /* nghttp2 has closed the stream. */
+    uint64_t moved_ms;     /* When the client last read data. */
 
     /* From the client: */
     struct buf method, target, host, cookies, fields;
     size_t head_bytes;
     bool has_length, chunked, paused, all_came;
-    struct buf waiting; /* of the body */
+    struct buf waiting; /* Body data not yet delivered. */
 
-    /* To it: */
-    struct buf answer;   /* the head, until it is whole */
-    size_t answer_bytes; /* of the head, of which nghttp2 may hold a copy */
+    /* To the client: */
+    struct buf answer;   /* The response head, until it is complete. */
+    size_t answer_bytes; /* Size of the head, which nghttp2 may have copied. */
     struct http_framing body;
     bool answered, ended, was_full;
     struct buf out, trailers;
@@ -59,7 +59,7 @@ struct h2 {
     struct http *http;
     struct stream *stream;
     nghttp2_session *session;
-    uv_timer_t later; /* to deliver what waits */
+    uv_timer_t later; /* Delivers pending data. */
     struct request_list requests;
     size_t heads_bytes, provoked_count;
     bool secure, receiving, sending;
@@ -74,7 +74,7 @@ static uint64_t now_ms(const struct h2 *h2)
 
 static void on_later(uv_timer_t *timer);
 
-/* ---- the life of a request */
+/* ---- request lifecycle */
 
 static void request_free(struct request *request)
 {
@@ -107,15 +107,15 @@ static void on_timer_closed(uv_handle_t *handle)
     mem_free(handle->data);
 }
 
-/* Without its connection. */
+/* Frees the session, but does not close its connection. */
 static void h2_free(struct h2 *h2)
 {
-    h2->sending = true; /* nothing more */
+    h2->sending = true; /* Blocks further sends. */
     while (!LIST_EMPTY(&h2->requests)) {
         struct request *request = LIST_FIRST(&h2->requests);
         request->gone = true;
         if (request->stream != NULL)
-            stream_part_ended(request->stream); /* lets go of it, which frees the request */
+            stream_part_ended(request->stream); /* Releases the stream, which frees the request. */
         else
             request_free(request);
     }
@@ -125,8 +125,8 @@ static void h2_free(struct h2 *h2)
     uv_close((uv_handle_t *)&h2->later, on_timer_closed);
 }
 
-/* Sends what there is to be sent, as far as the client takes it. Not within a callback of nghttp2,
- * which calls it again afterwards. */
+/* Sends pending frames until the client's buffer is full. Does nothing inside an nghttp2 callback;
+ * the caller flushes afterward. */
 static void flush(struct h2 *h2)
 {
     const uint8_t *data;
@@ -140,7 +140,7 @@ static void flush(struct h2 *h2)
     h2->sending = false;
 }
 
-/* ---- what downstream.c does with a request's stream */
+/* ---- the virtual stream that downstream.c uses */
 
 static void let_go(struct request *request)
 {
@@ -150,7 +150,7 @@ static void let_go(struct request *request)
         request_free(request);
 }
 
-/* gRPC tells by them whether a call has succeeded. */
+/* gRPC reports the status of a call in trailers. */
 static void submit_trailers(struct request *request)
 {
     struct h2_fields fields = {.count = 0};
@@ -215,7 +215,7 @@ static void submit_continue(struct request *request)
                                  fields.all, fields.count, NULL);
 }
 
-/* Takes the head off the answer. Returns false if it is not whole. */
+/* Parses and submits the response head. Returns false if it is incomplete. */
 static bool take_head(struct request *request)
 {
     static struct http_head head; /* large, and used by one at a time */
@@ -224,7 +224,7 @@ static bool take_head(struct request *request)
     do {
         if (http_read_response((struct bytes){answer->data, answer->size_bytes}, method, &head) !=
             HTTP_COMPLETE)
-            return false; /* our own words are never refused */
+            return false; /* The proxy's own output always parses. */
         if (head.status >= 200)
             submit(request, &head);
         else if (head.status == 100)
@@ -253,7 +253,7 @@ static void on_write(void *user, struct bytes data)
     } else {
         buf_append(&request->answer, data.data, data.size_bytes);
         if (!take_head(request)) {
-            flush(request->h2); /* an interim response */
+            flush(request->h2); /* An interim response. */
             return;
         }
         if (request->answer.size_bytes > 0)
@@ -273,7 +273,7 @@ static void on_pause(void *user)
     ((struct request *)user)->paused = true;
 }
 
-/* What waits is not delivered from here: whoever resumes is in the middle of something. */
+/* Defers delivery of pending data, because the caller is not reentrant. */
 static void on_resume(void *user)
 {
     struct request *request = user;
@@ -312,7 +312,7 @@ static const struct stream_part part = {.write = on_write,
 
 /* ---- from the client */
 
-/* As chunks, unless the client has said how long the body is. */
+/* Delivers body data, chunked unless the client sent Content-Length. */
 static void deliver(struct request *request, struct bytes data)
 {
     char size[20];
@@ -331,7 +331,7 @@ static void deliver(struct request *request, struct bytes data)
     buf_fini(&chunk);
 }
 
-/* The client may send as much more. */
+/* Delivers the buffered body and reopens the flow control window by its size. */
 static void deliver_waiting(struct request *request)
 {
     struct buf waiting = request->waiting;
@@ -350,14 +350,14 @@ static void on_later(uv_timer_t *timer)
 {
     struct h2 *h2 = timer->data;
     struct request *request, *next;
-    h2->receiving = true; /* one of them may end, but none is freed */
+    h2->receiving = true; /* A request may finish here, but none is freed. */
     LIST_FOREACH (request, &h2->requests, entry)
         if (!request->paused && !request->gone)
             deliver_waiting(request);
     LIST_FOREACH_SAFE(request, &h2->requests, entry, next)
     {
         if (request->gone && request->stream != NULL)
-            stream_part_ended(request->stream); /* frees the request */
+            stream_part_ended(request->stream); /* Frees the request. */
     }
     h2->receiving = false;
     flush(h2);
@@ -410,7 +410,7 @@ static void begin(struct request *request, bool has_body)
     buf_fini(&head);
 }
 
-/* ---- callbacks of nghttp2, which has checked what RFC 9113 8 demands of fields */
+/* ---- nghttp2 callbacks; nghttp2 has already validated the fields (RFC 9113 8) */
 
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
@@ -421,7 +421,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     stream_note_traffic(sizeof(*request) + STREAM_BYTES);
     request->h2 = h2;
     request->id = frame->hd.stream_id;
-    request->moved_ms = now_ms(h2); /* the rest of the head may come in later packets */
+    request->moved_ms = now_ms(h2); /* The rest of the head may arrive in later packets. */
     LIST_INSERT_HEAD(&h2->requests, request, entry);
     (void)nghttp2_session_set_stream_user_data(session, request->id, request);
     return 0;
@@ -448,7 +448,7 @@ static void take_field(struct request *request, struct bytes name, struct bytes 
     }
 }
 
-/* A few bytes on the wire can be a large head (HPACK): it is counted as it comes out. */
+/* HPACK can expand a few bytes into a large head, so the decoded size is counted. */
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
                      size_t name_bytes, const uint8_t *value, size_t value_bytes, uint8_t flags,
                      void *user)
@@ -458,7 +458,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     size_t field_bytes = name_bytes + value_bytes + 4;
     (void)flags;
     if (request == NULL || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
-        return 0; /* trailers */
+        return 0; /* Trailers are ignored. */
     stream_note_traffic(field_bytes);
     request->head_bytes += field_bytes;
     h2->heads_bytes += field_bytes;
@@ -494,7 +494,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     struct request *request = nghttp2_session_get_stream_user_data(session, id);
     (void)flags;
     (void)user;
-    (void)nghttp2_session_consume_connection(session, size_bytes); /* others go on */
+    (void)nghttp2_session_consume_connection(session, size_bytes); /* Do not block other streams. */
     if (request == NULL)
         return 0;
     buf_append(&request->waiting, data, size_bytes);
@@ -512,18 +512,18 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
     request->gone = true;
     if (request->stream == NULL) {
         request_free(request);
-    } else if (h2->receiving) { /* the client has taken it back */
+    } else if (h2->receiving) { /* The client reset the stream. */
         stream_part_ended(request->stream);
-    } else if (code != NGHTTP2_NO_ERROR) { /* nghttp2 has reset it for a fault of the client */
+    } else if (code != NGHTTP2_NO_ERROR) { /* nghttp2 reset it after a client error. */
         h2->provoked_count++;
         (void)uv_timer_start(&h2->later, on_later, 0, 0);
     }
-    return 0; /* else downstream.c lets go of it in a moment */
+    return 0; /* Otherwise downstream.c releases the stream shortly. */
 }
 
 /* ---- the connection */
 
-/* Returns false if it has ended. */
+/* Flushes output. Returns false if the connection has ended. */
 static bool go_on(struct h2 *h2)
 {
     flush(h2);

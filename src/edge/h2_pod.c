@@ -11,37 +11,38 @@
 #include "h2_text.h"
 #include "proxy/framing.h"
 
-/* Of a request's body, before the client is told to wait. */
+/* Request body bytes that are buffered before the client is paused. */
 #define OUT_BYTES_MAX ((size_t)16 << 10)
-/* Canceled calls whose frames the pod does not take. Beyond this its connection is closed. */
+/* Limit for canceled calls whose frames the pod does not read. Beyond it, the connection is
+ * closed. */
 #define CANCELED_BYTES_MAX ((size_t)1 << 20)
 
 struct call {
     LIST_ENTRY(call) entry;
     struct h2_pod *pod;
-    int32_t id;            /* 0: the head of the request is not whole yet */
-    struct stream *stream; /* NULL: exchange.c has let go of it */
-    bool told;             /* that it is connected */
-    bool gone;             /* nghttp2 does not know it any more */
+    int32_t id;            /* 0 until the request head is complete. */
+    struct stream *stream; /* NULL once exchange.c has released it. */
+    bool told;             /* The stream was notified that it is connected. */
+    bool gone;             /* nghttp2 has closed the stream. */
 
     /* To the pod: */
     struct buf head;
-    size_t head_bytes; /* of the copy that nghttp2 may hold */
+    size_t head_bytes; /* Size of the copy that nghttp2 may hold. */
     struct http_framing body;
     bool ended, was_full;
     struct buf out;
 
-    /* From it: */
-    struct buf fields; /* of the head or the trailers under way */
-    char status[4];    /* "": these are trailers */
+    /* From the pod: */
+    struct buf fields; /* The headers or trailers being received. */
+    char status[4];    /* "" for trailers. */
     bool has_length, chunked, paused;
-    struct buf waiting; /* text for exchange.c, made from so many bytes of data: */
+    struct buf waiting; /* Pending output for exchange.c, built from `unconsumed_bytes` of data. */
     size_t unconsumed_bytes;
 };
 LIST_HEAD(call_list, call);
 
 struct h2_pod {
-    struct h2_pod **link; /* NULL: it takes no more requests */
+    struct h2_pod **link; /* NULL once the connection accepts no more requests. */
     struct stream *stream;
     nghttp2_session *session;
     uv_timer_t later;
@@ -70,7 +71,7 @@ static void flush(struct h2_pod *pod)
     pod->busy = false;
 }
 
-/* ---- the life of calls and connections */
+/* ---- lifecycle of calls and connections */
 
 static void call_free(struct call *call)
 {
@@ -105,7 +106,7 @@ static void close_pod(struct h2_pod *pod)
         uv_close((uv_handle_t *)&pod->later, on_timer_closed);
 }
 
-/* One that takes no more requests ends with its last. */
+/* Closes a retired connection after its last call. */
 static void close_if_unused(struct h2_pod *pod)
 {
     if (pod->link == NULL && LIST_EMPTY(&pod->calls) && !pod->busy)
@@ -120,7 +121,7 @@ void h2_pod_free(struct h2_pod *pod)
     close_if_unused(pod);
 }
 
-/* ---- what exchange.c does with a call's stream */
+/* ---- the virtual stream that exchange.c uses */
 
 static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, size_t size_bytes,
                         uint32_t *ret_flags, nghttp2_data_source *source, void *user)
@@ -155,14 +156,14 @@ static void submit(struct call *call, const struct http_head *head)
     h2_add_field(&fields, H2_TEXT(":scheme"), H2_TEXT("http"));
     h2_add_field(&fields, H2_TEXT(":authority"), head->host);
     h2_add_field(&fields, H2_TEXT(":path"), head->target);
-    h2_add_field(&fields, H2_TEXT("te"), H2_TEXT("trailers")); /* gRPC demands it */
+    h2_add_field(&fields, H2_TEXT("te"), H2_TEXT("trailers")); /* Required by gRPC. */
     h2_add_head(&fields, head);
     http_framing_init(&call->body, head);
     call->ended = call->body.done;
     call->head_bytes = head->size_bytes;
     call->id = nghttp2_submit_request(call->pod->session, NULL, fields.all, fields.count,
                                       call->ended ? NULL : &provider, call);
-    if (call->id < 0) { /* no more on this connection */
+    if (call->id < 0) { /* This connection accepts no more requests. */
         call->id = 0;
         call->gone = true;
         retire(call->pod);
@@ -226,10 +227,10 @@ static void on_close(void *user)
     call->stream = NULL;
     if (call->id == 0 || call->gone)
         call_free(call);
-    else /* else when nghttp2 is through with it */
+    else /* The call is freed when nghttp2 closes the stream. */
         (void)nghttp2_submit_rst_stream(pod->session, NGHTTP2_FLAG_NONE, call->id, NGHTTP2_CANCEL);
     flush(pod);
-    soon(pod); /* it may have been the last */
+    soon(pod); /* This may have been the last call. */
 }
 
 static size_t buffered_bytes(const void *user)
@@ -258,7 +259,7 @@ static const struct stream_part part = {.write = on_write,
 
 /* ---- from the pod */
 
-/* Tells exchange.c what waits. The call may be gone afterwards. */
+/* Delivers pending output to exchange.c, which may free the call. */
 static void deliver(struct call *call)
 {
     struct buf waiting = call->waiting;
@@ -273,8 +274,8 @@ static void deliver(struct call *call)
     buf_fini(&waiting);
 }
 
-/* Calls do not end while others are looked at: whoever lets go of one that is not gone waits for
- * nghttp2, and that for `busy`. */
+/* Notifies one call per run. No other call is freed during the scan: a released call that is still
+ * open waits for nghttp2, which does not run while `busy` is set. */
 static void on_later(uv_timer_t *timer)
 {
     struct h2_pod *pod = timer->data;
@@ -284,7 +285,7 @@ static void on_later(uv_timer_t *timer)
         if (call->stream != NULL && pod->connected && !call->told) {
             call->told = true;
             stream_part_connected(call->stream);
-            soon(pod); /* what it has caused is for the next turn */
+            soon(pod); /* Handle any consequences in the next loop iteration. */
             return;
         }
         if (call->stream != NULL && !call->paused && call->waiting.size_bytes > 0) {
@@ -333,7 +334,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         return 0;
     if (call->fields.size_bytes + name_bytes + value_bytes > HTTP_HEAD_BYTES_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    if (name[0] == ':') { /* ":status", which has three digits */
+    if (name[0] == ':') { /* ":status", which has three digits. */
         (void)snprintf(call->status, sizeof(call->status), "%.*s", (int)value_bytes, value);
         return 0;
     }
@@ -349,7 +350,7 @@ static void put_head(struct call *call, bool ends)
 {
     if (call->status[0] == '1') {
         call->has_length = false;
-        return; /* only a word in between */
+        return; /* Skip interim responses. */
     }
     call->chunked = !ends && !call->has_length;
     buf_printf(&call->waiting, "HTTP/1.1 %s \r\nConnection: close\r\n", call->status);
@@ -361,7 +362,7 @@ static void put_head(struct call *call, bool ends)
     buf_append_text(&call->waiting, "\r\n");
 }
 
-/* The last chunk, with the trailers. */
+/* Appends the last chunk and the trailers. */
 static void put_end(struct call *call)
 {
     if (!call->chunked)
@@ -396,7 +397,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     struct call *call = call_of(session, id);
     (void)flags;
     (void)user;
-    (void)nghttp2_session_consume_connection(session, size_bytes); /* others go on */
+    (void)nghttp2_session_consume_connection(session, size_bytes); /* Do not block other streams. */
     if (call == NULL || size_bytes == 0)
         return 0;
     if (call->chunked)
@@ -436,11 +437,11 @@ static void on_ended(void *user)
     struct call *call, *next;
     retire(pod);
     pod->connected = false;
-    stream_close(pod->stream); /* nghttp2 must not see the calls again that are freed here */
+    stream_close(pod->stream); /* nghttp2 must not see the calls that are freed here again. */
     pod->stream = NULL;
     LIST_FOREACH_SAFE(call, &pod->calls, entry, next)
     {
-        call->gone = true; /* on_later tells it */
+        call->gone = true; /* `on_later` notifies the stream. */
         if (call->stream == NULL)
             call_free(call);
     }

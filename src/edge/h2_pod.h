@@ -1,7 +1,5 @@
-/*
- * Pods that speak HTTP/2 alone, as gRPC servers do: one connection to each carries all requests.
- * Each request gets a stream on which HTTP/1.1 is spoken, as if it had a connection of its own.
- */
+/* HTTP/2 connections to pods, such as gRPC servers. One connection per pod carries all requests.
+ * Each request is presented to the proxy as a virtual HTTP/1.1 connection. */
 #ifndef SHOAL_EDGE_H2_POD_H
 #define SHOAL_EDGE_H2_POD_H
 
@@ -9,11 +7,11 @@
 
 struct h2_pod;
 
-/* As stream_connect. `link`: of the pod, NULL at first; it is set to NULL again when the connection
- * takes no more requests. */
+/* Works like `stream_connect`. `link` is the pod's slot for its connection. It starts as NULL and
+ * is reset to NULL when the connection accepts no more requests. */
 struct stream *h2_pod_connect(struct h2_pod **link, uv_loop_t *loop, uint32_t ip, uint16_t port,
                               const struct stream_events *events);
-/* The pod's struct goes away; no stream is left. NULL is fine. */
+/* Retires the connection when its pod is freed and no stream remains. Accepts NULL. */
 void h2_pod_free(struct h2_pod *pod);
 
 #endif

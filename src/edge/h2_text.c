@@ -11,7 +11,7 @@ void h2_add_field(struct h2_fields *fields, struct bytes name, struct bytes valu
                                                 .valuelen = value.size_bytes};
 }
 
-/* RFC 9113 8.2.2. */
+/* Connection-specific fields (RFC 9113 8.2.2). */
 static bool is_of_connection(struct bytes name)
 {
     return http_text_is(name, "connection") || http_text_is(name, "transfer-encoding") ||
@@ -21,7 +21,7 @@ static bool is_of_connection(struct bytes name)
 
 static void add_lower(struct h2_fields *fields, struct bytes name, struct bytes value)
 {
-    uint8_t *letters = (uint8_t *)(uintptr_t)name.data; /* of a buffer that is ours */
+    uint8_t *letters = (uint8_t *)(uintptr_t)name.data; /* The buffer is ours and writable. */
     for (size_t i = 0; i < name.size_bytes; i++)
         letters[i] |= letters[i] >= 'A' && letters[i] <= 'Z' ? 0x20 : 0;
     h2_add_field(fields, name, value);

@@ -1,4 +1,4 @@
-/* The proxy's listeners and its clock. */
+/* The HTTP proxy's listeners and timers. */
 #include "http.h"
 
 #include "base/assert.h"
@@ -8,14 +8,15 @@
 
 #define BACKLOG  4096
 #define SWEEP_MS 1000
-/* Open connections get their turn after so many new ones, which take a few milliseconds. */
+/* Accepting this many connections takes a few milliseconds. Existing connections are then
+ * served. */
 #define ACCEPTS_PER_TURN_MAX 64
-/* Descriptors for everything else; each client may need a second one for its pod. */
+/* Descriptors reserved for other uses. Each client may need two. */
 #define FILES_KEPT 256
 /* Keeps the sweep short. Memory has its own budget (shed.c). */
 #define CLIENTS_MAX 32768
 
-/* ---- clients whose next request has come already */
+/* ---- clients with pipelined requests */
 
 static void on_ready(uv_idle_t *idle)
 {
@@ -45,7 +46,7 @@ void downstream_unready(struct downstream *client)
     client->is_ready = false;
 }
 
-/* ---- the clock */
+/* ---- timeouts */
 
 static void on_sweep(uv_timer_t *timer)
 {
@@ -58,7 +59,7 @@ static void on_sweep(uv_timer_t *timer)
     shed_connections(http);
 }
 
-/* ---- the doors */
+/* ---- listeners */
 
 /* All listeners of the API proxy use TLS. */
 static void accept_client(struct listener *listener)
@@ -74,8 +75,8 @@ static void accept_deferred(uv_idle_t *idle)
     accept_client(idle->data);
 }
 
-/* libuv accepts until the backlog is empty, which is never during a flood. It stops for this turn
- * of the loop when a connection is left to be taken later. */
+/* libuv accepts until the backlog is empty, which never happens during a flood. Deferring one
+ * connection makes it stop for this loop iteration. */
 static void on_connection(uv_stream_t *tcp, int status)
 {
     struct listener *listener = (struct listener *)(void *)tcp;
@@ -172,7 +173,7 @@ bool http_set_backend(void *context, struct bytes key, struct bytes value)
     return backends_set(((struct http *)context)->backends, key, value);
 }
 
-/* One that cannot be used is the agent's to report; the others are served. */
+/* Never fails: the agent reports an unusable certificate, and the others are still served. */
 bool http_set_certificate(void *context, struct bytes key, struct bytes value)
 {
     certificates_set(((struct http *)context)->certificates, key, value);

@@ -1,5 +1,4 @@
-/* The HTTP proxy: listens while there are sockets for it, sends each request to a pod of its route.
- */
+/* The HTTP proxy. Accepts connections and forwards each request to a pod of its route. */
 #ifndef SHOAL_EDGE_HTTP_H
 #define SHOAL_EDGE_HTTP_H
 
@@ -9,26 +8,26 @@
 
 struct http;
 
-/* A descriptor of -1: not that way. Clients wait until http_start. `files_max`: descriptors that
- * the process may have; it limits the number of clients. */
+/* A descriptor of -1 disables that listener. Clients wait until `http_start`. `files_max` is the
+ * process's descriptor limit, which bounds the number of clients. */
 struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files_max,
                       uint64_t seed);
 void http_start(struct http *http);
-/* Entries of the table (edge/feed.h). */
+/* These apply table entries (edge/feed.h). */
 bool http_set_backend(void *http, struct bytes key, struct bytes value);
 bool http_set_routes(void *http, struct bytes key, struct bytes value);
 bool http_set_certificate(void *http, struct bytes key, struct bytes value);
 bool http_set_trusted_proxies(void *http, struct bytes key, struct bytes value);
-/* After changes: they are in force from the next request on. */
+/* Puts the changes into effect for subsequent requests. */
 void http_settle(struct http *http);
 
-/* Appends what has become of the requests of each route (EDGE_COUNTS): all, or what has changed
- * since the last call. */
+/* Appends the request counters of routes (INGRESS_COUNTS): all of them, or those that changed since
+ * the last call. */
 void http_counts(struct http *http, bool all, struct buf *frames);
 
-/* Takes no more connections. Those that are open are closed after their next answer, which says so:
- * closed at once, a client could be sending its next request. One that is idle for 2 s is closed
- * all the same, because this process no longer hears which pods there are. */
+/* Stops accepting connections. Open ones are closed after their next response, which announces the
+ * close; closing immediately could race with a new request. Connections idle for 2 s are closed
+ * anyway, because this process no longer gets pod updates. */
 void http_stop(struct http *http);
 size_t http_clients_count(const struct http *http);
 

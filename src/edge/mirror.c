@@ -1,15 +1,15 @@
-/* Copies of requests for a version whose answers nobody gets. Each is a client of its own, with a
- * stream that drops what is written to it. */
+/* Traffic mirroring. Each copy of a request is a separate client whose stream discards the
+ * response. */
 #include "base/memory.h"
 #include "http_internal.h"
 
-/* At once, each with at most 64 KB: a version that is too slow for all copies gets fewer. */
+/* Limits on concurrent copies, each at most 64 KB. A version that cannot keep up gets fewer. */
 #define MIRRORS_MAX       256
 #define MIRRORS_BYTES_MAX ((size_t)4 << 20)
 
 struct mirror {
     struct http *http;
-    size_t size_bytes; /* of the request */
+    size_t size_bytes; /* Size of the request. */
 };
 
 static void drop(void *user, struct bytes data)

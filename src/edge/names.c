@@ -12,7 +12,7 @@
 #include "names_tcp.h"
 #include "upstream.h"
 
-/* Datagrams of one turn: others want the loop, too. */
+/* Datagrams per loop iteration, so that other work is not starved. */
 #define DATAGRAMS_MAX 64
 
 struct names {
@@ -23,15 +23,15 @@ struct names {
     struct dns_cache *cache;
     struct upstream *upstream;
     uv_poll_t poll;
-    int udp_fd, tcp_fd; /* -1: none */
+    int udp_fd, tcp_fd; /* -1 if disabled. */
     bool started;
     struct names_tcp *tcp;
-    struct buf reply; /* of the query at hand */
+    struct buf reply; /* The reply to the current query. */
     size_t waiting_count;
     struct names_counts counts;
 };
 
-/* A query that others are asked for. */
+/* A query that is waiting for upstream servers. */
 struct waiting {
     struct names *names;
     struct names_asker asker;
@@ -45,7 +45,7 @@ static void send_reply(struct names *names, const struct names_asker *asker)
     const struct buf *reply = &names->reply;
     if (asker->client != NULL)
         names_tcp_reply(asker->client, (struct bytes){reply->data, reply->size_bytes});
-    else if (asker->fd >= 0) /* full buffers: as if it was lost on the way */
+    else if (asker->fd >= 0) /* If the send buffer is full, the reply is dropped. */
         (void)sendto(asker->fd, reply->data, reply->size_bytes, MSG_DONTWAIT,
                      (const struct sockaddr *)&asker->address, asker->address_bytes);
 }
@@ -62,7 +62,7 @@ static void finish(struct waiting *waiting)
 
 static void on_answer(void *user, struct bytes answer);
 
-/* Goes on with the plan until somebody has to be asked, or it has an answer. */
+/* Follows the plan until it has an answer or must query an upstream server. */
 static void follow(struct waiting *waiting)
 {
     struct names *names = waiting->names;
@@ -208,7 +208,7 @@ struct dns_zone *names_zone(struct names *names)
 void names_stop(struct names *names)
 {
     if (names->udp_fd >= 0)
-        (void)uv_poll_stop(&names->poll); /* the socket is still written to */
+        (void)uv_poll_stop(&names->poll); /* Replies are still sent on the socket. */
     if (names->tcp != NULL)
         names_tcp_stop(names->tcp);
 }

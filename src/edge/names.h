@@ -1,4 +1,4 @@
-/* The DNS server: queries by UDP and TCP, answered from the zone, the cache or upstream. */
+/* The DNS server. Answers UDP and TCP queries from the zone, the cache or upstream servers. */
 #ifndef SHOAL_EDGE_NAMES_H
 #define SHOAL_EDGE_NAMES_H
 
@@ -8,18 +8,18 @@
 
 struct names;
 
-/* A descriptor of -1: not that way. Queries wait until names_start: before the table has come
- * "there is none" would be a lie. */
+/* A descriptor of -1 disables that protocol. Queries wait until `dns_server_start`, because an
+ * empty table would produce false NXDOMAIN answers. */
 struct names *names_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint64_t seed);
 void names_start(struct names *names);
 void names_set_domain(struct names *names, const char *domain);
 /* Sets the upstream servers and the search list from the contents of a resolv.conf. */
 void names_set_resolver(struct names *names, struct bytes text);
-/* To be filled by the caller. */
+/* Returns the zone, which the caller fills. */
 struct dns_zone *names_zone(struct names *names);
-/* Takes no more queries; those that wait are answered. */
+/* Stops accepting queries. Pending ones are still answered. */
 void names_stop(struct names *names);
-/* How many wait. */
+/* Returns the number of pending queries. */
 size_t names_waiting_count(const struct names *names);
 
 struct names_counts {

@@ -8,24 +8,24 @@
 #include "base/memory.h"
 #include "dns/message.h"
 
-/* One that asks for the second time of the same turn waits in the kernel. */
+/* At this limit, the least recently active client is closed. */
 #define CLIENTS_MAX 256
 #define BACKLOG     128
 #define IDLE_MS     10000
-/* Queries are small; whoever sends a larger one gets no answer. */
+/* Queries are small. A larger one closes the connection. */
 #define QUERY_BYTES_MAX 4096
-/* Replies that clients do not read: four of the largest for one client, and 8 MiB for all. */
+/* Limits on unread replies: four of maximum size per client, and 8 MiB in total. */
 #define UNREAD_BYTES_MAX       ((size_t)256 << 10)
 #define TOTAL_UNREAD_BYTES_MAX ((size_t)8 << 20)
-/* What the kernel holds for each of them, instead of megabytes. */
+/* Kernel send buffer per client; the default can grow to megabytes. */
 #define KERNEL_BYTES (32 << 10)
 
 struct names_client {
-    TAILQ_ENTRY(names_client) entry; /* the last heard of last */
+    TAILQ_ENTRY(names_client) entry; /* Most recently active last. */
     struct names_tcp *tcp;
     uv_tcp_t stream;
     uint64_t heard_ms;
-    size_t references; /* the connection, and queries that wait */
+    size_t references; /* One for the connection and one per pending query. */
     bool closed;
     size_t unread_bytes, input_bytes;
     uint8_t input[2 + QUERY_BYTES_MAX];
@@ -38,14 +38,14 @@ struct names_tcp {
     uv_tcp_t listener;
     uv_timer_t sweep;
     struct client_queue clients;
-    size_t clients_count, unread_bytes; /* of the open connections */
+    size_t clients_count, unread_bytes; /* Totals for the open connections. */
     names_query_fn *on_query;
     void *context;
 };
 
 struct write {
     uv_write_t request;
-    size_t size_bytes; /* of this allocation */
+    size_t size_bytes; /* Size of this allocation. */
     uint8_t data[];
 };
 
@@ -80,7 +80,7 @@ static void on_written(uv_write_t *request, int status)
 {
     struct names_client *client = request->handle->data;
     struct write *write = request->data;
-    (void)status; /* a broken connection shows when reading */
+    (void)status; /* The read callback detects a broken connection. */
     if (!client->closed) {
         client->unread_bytes -= write->size_bytes;
         client->tcp->unread_bytes -= write->size_bytes;
@@ -221,7 +221,7 @@ struct names_tcp *names_tcp_new(uv_loop_t *loop, int fd, names_query_fn *on_quer
     ASSERT(uv_tcp_init(loop, &tcp->listener) == 0 && uv_timer_init(loop, &tcp->sweep) == 0);
     tcp->listener.data = tcp->sweep.data = tcp;
     ASSERT(uv_tcp_open(&tcp->listener, fd) == 0);
-    int kernel_bytes = KERNEL_BYTES; /* connections inherit it */
+    int kernel_bytes = KERNEL_BYTES; /* Accepted connections inherit it. */
     (void)uv_send_buffer_size((uv_handle_t *)&tcp->listener, &kernel_bytes);
     ASSERT(uv_listen((uv_stream_t *)&tcp->listener, BACKLOG, on_connection) == 0);
     return tcp;

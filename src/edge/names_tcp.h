@@ -1,4 +1,4 @@
-/* DNS by TCP (RFC 7766): each message has its size in front. */
+/* DNS over TCP (RFC 7766). Each message is prefixed with its length. */
 #ifndef SHOAL_EDGE_NAMES_TCP_H
 #define SHOAL_EDGE_NAMES_TCP_H
 
@@ -10,7 +10,7 @@
 
 struct names_client;
 
-/* Who waits for a reply: a connection or, with `client` NULL, an address. */
+/* The destination of a reply: a TCP connection or, if `client` is NULL, a UDP address. */
 struct names_asker {
     struct names_client *client;
     int fd;
@@ -24,9 +24,9 @@ struct names_tcp;
 struct names_tcp *names_tcp_new(uv_loop_t *loop, int fd, names_query_fn *on_query, void *context);
 void names_tcp_stop(struct names_tcp *tcp);
 
-/* Also to one that has gone meanwhile. */
+/* Sends a reply. Does nothing if the client has disconnected. */
 void names_tcp_reply(struct names_client *client, struct bytes packet);
-/* Between them the client's memory stays. */
+/* These take and release a reference to the client. */
 void names_tcp_remember(struct names_client *client);
 void names_tcp_forget(struct names_client *client);
 

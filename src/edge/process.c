@@ -16,14 +16,14 @@
 #include "table.h"
 #include "tls_memory.h"
 
-/* Where the keeper puts the sockets (src/runtime/keeper/edge.c); a file that is no socket stands
- * for one that is not there. */
+/* The sockets passed by the shim (src/runtime/keeper/edge.c). A descriptor that is not a socket
+ * marks a missing one. */
 enum { FD_TABLE = 3, FD_DNS_UDP, FD_DNS_TCP, FD_HTTP, FD_HTTPS };
 
-/* How long one that was replaced finishes what it has begun. */
+/* How long a replaced process may take to finish its requests. */
 #define DRAIN_MS_MAX  ((uint64_t)3600 * 1000)
 #define DRAIN_LOOK_MS 100
-/* Between reports of what has become of requests. */
+/* Interval between reports of the request counters. */
 #define REPORT_MS 1000
 
 /* No account has this user ID. The memory limit is a last resort, well above the budgets for
@@ -34,7 +34,7 @@ struct edge {
     uv_loop_t loop;
     uv_signal_t sigterm;
     uv_timer_t drain;
-    uint64_t drained_ms; /* at the latest */
+    uint64_t drained_ms; /* Deadline for draining. */
     uv_timer_t report;
     struct names *names;
     struct http *http;
@@ -96,7 +96,7 @@ static void on_whole(void *context)
     struct edge *edge = context;
     names_start(edge->names);
     http_start(edge->http);
-    tell_counts(edge, true); /* another agent may have sent it */
+    tell_counts(edge, true); /* The table may be from a new agent. */
 }
 
 static void on_report(uv_timer_t *timer)
@@ -104,7 +104,7 @@ static void on_report(uv_timer_t *timer)
     tell_counts(timer->data, false);
 }
 
-/* ---- the end: another one has the sockets, too */
+/* ---- draining; a new process shares the sockets */
 
 static void on_drain(uv_timer_t *timer)
 {
@@ -128,7 +128,7 @@ static void on_sigterm(uv_signal_t *signal, int number)
     ASSERT(uv_timer_start(&edge->drain, on_drain, 0, DRAIN_LOOK_MS) == 0);
 }
 
-/* ---- the beginning */
+/* ---- startup */
 
 static void open_edge(struct edge *edge, size_t files_max)
 {
@@ -168,14 +168,14 @@ int edge_main(void)
     static struct edge edge;
     struct error error = ERROR_INIT;
     size_t files_max = 0;
-    sigset_t term; /* stays blocked until it has a handler (src/runtime/keeper/edge.c) */
+    sigset_t term; /* Blocked until its handler is installed (src/runtime/keeper/edge.c). */
     sigemptyset(&term);
     sigaddset(&term, SIGTERM);
     (void)sigprocmask(SIG_SETMASK, &term, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)prctl(PR_SET_NAME, "shoal-edge", 0, 0, 0);
     if (sandbox_enter(&sandbox, &files_max, &error) < 0) {
-        (void)fprintf(stderr, "edge: %s\n", error.message);
+        (void)fprintf(stderr, "ingress proxy: %s\n", error.message);
         return 1;
     }
     tls_memory_init();

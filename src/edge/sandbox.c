@@ -62,7 +62,7 @@ static int hide_files(struct error *error)
     int errnum = errno;
     if (fd >= 0)
         close(fd);
-    return hidden ? 0 : error_set_errno(error, errnum, "change to an empty root directory");
+    return hidden ? 0 : error_set_errno(error, errnum, "cannot change to an empty root directory");
 }
 
 static int give_up_root(uint32_t uid, struct error *error)
@@ -72,7 +72,7 @@ static int give_up_root(uint32_t uid, struct error *error)
     if (!sanitized && hide_files(error) < 0)
         return -1;
     if (setgroups(0, NULL) < 0 || setresgid(uid, uid, uid) < 0 || setresuid(uid, uid, uid) < 0)
-        return error_set_errno(error, errno, "give up root");
+        return error_set_errno(error, errno, "cannot drop root privileges");
     return 0;
 }
 
@@ -82,23 +82,24 @@ static int limit_memory(size_t bytes_max, struct error *error)
     if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_max < bytes_max)
         bytes_max = limit.rlim_max;
     limit = (struct rlimit){bytes_max, bytes_max};
-    return setrlimit(RLIMIT_AS, &limit) == 0 ? 0 : error_set_errno(error, errno, "limit memory");
+    return setrlimit(RLIMIT_AS, &limit) == 0 ? 0
+                                             : error_set_errno(error, errno, "cannot limit memory");
 }
 
 static int limit_resources(size_t *ret_files_max, struct error *error)
 {
     static const struct rlimit none = {0, 0};
     struct rlimit files;
-    (void)setrlimit(RLIMIT_CORE, &none); /* it would hold private keys */
+    (void)setrlimit(RLIMIT_CORE, &none); /* A core dump would contain private keys. */
     if (getrlimit(RLIMIT_NOFILE, &files) < 0)
-        return error_set_errno(error, errno, "read the limit of open files");
+        return error_set_errno(error, errno, "cannot read the open file limit");
     const struct rlimit all = {files.rlim_max, files.rlim_max};
     *ret_files_max = setrlimit(RLIMIT_NOFILE, &all) == 0 ? all.rlim_cur : files.rlim_cur;
     return 0;
 }
 
-/* What the loop, sockets, memory and the resolver use. No execve, no fork, nothing that looks at
- * other processes. */
+/* System calls for the event loop, sockets, memory and the resolver. There is no execve, fork or
+ * access to other processes. */
 static const int calls[] = {
     SCMP_SYS(accept),
     SCMP_SYS(accept4),
@@ -193,7 +194,7 @@ static int filter_calls(const struct sandbox *sandbox, struct error *error)
         result = seccomp_load(context);
     if (context != NULL)
         seccomp_release(context);
-    return result == 0 ? 0 : error_set_errno(error, -result, "filter system calls");
+    return result == 0 ? 0 : error_set_errno(error, -result, "cannot install the seccomp filter");
 }
 
 int sandbox_enter(const struct sandbox *sandbox, size_t *ret_files_max, struct error *error)
@@ -201,11 +202,12 @@ int sandbox_enter(const struct sandbox *sandbox, size_t *ret_files_max, struct e
     set_oom_score();
     if (give_up_root(sandbox->uid, error) < 0 || limit_resources(ret_files_max, error) < 0)
         return -1;
-    /* After the change of user, which clears it: without a keeper nobody would ever end us. */
+    /* Die with the parent, since nothing else would stop this process. Changing the user clears
+     * this setting, so it must come afterward. */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)
-        return error_set_errno(error, errno, "no new privileges");
+        return error_set_errno(error, errno, "cannot set no_new_privs");
     if (sanitized)
         return 0;
     return limit_memory(sandbox->memory_bytes_max, error) < 0 ? -1 : filter_calls(sandbox, error);

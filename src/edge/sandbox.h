@@ -19,15 +19,14 @@ struct sandbox {
     bool accepts_only;
 };
 
-/*
- * Drops root, the host's files and most system calls. The process keeps its descriptors and can
- * open TCP and UDP sockets. Its root directory holds only /dev/urandom. Call it before any thread
- * starts. `ret_files_max` receives the limit on descriptors, which cannot be queried afterward.
+/* Drops root privileges, access to the host's files, and most system calls. The process keeps its
+ * descriptors and can open TCP and UDP sockets. Its root directory holds only /dev/urandom. Call it
+ * before any thread starts. `ret_files_max` receives the descriptor limit, which cannot be queried
+ * afterward.
  *
- * A process that was not started as root keeps its user and root directory. A build with
- * AddressSanitizer changes only the user, because the sanitizer needs /proc, terabytes of address
- * space and many more system calls.
- */
+ * A process that was not started as root keeps its user and root directory. An AddressSanitizer
+ * build changes only the user, because the sanitizer needs /proc, terabytes of address space and
+ * many more system calls. */
 int sandbox_enter(const struct sandbox *sandbox, size_t *ret_files_max, struct error *error);
 
 #endif

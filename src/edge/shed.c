@@ -1,9 +1,8 @@
-/*
- * Keeps the memory that clients make the proxy hold within a budget (proxy/budget.h).
+/* Keeps the memory that the proxy holds for clients within a budget (proxy/budget.h).
  *
- * Buffers are measured, not accounted for as they change, so no code path can forget to give bytes
- * back. Memory grows only with traffic, so a measurement is due after a fixed amount of it.
- */
+ * Buffers are measured periodically instead of being tracked, so no code path can forget to release
+ * its count. Memory grows only with traffic, so a measurement follows each fixed amount of
+ * traffic. */
 #include <stdio.h>
 
 #include "base/memory.h"
@@ -13,7 +12,8 @@
 static const struct budget budget = {
     /* An HTTP/2 client can fill the windows of 128 uploads at once, which takes 8 MiB. */
     .connection_bytes_max = (size_t)12 << 20,
-    /* The state of some 20,000 TLS connections. Both totals stay well below the memory limit. */
+    /* Enough state for about 20,000 TLS connections. Both totals are well below the memory
+     * limit. */
     .total_bytes_max = {[BUDGET_BUFFERS] = (size_t)48 << 20, [BUDGET_STATE] = (size_t)384 << 20},
 };
 
@@ -26,7 +26,7 @@ static const struct budget budget = {
 static void measure_client(const struct downstream *client)
 {
     if (client->connection == NULL)
-        return; /* a mirrored request; mirror.c has its own budget */
+        return; /* A mirrored request; mirror.c has its own budget. */
     size_t *bytes = stream_usage(client->connection)->bytes;
     bytes[BUDGET_STATE] += sizeof(*client);
     bytes[BUDGET_BUFFERS] += client->input.capacity_bytes + client->sent.capacity_bytes +
@@ -41,7 +41,7 @@ static void report(struct http *http, size_t shed_count)
     http->shed_count += shed_count;
     if (http->shed_count == 0 || now_ms < http->next_log_ms)
         return;
-    (void)fprintf(stderr, "edge: closed %zu connections that held too much memory\n",
+    (void)fprintf(stderr, "ingress proxy: closed %zu connections that held too much memory\n",
                   http->shed_count);
     http->shed_count = 0;
     http->next_log_ms = now_ms + LOG_MS;

@@ -17,7 +17,7 @@
 
 #define READ_BYTES         ((size_t)64 << 10)
 #define THRIFTY_READ_BYTES ((size_t)8 << 10)
-/* The kernel's buffer keeps the link busy, so the proxy needs next to none of its own. */
+/* The kernel's buffer keeps the link busy, so the proxy needs very little of its own. */
 #define FULL_BYTES ((size_t)4 << 10)
 /* Limits what the kernel holds beyond the bytes in flight (TCP_NOTSENT_LOWAT). */
 #define KERNEL_UNSENT_BYTES (256 << 10)
@@ -25,14 +25,15 @@
 #define TLS_STATE_BYTES ((size_t)20 << 10)
 /* A memory BIO never shrinks, so one that has carried more than this is replaced. */
 #define BIO_KEPT_BYTES 2048
-/* How long one that has been finished waits for the other end to close. */
+/* How long a finished stream waits for the peer to close. */
 #define LINGER_MS 3000
-/* How long it waits before that for a slow reader to take what was written. Such streams no longer
- * count as clients, so only so many get this time. */
+/* How long a finished stream waits for a slow reader to drain its output. Such streams no longer
+ * count as clients, so their number is limited. */
 #define FLUSH_MS          60000
 #define SENDING_COUNT_MAX 1024
 #define KEEPALIVE_S       60
-/* Then so often, until what was sent is unheard for so long: the other machine is dead (tcp(7)). */
+/* Keepalive probes repeat at this interval. The peer is considered dead after UNACKED_MS
+ * (tcp(7)). */
 #define KEEPALIVE_INTERVAL_S 10
 #define UNHEARD_MS           30000
 
@@ -40,15 +41,15 @@ struct stream {
     uv_tcp_t tcp;
     uv_timer_t linger;
     uv_shutdown_t shutdown;
-    int handles_count; /* not closed yet; freed with the last */
+    int handles_count; /* Open handles. The stream is freed with the last. */
     struct stream_events events;
-    const struct stream_part *part; /* NULL: a connection; else `tcp` is not used */
+    const struct stream_part *part; /* NULL for a real connection. Otherwise `tcp` is unused. */
     void *part_user;
-    struct stream_owner *owner; /* NULL: none */
-    SSL *ssl;                   /* NULL: none */
-    int64_t tls_bytes;          /* that OpenSSL allocated for it */
+    struct stream_owner *owner; /* May be NULL. */
+    SSL *ssl;                   /* May be NULL. */
+    int64_t tls_bytes;          /* Memory that OpenSSL allocated for this stream. */
     size_t unsent_bytes, writes_count, read_bytes_max;
-    /* Of an accepted stream: */
+    /* Only for accepted streams: */
     bool accepted;
     LIST_ENTRY(stream) entry;
     uint64_t progress_ms, address_hash;
@@ -63,17 +64,17 @@ struct write {
     uint8_t data[];
 };
 
-/* One buffer for all reads: what is read is passed on at once. */
+/* One buffer serves all reads, because data is consumed immediately. */
 static char read_bytes[READ_BYTES];
 
-static size_t sending_count; /* streams with unsent bytes */
+static size_t sending_count; /* Streams with unsent bytes. */
 
 static LIST_HEAD(, stream) accepted;
 static size_t accepted_count;
 static bool is_thrifty;
 static struct {
     size_t left_bytes;
-    void (*due)(void *context); /* NULL: nobody waits */
+    void (*due)(void *context); /* NULL if no callback is pending. */
     void *context;
 } traffic;
 
@@ -110,7 +111,7 @@ void stream_close(struct stream *stream)
         uv_close((uv_handle_t *)&stream->tcp, on_closed);
 }
 
-/* ---- out */
+/* ---- output */
 
 static void on_written(uv_write_t *request, int status)
 {
@@ -122,7 +123,7 @@ static void on_written(uv_write_t *request, int status)
     mem_free(write);
     if (stream->closed)
         return;
-    (void)status; /* the end shows when reading */
+    (void)status; /* The read callback detects the error. */
     if (stream->was_full && !stream_is_full(stream)) {
         stream->was_full = false;
         if (stream->events.drained != NULL)
@@ -130,7 +131,7 @@ static void on_written(uv_write_t *request, int status)
     }
 }
 
-/* To the kernel as much as it takes, which mostly is all. */
+/* Writes as much as the kernel accepts, which is usually everything, and queues the rest. */
 static void send_raw(struct stream *stream, const uint8_t *data, size_t size_bytes)
 {
     uv_buf_t buffer = uv_buf_init((char *)(uintptr_t)data, (unsigned)size_bytes);
@@ -147,7 +148,7 @@ static void send_raw(struct stream *stream, const uint8_t *data, size_t size_byt
     memcpy(write->data, data + sent_bytes, size_bytes);
     buffer = uv_buf_init((char *)write->data, (unsigned)size_bytes);
     if (uv_write(&write->request, (uv_stream_t *)&stream->tcp, &buffer, 1, on_written) < 0) {
-        mem_free(write); /* the end shows when reading */
+        mem_free(write); /* The read callback detects the error. */
         return;
     }
     sending_count += stream->unsent_bytes == 0;
@@ -173,7 +174,7 @@ static void charge_tls(struct stream *stream, int64_t before_bytes)
         stream_note_traffic((size_t)grown_bytes);
 }
 
-/* What TLS has made of it. */
+/* Sends the pending TLS output. */
 static void flush_tls(struct stream *stream)
 {
     BIO *out = SSL_get_wbio(stream->ssl);
@@ -220,7 +221,7 @@ static void on_linger(uv_timer_t *timer)
     stream_close(timer->data);
 }
 
-/* ---- in */
+/* ---- input */
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
@@ -249,7 +250,7 @@ static void tell_data(struct stream *stream, const void *data, size_t size_bytes
 
 static void receive_tls(struct stream *stream, const char *data, size_t size_bytes)
 {
-    static uint8_t plain[16 << 10]; /* a record's worth (RFC 8446 5.1) */
+    static uint8_t plain[16 << 10]; /* One TLS record (RFC 8446 5.1). */
     size_t plain_bytes = 0;
     int64_t before_bytes = tls_memory_bytes();
     ERR_clear_error();
@@ -262,7 +263,7 @@ static void receive_tls(struct stream *stream, const char *data, size_t size_byt
         before_bytes = tls_memory_bytes();
     }
     int reason = SSL_get_error(stream->ssl, 0);
-    flush_tls(stream); /* the handshake's words, or why it has failed */
+    flush_tls(stream); /* Sends handshake messages or an alert. */
     if (size_bytes > BIO_KEPT_BYTES && BIO_ctrl_pending(SSL_get_rbio(stream->ssl)) == 0)
         SSL_set0_rbio(stream->ssl, bio_new());
     charge_tls(stream, before_bytes);
@@ -309,9 +310,8 @@ void stream_resume(struct stream *stream)
         (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
 }
 
-/* Closing at once would reset the connection if there is something left to read, and the other end
- * could lose what we have just said (RFC 9112 9.6). */
-/* The kernel has all that was written. */
+/* Lingers once the kernel has all output. Closing with unread input would reset the connection, and
+ * the peer could lose the response (RFC 9112 9.6). */
 static void on_shut_down(uv_shutdown_t *request, int status)
 {
     struct stream *stream = request->data;
@@ -349,7 +349,7 @@ void stream_set_events(struct stream *stream, const struct stream_events *events
     stream->events = *events;
 }
 
-/* ---- the beginning */
+/* ---- opening */
 
 static struct stream *stream_new(uv_loop_t *loop, SSL *ssl, const struct stream_events *events)
 {
@@ -360,7 +360,7 @@ static struct stream *stream_new(uv_loop_t *loop, SSL *ssl, const struct stream_
     return stream;
 }
 
-/* Answers go out at once, and who has vanished is noticed. */
+/* Disables Nagle's algorithm and enables detection of dead peers. */
 static void set_options(struct stream *stream)
 {
     static const int interval_s = KEEPALIVE_INTERVAL_S;
@@ -375,7 +375,7 @@ static void set_options(struct stream *stream)
     stream_set_timeout(stream, UNHEARD_MS);
 }
 
-/* An IPv6 client has a whole /64 to itself. */
+/* Hashes only the /64 of an IPv6 client, which controls that whole prefix. */
 static uint64_t hash_peer(const struct stream *stream)
 {
     struct sockaddr_storage address = {0};
@@ -393,7 +393,7 @@ struct stream *stream_accept(uv_stream_t *listener, SSL *ssl, const struct strea
     if (ssl != NULL) {
         SSL_set_accept_state(ssl);
         SSL_set_bio(ssl, bio_new(), bio_new());
-        stream->tls_bytes = TLS_STATE_BYTES / 2; /* SSL_new has allocated about this much */
+        stream->tls_bytes = TLS_STATE_BYTES / 2; /* About what SSL_new allocated. */
     }
     if (uv_accept(listener, (uv_stream_t *)&stream->tcp) < 0) {
         stream_close(stream);
@@ -470,7 +470,7 @@ struct stream_owner *stream_owner(const struct stream *stream)
     return stream->owner;
 }
 
-/* ---- parts of other connections */
+/* ---- virtual streams */
 
 struct stream *stream_new_part(uv_loop_t *loop, const struct stream_part *part, void *user)
 {
@@ -588,7 +588,8 @@ void stream_abort(struct stream *stream)
     if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
         (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
     tell_end(stream);
-    /* The stream itself is freed only after this turn of the loop, which may read much more. */
+    /* Free the session now. The stream is freed only after this loop iteration, which may read much
+     * more. */
     if (stream->closed) {
         SSL_free(stream->ssl);
         stream->ssl = NULL;

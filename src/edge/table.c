@@ -11,10 +11,11 @@
 #include "base/tree.h"
 
 #define READ_BYTES ((size_t)256 << 10)
-/* Reports that an agent does not read. */
+/* Reports are dropped while the agent leaves this much unread. */
 #define UNREAD_BYTES_MAX ((size_t)1 << 20)
 
-/* That something is there, and since which full table. Its contents are the handler's. */
+/* Records that an entry exists, and in which full table it was last seen. The handler stores its
+ * value. */
 struct entry {
     RB_ENTRY(entry) node;
     uint32_t round;
@@ -39,11 +40,11 @@ struct table {
     uv_loop_t *loop;
     struct table_handlers handlers;
     uv_pipe_t listener;
-    uv_pipe_t *agent; /* NULL: none */
+    uv_pipe_t *agent; /* NULL if none is connected. */
     struct buf input;
     struct entries entries;
     uint32_t round;
-    bool is_whole; /* and nobody has been told yet */
+    bool is_whole; /* A full table has arrived and is not yet reported. */
     char *read_bytes;
 };
 
@@ -78,7 +79,7 @@ static bool set(struct table *table, const struct edge_frame *frame)
     return tell(table, frame->kind, frame->key, frame->value);
 }
 
-/* What the full table has not repeated is gone. */
+/* Removes the entries that the latest full table did not contain. */
 static void drop_old(struct table *table)
 {
     struct entry *entry, *next;
@@ -136,7 +137,7 @@ static void take_input(struct table *table)
         table->handlers.whole(table->handlers.context);
     table->is_whole = false;
     if (!good) {
-        (void)fprintf(stderr, "edge: the agent sends what cannot be read\n");
+        (void)fprintf(stderr, "ingress proxy: received a malformed table from the agent\n");
         leave(table);
     }
 }
@@ -160,7 +161,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     take_input(table);
 }
 
-/* The agent runs as the user who started the edge process: root. */
+/* The agent runs as the user who started this process, normally root. */
 static bool is_agent(uv_pipe_t *pipe)
 {
     struct ucred peer;
@@ -171,7 +172,7 @@ static bool is_agent(uv_pipe_t *pipe)
            (peer.uid == 0 || peer.uid == getuid());
 }
 
-/* A new agent takes the place of one that is there. */
+/* A new agent replaces the connected one. */
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct table *table = listener->data;
@@ -207,9 +208,8 @@ struct table *table_new(uv_loop_t *loop, int listen_fd, const struct table_handl
 void table_stop(struct table *table)
 {
     int fd;
-    /* The agent reads the end of the stream now, and turns to the next process. The copy stays
-     * open, so the socket hangs up only when this process ends: a node that leaves waits for that.
-     */
+    /* The agent sees EOF and connects to the next process. The duplicate stays open, so the socket
+     * hangs up only when this process exits. A leaving node waits for that. */
     if (table->agent != NULL && uv_fileno((uv_handle_t *)table->agent, &fd) == 0 && dup(fd) >= 0)
         (void)shutdown(fd, SHUT_WR);
     leave(table);

@@ -1,4 +1,4 @@
-/* The table that the agent sends (edge/feed.h): takes it in and drops what a new one lacks. */
+/* Receives the agent's table (edge/feed.h), and removes entries that a new full table lacks. */
 #ifndef SHOAL_EDGE_TABLE_H
 #define SHOAL_EDGE_TABLE_H
 
@@ -8,24 +8,24 @@
 
 struct table;
 
-/* What to do with an entry; an empty value: it is gone. Returns false when it is malformed. */
+/* Applies an entry; an empty value removes it. Returns false if it is malformed. */
 typedef bool table_set_fn(void *context, struct bytes key, struct bytes value);
 
 struct table_handlers {
     struct {
-        table_set_fn *set; /* NULL: not wanted */
+        table_set_fn *set; /* NULL to ignore this kind. */
         void *context;
     } kinds[EDGE_KINDS_COUNT];
     void *context;
-    void (*settled)(void *context); /* all that has arrived is taken in */
-    void (*whole)(void *context);   /* a full table has been taken in */
+    void (*settled)(void *context); /* All received entries have been applied. */
+    void (*whole)(void *context);   /* A full table has been applied. */
 };
 
-/* Takes the listening socket; agents connect to it, one at a time. */
+/* Takes ownership of the listening socket. One agent is connected at a time. */
 struct table *table_new(uv_loop_t *loop, int listen_fd, const struct table_handlers *handlers);
-/* Hears no agent any more; keeps what it has. */
+/* Disconnects the agent and stops listening. The current entries stay in effect. */
 void table_stop(struct table *table);
-/* To the agent that is there, if there is one. */
+/* Sends frames to the agent, if one is connected. */
 void table_tell(struct table *table, struct bytes frames);
 
 #endif

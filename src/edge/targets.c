@@ -1,4 +1,4 @@
-/* What becomes of the routes of the table, and what has come of their requests. */
+/* Builds the routing table from the agent's entries, and counts the requests of each route. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -6,10 +6,10 @@
 #include "edge/feed.h"
 #include "http_internal.h"
 
-/* The routes of one Ingress as they came; `struct route` and `canary` point into `value`. */
+/* The routes of one Ingress as received. `struct route` and `canary` point into `value`. */
 struct route_set {
     RB_ENTRY(route_set) node;
-    struct canary canary; /* weight_total 0: it is none */
+    struct canary canary; /* `weight_total` is 0 unless this is a canary. */
     uint8_t *value;
     size_t value_bytes;
     char key[];
@@ -155,7 +155,7 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
     }
 }
 
-/* Nobody looks for a route until http_settle: both belong to one turn of the loop. */
+/* No route is looked up before `http_commit`, which runs in the same loop iteration. */
 bool http_set_routes(void *context, struct bytes key, struct bytes value)
 {
     struct http *http = context;

@@ -6,7 +6,7 @@
 
 /* Call before the first use of OpenSSL in the process. */
 void tls_memory_init(void);
-/* Returns the bytes that OpenSSL holds now; 0 without tls_memory_init. */
+/* Returns the bytes that OpenSSL holds, or 0 without `tls_memory_init`. */
 int64_t tls_memory_bytes(void);
 
 #endif

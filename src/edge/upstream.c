@@ -8,15 +8,15 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* c-ares looks at its clock when it is called. */
+/* c-ares checks its timeouts only when it is called. */
 #define TICK_MS 100
-/* Programs give up after 5 s (resolv.conf(5)): the second server must have had its turn by then. */
+/* Clients give up after 5 s (resolv.conf(5)), and the second server must be tried before then. */
 #define TIMEOUT_MS 1500
 #define TRIES      2
-/* What waits for answers; the rest is refused, and asked again by whoever wants to know. */
+/* Maximum pending queries. Further ones fail, and their clients retry. */
 #define QUESTIONS_MAX 2048
 
-/* A socket of c-ares that the loop watches. */
+/* A c-ares socket that the event loop polls. */
 struct watch {
     LIST_ENTRY(watch) entry;
     struct upstream *upstream;
@@ -28,8 +28,8 @@ LIST_HEAD(watch_list, watch);
 
 struct upstream {
     uv_loop_t *loop;
-    ares_channel channel; /* NULL: not configured yet, or it could not be created */
-    struct buf servers;   /* of the channel, separated by commas */
+    ares_channel channel; /* NULL if not configured yet, or if creating it failed. */
+    struct buf servers;   /* The channel's servers, comma-separated. */
     bool rotates;
     uv_timer_t tick;
     size_t questions_count;
@@ -78,7 +78,7 @@ static void on_socket_state(void *context, ares_socket_t fd, int readable, int w
 {
     struct upstream *upstream = context;
     struct watch *watch = find_watch(upstream, fd);
-    if (!readable && !writable) { /* it is about to be closed */
+    if (!readable && !writable) { /* The socket is about to be closed. */
         if (watch == NULL)
             return;
         LIST_REMOVE(watch, entry);
@@ -90,7 +90,7 @@ static void on_socket_state(void *context, ares_socket_t fd, int readable, int w
         watch->upstream = upstream;
         watch->fd = fd;
         if (uv_poll_init(upstream->loop, &watch->poll, fd) < 0) {
-            mem_free(watch); /* then the time-out ends it */
+            mem_free(watch); /* The query then times out. */
             return;
         }
         watch->poll.data = watch;
@@ -170,7 +170,7 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *an
 {
     struct question *question = context;
     struct question copy = *question;
-    (void)status; /* "no such name" has an answer, too */
+    (void)status; /* NXDOMAIN also comes with an answer. */
     (void)timeouts;
     mem_free(question);
     copy.upstream->questions_count--;

@@ -1,5 +1,5 @@
-/* Asks the machine's own name servers, those of its /etc/resolv.conf: also one on 127.0.0.53, which
- * pods would not reach. */
+/* Forwards queries to the name servers in the host's /etc/resolv.conf, including loopback ones such
+ * as 127.0.0.53 that pods cannot reach. */
 #ifndef SHOAL_EDGE_UPSTREAM_H
 #define SHOAL_EDGE_UPSTREAM_H
 
@@ -12,7 +12,8 @@ struct upstream;
 struct upstream *upstream_new(uv_loop_t *loop);
 void upstream_free(struct upstream *upstream);
 
-/* The answer is empty if there is none. Called once, perhaps from within upstream_ask. */
+/* Receives the answer, which is empty on failure. Called once, possibly from within
+ * `upstream_query`. */
 typedef void upstream_fn(void *user, struct bytes answer);
 void upstream_ask(struct upstream *upstream, const struct dns_name *name, uint16_t type,
                   upstream_fn *done, void *user);

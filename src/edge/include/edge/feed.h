@@ -1,9 +1,7 @@
-/*
- * What the agent tells the edge process, and how: entries with a kind, a key and a value. A full
- * table comes between EDGE_BEGIN and EDGE_END, and whatever it does not repeat is dropped; after it
- * come changes. An empty value removes its entry. Both ends are of one build (the keeper sees to
- * it), so the form may change at any time.
- */
+/* The protocol between the agent and the ingress proxy: a stream of entries with a kind, a key and
+ * a value. A full table is sent between INGRESS_BEGIN and INGRESS_END and replaces all earlier
+ * entries. Changes follow it. An empty value removes its entry. The shim ensures that both sides
+ * are the same build, so the format may change at any time. */
 #ifndef SHOAL_EDGE_FEED_H
 #define SHOAL_EDGE_FEED_H
 
@@ -13,47 +11,48 @@
 #include "base/buf.h"
 
 #define EDGE_FRAME_BYTES_MAX ((size_t)4 << 20)
-#define EDGE_HEADER_BYTES                                                                          \
-    7 /* size of what follows the first 4 (4), kind (1), size of the key (2) */
+#define EDGE_HEADER_BYTES    7 /* Length of the rest (4), kind (1), key length (2). */
 
 enum edge_kind {
     EDGE_BEGIN = 1,
     EDGE_END,
-    /* Key: empty. Value: text, the cluster's domain, "cluster.local". */
+    /* Key: empty. Value: the cluster's domain as a string, "cluster.local". */
     EDGE_DOMAIN,
-    /* Key: a name in wire form (dns/name.h). Value: its records (dns/zone.h). */
+    /* Key: a name in wire format (dns/name.h). Value: its records (dns/zone.h). */
     EDGE_NAME,
-    /* Key: any text that routes refer to. Value: u32 ip, u16 port and u8 of each pod: 1 if it gets
-     * new requests, 0 if it may only finish those that it has. One that is not named any more has
-     * ended, or its machine has: nobody waits for it for long. */
+    /* Key: any string that routes refer to. Value: for each pod, u32 IP, u16 port, and a u8 that is
+     * 1 if it gets new requests or 0 if it is draining. A pod that is no longer listed is gone, so
+     * its requests time out quickly. */
     EDGE_BACKEND,
-    /* Key: any text; it names these routes in the counts. Value: u64 order,
-     * u8 the pods speak HTTP/2, u64 the largest body, u64 milliseconds of silence, text owner, u32
-     * the total of the weight (0: this is no canary), u32 weight, u8 mirrors, the texts header, its
-     * value and cookie (proxy/canary.h); then for each route the texts host and path, u8 exact, u8
-     * enum edge_redirect, the texts backend and replacement ("": none), u8 replaces all of the path
+    /* Key: any string; it identifies these routes in the counters. Value: u64 order, u8 pods use
+     * HTTP/2, u64 maximum body size, u64 idle timeout in ms, string owner, u32 total weight (0
+     * unless this is a canary), u32 weight, u8 mirrors, and the strings header, header value and
+     * cookie (proxy/canary.h). Then for each route: strings host and path, u8 exact, u8 `enum
+     * ingress_redirect`, strings backend and replacement ("" for none), u8 replaces the whole path
      * (proxy/routes.h). */
     EDGE_ROUTES,
-    /* Key: any text. Value: u64 order, texts owner, chain and key (PEM), then the host names that
-     * it is for. It serves only hosts of the same owner. Of two for one host, the lower order
-     * counts. An empty chain says only that these are TLS hosts. */
+    /* Key: any string. Value: u64 order, strings owner, chain and key (PEM), then the host names to
+     * serve. A certificate serves only hosts of the same owner. If two match a host, the lower
+     * order wins. An empty chain only marks the hosts as TLS hosts. */
     EDGE_CERTIFICATE,
-    /* From the process to the agent: requests since it began. Key: "ROUTES HOST PATH BACKEND".
-     * Value: u64 each: by the first digit of the answer's code (0: no answer), by duration, all
-     * their milliseconds. Empty: the route is gone. */
+    /* From the proxy to the agent: requests since the proxy started. Key: "ROUTES HOST PATH
+     * BACKEND". Value: u64 counts by first digit of the status (0 for no response), u64 counts by
+     * duration, and the u64 total in milliseconds. An empty value means that the route was
+     * removed. */
     EDGE_COUNTS,
     /* Key: empty. Value: the node's /etc/resolv.conf, which the process cannot read itself. */
     EDGE_RESOLVER,
-    /* Key: empty. Value: a struct cidr for each range of proxies whose X-Forwarded-Proto counts. */
+    /* Key: empty. Value: a `struct cidr` for each range of proxies whose X-Forwarded-Proto is
+     * trusted. */
     EDGE_TRUSTED_PROXIES,
     EDGE_KINDS_COUNT,
 };
 
-/* Which requests without TLS a route redirects to HTTPS. */
+/* Which plain HTTP requests a route redirects to HTTPS. */
 enum edge_redirect { EDGE_REDIRECT_NONE, EDGE_REDIRECT_ALL, EDGE_REDIRECT_TLS_HOSTS };
 
 #define EDGE_CODES_COUNT   6
-#define EDGE_BUCKETS_COUNT 11 /* one more has those that took longer */
+#define EDGE_BUCKETS_COUNT 11 /* An extra bucket holds slower requests. */
 extern const uint32_t edge_buckets_ms[EDGE_BUCKETS_COUNT];
 
 void edge_put(struct buf *out, enum edge_kind kind, struct bytes key, struct bytes value);
@@ -62,18 +61,19 @@ struct edge_frame {
     enum edge_kind kind;
     struct bytes key, value;
 };
-/* Takes the first whole frame off `input` (`ret_size_bytes`: what it takes up; 0: it is not
- * complete). False: malformed. */
+/* Parses the first frame of `input`. Sets `ret_size_bytes` to its size, or to 0 if it is
+ * incomplete. Returns false if it is malformed. */
 bool edge_take(struct bytes input, struct edge_frame *ret_frame, size_t *ret_size_bytes);
 
-/* Values in the making. A text ends with a NUL, so that it can be used where it lies. */
+/* These append fields to a value. Strings are NUL-terminated, so that they can be used in place. */
 void edge_put_u8(struct buf *value, uint8_t number);
 void edge_put_u16(struct buf *value, uint16_t number);
 void edge_put_u32(struct buf *value, uint32_t number);
 void edge_put_u64(struct buf *value, uint64_t number);
 void edge_put_text(struct buf *value, const char *text);
 
-/* Reads a value. `bad` sticks when it ends too early; numbers are 0 and texts "" then. */
+/* Reads the fields of a value. Reading past the end sets `bad`; from then on, numbers are 0 and
+ * strings are "". */
 struct edge_reader {
     const uint8_t *at, *end;
     bool bad;
