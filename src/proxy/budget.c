@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-/* Addresses are summed by hash. Two that collide only look heavier than they are. */
+/* Addresses are summed by hash. A collision only makes both look heavier. */
 #define BUCKETS_COUNT 1024
-/* Added to the time of a stall, so that size decides among connections that are all moving. */
+/* Added to the stall time, so that size decides among connections that are all making progress. */
 #define GRACE_MS 100
 
 static int compare(const void *left, const void *right)

@@ -21,7 +21,7 @@ static bool find_field(const struct http_head *head, const char *name, struct by
     return false;
 }
 
-/* Finds "NAME=VALUE" in a list with semicolons (RFC 6265 4.2.1). */
+/* Finds "NAME=VALUE" in a semicolon-separated list (RFC 6265 4.2.1). */
 static bool find_pair(struct bytes list, const char *name, struct bytes *ret_value)
 {
     size_t name_bytes = strlen(name);
@@ -42,7 +42,7 @@ static bool find_pair(struct bytes list, const char *name, struct bytes *ret_val
     return false;
 }
 
-/* HTTP/2 may send each cookie as a field of its own (RFC 9113 8.2.3). */
+/* HTTP/2 may send each cookie as a separate field (RFC 9113 8.2.3). */
 static bool find_cookie(const struct http_head *head, const char *name, struct bytes *ret_value)
 {
     for (size_t i = 0; i < head->fields_count; i++)

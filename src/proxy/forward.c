@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* Of one connection, or written anew. */
+/* Fields that are hop-by-hop or regenerated. */
 static const char *const dropped[] = {"connection",        "keep-alive",     "proxy-connection",
                                       "upgrade",           "content-length", "transfer-encoding",
                                       "proxy-authenticate"};
@@ -29,7 +29,7 @@ static bool is_one_of(struct bytes name, const char *const *names, size_t count)
     return false;
 }
 
-/* Servers that follow CGI, WSGI among them, take "X_Real_IP" for "X-Real-IP". */
+/* CGI-style servers, including WSGI, treat "X_Real_IP" as "X-Real-IP". */
 static bool is_replaced(struct bytes name)
 {
     uint8_t dashed[32];
@@ -40,7 +40,7 @@ static bool is_replaced(struct bytes name)
     return is_one_of((struct bytes){dashed, name.size_bytes}, replaced, COUNT(replaced));
 }
 
-/* "Connection: x-trace" says that X-Trace is for the next server only. Host is never. */
+/* "Connection: x-trace" makes X-Trace a hop-by-hop field. Host is exempt. */
 static bool is_named_by_connection(const struct http_head *head, struct bytes name)
 {
     for (size_t i = 0; i < head->fields_count; i++)
@@ -90,7 +90,7 @@ void http_forward_request(const struct http_head *head, const struct http_client
     put_bytes(out, head->method);
     buf_append_byte(out, ' ');
     put_bytes(out, target);
-    /* A client of HTTP/1.0 could not read chunks, so the pod must not send any. */
+    /* An HTTP/1.0 client cannot read chunks, so the pod must not send any. */
     buf_append_text(out, head->is_old ? " HTTP/1.0\r\n" : " HTTP/1.1\r\n");
     put_fields(head, true, out);
     buf_printf(out,
@@ -124,7 +124,7 @@ void http_forward_response(const struct http_head *head, bool closes, struct buf
         put_upgrade(head, out);
     else if (closes)
         buf_append_text(out, "Connection: close\r\n");
-    /* Also without a body: the answer to HEAD, and 304, say what there would be. */
+    /* Responses to HEAD and 304 responses have no body, but still declare its length. */
     if (head->body == HTTP_BODY_CHUNKED)
         buf_append_text(out, "Transfer-Encoding: chunked\r\n");
     else if (find_field(head, "content-length") != NULL)
@@ -161,7 +161,8 @@ void http_redirect(const struct http_head *head, bool closes, struct buf *out)
 void http_answer(unsigned status, const char *text, bool closes, bool with_body, struct buf *out)
 {
     const char *reason = http_reason(status);
-    size_t size_bytes = strlen(reason) + strlen(text) + 6; /* 404 REASON LF TEXT LF */
+    /* The status takes 3 bytes, plus a space and two newlines. */
+    size_t size_bytes = strlen(reason) + strlen(text) + 6;
     buf_printf(out,
                "HTTP/1.1 %u %s\r\nContent-Type: text/plain; charset=utf-8\r\n"
                "Content-Length: %zu\r\n%s\r\n",

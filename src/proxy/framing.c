@@ -1,6 +1,6 @@
 #include "proxy/framing.h"
 
-/* Of a chunked body. */
+/* Parser states for a chunked body. */
 enum {
     CHUNK_SIZE,
     CHUNK_EXTENSION,
@@ -8,16 +8,16 @@ enum {
     CHUNK_DATA,
     CHUNK_DATA_CR,
     CHUNK_DATA_LF,
-    TRAILER_BEGIN, /* of a line; an empty one ends the body */
+    TRAILER_BEGIN, /* Start of a line. An empty line ends the body. */
     TRAILER_NAME,
     TRAILER_VALUE,
     TRAILER_LF,
     LAST_LF,
 };
 
-/* 2^60 bytes are more than anybody sends. */
+/* Allows chunks of up to 2^60 bytes. */
 #define SIZE_DIGITS_MAX 15
-/* The extensions of one chunk; the same limit as in Go. */
+/* Limit on the extensions of one chunk, as in Go. */
 #define EXTENSION_BYTES_MAX 4096
 
 void http_framing_init(struct http_framing *framing, const struct http_head *head)
@@ -69,7 +69,7 @@ static bool take_trailer(struct http_framing *framing, uint8_t byte)
     return ends || (byte > ' ' && byte < 0x7f && byte != ':');
 }
 
-/* One byte that is no data of a chunk. */
+/* Consumes one byte that is not chunk data. */
 static bool take_byte(struct http_framing *framing, uint8_t byte)
 {
     switch (framing->state) {

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* Beyond this nobody's sizes go; 2^63 and more would overflow in servers. */
+/* Larger sizes do not occur, and 2^63 or more would overflow in some servers. */
 #define BODY_DIGITS_MAX 18
 
 static uint8_t lower(uint8_t byte)
@@ -69,7 +69,8 @@ static bool is_token(struct bytes text)
     return text.size_bytes > 0;
 }
 
-/* No control characters but the tab: no CR, LF or NUL that another reader may take for an end. */
+/* Rejects control characters except tab. Another parser might treat CR, LF or NUL as a
+ * terminator. */
 static bool is_value(struct bytes text)
 {
     for (size_t i = 0; i < text.size_bytes; i++)
@@ -78,7 +79,7 @@ static bool is_value(struct bytes text)
     return true;
 }
 
-/* Takes the next line off `input`, which has one, as find_end has checked. */
+/* Removes and returns the next line of `input`. `find_end` has verified that there is one. */
 static struct bytes take_line(struct bytes *input)
 {
     const uint8_t *end = memchr(input->data, '\n', input->size_bytes);
@@ -90,8 +91,8 @@ static struct bytes take_line(struct bytes *input)
     return line;
 }
 
-/* Finds the empty line. Each LF must have its CR unless `lenient`; a CR without LF is refused with
- * its line. */
+/* Finds the empty line. Each LF must follow a CR unless `lenient` is set. A bare CR is rejected
+ * when its line is parsed. */
 static enum http_verdict find_end(struct bytes input, bool lenient, size_t *ret_size_bytes)
 {
     size_t at = 0;
@@ -115,7 +116,7 @@ static enum http_verdict find_end(struct bytes input, bool lenient, size_t *ret_
 
 /* ---- fields */
 
-/* What the fields say of the body, until all are read. */
+/* Framing information collected while the fields are parsed. */
 struct lengths {
     bool sized, chunked, unknown_coding;
     unsigned hosts_count;
@@ -135,7 +136,7 @@ static bool read_length(struct bytes value, uint64_t *ret_bytes)
     return true;
 }
 
-/* False: it stands there twice, or is not what it has to be. */
+/* Returns false if the field is invalid or an illegal duplicate. */
 static bool note_field(struct http_head *head, const struct http_field *field,
                        struct lengths *lengths)
 {
@@ -182,7 +183,7 @@ static bool read_fields(struct http_head *head, struct bytes lines, struct lengt
         struct http_field *field = is_full ? &left_out : &head->fields[head->fields_count++];
         field->name = (struct bytes){line.data, name_bytes};
         field->value = trim((struct bytes){colon + 1, line.size_bytes - name_bytes - 1});
-        /* A folded line begins with a space, which no name has. */
+        /* A folded line starts with a space, which is invalid in a name. */
         if (!is_token(field->name) || !is_value(field->value) || !note_field(head, field, lengths))
             return false;
     }
@@ -190,8 +191,8 @@ static bool read_fields(struct http_head *head, struct bytes lines, struct lengt
 
 /* ---- requests */
 
-/* Returns the byte at `*at`, or the dot or slash that is percent-encoded there; then `*at` moves to
- * its last digit. */
+/* Returns the byte at `*at`, decoding a percent-encoded dot or slash. In that case, advances `*at`
+ * to its last digit. */
 static uint8_t take_path_byte(struct bytes target, size_t *at)
 {
     const uint8_t *text = target.data + *at;
@@ -202,7 +203,8 @@ static uint8_t take_path_byte(struct bytes target, size_t *at)
     return lower(text[2]) == 'e' ? '.' : '/';
 }
 
-/* "/a/../b", also as "%2e%2e%2f": a route for "/a" must not lead to "/b". */
+/* Detects ".." segments, also when encoded as "%2e%2e%2f". A route for "/a" must not reach "/b"
+ * through "/a/../b". */
 static bool climbs(struct bytes target)
 {
     size_t dots = 0, others = 0;
@@ -223,7 +225,7 @@ static bool climbs(struct bytes target)
     return false;
 }
 
-/* "http://host/path" is "/path" at that host (RFC 9112 3.2.2). */
+/* Splits an absolute-form target, "http://host/path", into host and path (RFC 9112 3.2.2). */
 static bool split_target(struct http_head *head, struct bytes *ret_host)
 {
     static const char scheme[] = "http://";
@@ -249,7 +251,7 @@ static unsigned read_request_line(struct http_head *head, struct bytes line)
 {
     const uint8_t *first = memchr(line.data, ' ', line.size_bytes);
     const uint8_t *last = first != NULL ? memrchr(line.data, ' ', line.size_bytes) : NULL;
-    if (first == last) /* both NULL, too */
+    if (first == last) /* Also true if both are NULL. */
         return 400;
     struct bytes version = {last + 1, line.size_bytes - (size_t)(last + 1 - line.data)};
     head->method = (struct bytes){line.data, (size_t)(first - line.data)};
@@ -275,7 +277,8 @@ static bool is_host(struct bytes host)
     return true;
 }
 
-/* RFC 9112 6.3. Both lengths, or a coding in HTTP/1.0, are the classic ways to smuggle. */
+/* RFC 9112 6.3. Sending both lengths, or a transfer coding in HTTP/1.0, is a classic smuggling
+ * technique. */
 static unsigned choose_body(struct http_head *head, const struct lengths *lengths)
 {
     if (lengths->unknown_coding)
@@ -316,7 +319,7 @@ static enum http_verdict read_request(struct bytes input, bool forwards, struct 
         return HTTP_REFUSED;
     if (host.size_bytes > 0 && !text_equal(host, ret_head->host))
         return HTTP_REFUSED;
-    /* By h2c a client could ask for other hosts and paths than the one that was checked. */
+    /* An h2c upgrade would let the client reach hosts and paths that were not checked. */
     ret_head->upgrades =
         ret_head->upgrades && ret_head->protocol.size_bytes > 0 &&
         !http_list_has(ret_head->protocol, (struct bytes){(const uint8_t *)"h2c", 3});
@@ -359,7 +362,7 @@ static enum http_verdict read_response(struct bytes input, struct bytes method, 
 {
     struct lengths lengths = {0};
     size_t size_bytes = 0;
-    if (input.size_bytes > 0 && input.data[0] != 'H') /* another protocol */
+    if (input.size_bytes > 0 && input.data[0] != 'H') /* Not HTTP. */
         return HTTP_REFUSED;
     enum http_verdict verdict = find_end(input, lenient, &size_bytes);
     if (verdict != HTTP_COMPLETE)

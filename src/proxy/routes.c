@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* "/a/" is "/a" (Ingress, pathType Prefix). */
+/* Returns the length without trailing slashes, because "/a/" equals "/a" for pathType Prefix. */
 static size_t named_bytes(const char *path)
 {
     size_t size_bytes = strlen(path);
@@ -17,7 +17,7 @@ static bool is_default(const struct route *route)
     return route->path[0] == '\0';
 }
 
-/* By host; longer paths first; of the same path the exact one first; defaults last. */
+/* Orders by host, then longer paths first, then exact before prefix, with defaults last. */
 static int compare_places(const struct route *a, const struct route *b)
 {
     int order = strcmp(a->host, b->host);
@@ -107,7 +107,8 @@ void routes_clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX]
     text[size_bytes] = '\0';
 }
 
-/* Of a route for a more specific host, and one for a less specific host. */
+/* Chooses between routes for a more specific and a less specific host. The first wins unless only
+ * it is a default. */
 static const struct route *better(const struct route *first, const struct route *second)
 {
     return first == NULL || (is_default(first) && second != NULL && !is_default(second)) ? second
@@ -125,7 +126,7 @@ static struct bytes path_of(struct bytes target)
 /* The name itself, its wildcard, and the routes for every host. */
 #define LEVELS_COUNT 3
 
-/* Finds the first route of each level (`count`: none). Returns the owner, or NULL. */
+/* Finds the first route of each level, or `count` if it has none. Returns the owner, or NULL. */
 static const char *find_levels(const struct route *routes, size_t count, struct bytes host,
                                size_t ret_first[static LEVELS_COUNT])
 {
@@ -176,7 +177,7 @@ bool routes_is_acme_challenge(struct bytes target)
     return at == path.size_bytes;
 }
 
-/* ---- other spellings of a path */
+/* ---- path normalization */
 
 static int hex_value(uint8_t byte)
 {
@@ -204,7 +205,8 @@ static uint8_t unreserved_at(struct bytes path, size_t at)
     return is_letter || is_mark || (byte >= '0' && byte <= '9') ? (uint8_t)byte : 0;
 }
 
-/* Appends the segment with its slash. An empty one and "." are left out, but for the last slash. */
+/* Appends the segment with its slash. Empty and "." segments are dropped, but a trailing slash is
+ * kept. */
 static void put_segment(struct bytes segment, bool is_last, struct buf *out)
 {
     bool is_dot = (segment.size_bytes == 1 && segment.data[0] == '.') ||
@@ -216,8 +218,7 @@ static void put_segment(struct bytes segment, bool is_last, struct buf *out)
         buf_append_byte(out, '/');
     for (size_t i = 0; i < segment.size_bytes; i++) {
         uint8_t decoded = decodes ? unreserved_at(segment, i) : 0;
-        /* After a stray "%", decoded digits would make an escape that the client has not written.
-         */
+        /* After a stray "%", decoded digits would form an escape that the client did not write. */
         decodes = decodes && (segment.data[i] != '%' || escaped_at(segment, i) >= 0);
         buf_append_byte(out, decoded != 0 ? decoded : segment.data[i]);
         i += decoded != 0 ? 2 : 0;

@@ -1,14 +1,13 @@
-/*
- * The pool of connections that have not authenticated. It never rejects a new connection, because
- * every legitimate client starts here too. It names the connection to close instead:
+/* The pool of connections that have not authenticated. It never rejects a new connection, because
+ * every legitimate client starts here too. Instead, it chooses a connection to close:
  *
  * 1. one from the address that holds the most weight,
  * 2. among those, one that was served without credentials or has opened many streams,
- * 3. otherwise one in the older half of the pool that has not even begun its handshake,
+ * 3. otherwise one in the older half of the pool that has not begun its handshake,
  * 4. otherwise the oldest.
  *
- * So clients at one address cannot displace a client at another. No I/O and no allocation.
- */
+ * Clients at one address therefore cannot displace a client at another. Performs no I/O or
+ * allocation. */
 #ifndef SHOAL_PROXY_ANON_POOL_H
 #define SHOAL_PROXY_ANON_POOL_H
 
@@ -18,7 +17,7 @@
 
 #include <bsd/sys/queue.h>
 
-/* Connections that may stay after their first ANON_POOL_GRACE_MS: health checks, for example. */
+/* Connections that may stay beyond ANON_POOL_GRACE_MS, such as health checks. */
 #define ANON_POOL_SETTLED_MAX 128
 /* Enough for a TLS handshake and one request over a slow link. */
 #define ANON_POOL_GRACE_MS 3000
@@ -28,21 +27,21 @@
 /* Addresses are counted by hash. A collision only makes two addresses share their quota. */
 #define ANON_POOL_BUCKETS_COUNT 4096
 
-/* Part of the caller's connection. */
+/* Embedded in the caller's connection. */
 struct anon_pool_member {
     TAILQ_ENTRY(anon_pool_member) entry;
     uint64_t since_ms;
     uint16_t bucket;
-    uint16_t weight; /* 0: not in the pool */
+    uint16_t weight; /* 0 if not in the pool. */
     /* Set by the caller: */
-    bool has_greeted; /* the client has sent enough of the handshake to get a reply */
-    bool was_served;  /* it got a response to an unauthenticated request */
+    bool has_greeted; /* The client has sent enough of the handshake to get a reply. */
+    bool was_served;  /* The client got a response to an unauthenticated request. */
 };
 TAILQ_HEAD(anon_pool_members, anon_pool_member);
 
 /* Invariant: `weight` is the sum of the members' weights, and also the sum of `buckets`. */
 struct anon_pool {
-    struct anon_pool_members members; /* the oldest first */
+    struct anon_pool_members members; /* Oldest first. */
     size_t count, weight, weight_max;
     uint64_t seed;
     uint32_t buckets[ANON_POOL_BUCKETS_COUNT];

@@ -1,5 +1,5 @@
-/* Which pod gets the next request: the one with the fewest open requests. It is the one that
- * answers fastest, and a pod that hangs gets no more than its share. */
+/* Least-connections load balancing. The pod with the fewest open requests is usually the fastest,
+ * and a hung pod gets no more than its share. */
 #ifndef SHOAL_PROXY_BALANCE_H
 #define SHOAL_PROXY_BALANCE_H
 
@@ -10,14 +10,16 @@
 
 struct balance_pod {
     uint32_t open_count;
-    boot_ms_t rests_until_boot_ms; /* it refused a connection: others come first until then */
-    uint32_t tried;                /* the number of the request that has tried it last */
+    /* After a failed connection, other pods are preferred until this time. */
+    boot_ms_t rests_until_boot_ms;
+    uint32_t tried; /* The last request that tried this pod. */
 };
 
 #define BALANCE_NONE SIZE_MAX
 
-/* Among equals the first from `start` on: let it grow by one each time. `request`: those that it
- * has tried are left out (0: none). BALANCE_NONE: all have `open_max` requests, or were tried. */
+/* Returns the index of the best pod, or BALANCE_NONE if all have `open_max` requests or were tried.
+ * Ties go to the first pod from `start`, which the caller increments each time. Skips pods that
+ * `request` has tried, unless it is 0. */
 size_t balance_choose(struct balance_pod *const *pods, size_t count, uint32_t open_max,
                       uint32_t request, size_t start, boot_ms_t now_boot_ms);
 

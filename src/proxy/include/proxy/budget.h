@@ -1,10 +1,8 @@
-/*
- * Chooses the connections to close when clients make the proxy hold too much memory
- * (docs/adr/0056). Pure.
+/* Chooses the connections to close when the proxy holds too much memory for clients
+ * (docs/adr/0056). Performs no I/O.
  *
- * The choice falls on connections that hold much, have been stalled for long, and come from an
- * address that holds much. A client that sends and reads promptly is therefore the last to go.
- */
+ * It prefers connections that hold much memory, have been stalled for long, and come from an
+ * address that holds much memory. A client that sends and reads promptly is closed last. */
 #ifndef SHOAL_PROXY_BUDGET_H
 #define SHOAL_PROXY_BUDGET_H
 
@@ -13,23 +11,23 @@
 #include <stdint.h>
 
 enum budget_kind {
-    BUDGET_BUFFERS, /* heads and bodies on their way */
-    BUDGET_STATE,   /* what an idle connection costs too: structs, TLS and HTTP/2 sessions */
+    BUDGET_BUFFERS, /* Heads and bodies in transit. */
+    BUDGET_STATE,   /* Held even when idle: structs, TLS and HTTP/2 sessions. */
     BUDGET_KINDS_COUNT,
 };
 
 struct budget {
-    size_t connection_bytes_max;                /* of the buffers of one connection */
-    size_t total_bytes_max[BUDGET_KINDS_COUNT]; /* of all connections */
+    size_t connection_bytes_max;                /* Limit on the buffers of one connection. */
+    size_t total_bytes_max[BUDGET_KINDS_COUNT]; /* Limits for all connections together. */
 };
 
 struct budget_usage {
     size_t bytes[BUDGET_KINDS_COUNT];
-    uint64_t stalled_ms;   /* since it last moved a part of a request or response */
-    uint64_t address_hash; /* of the client */
-    bool is_preferred;     /* it has authenticated, so a total closes it only after all others */
-    void *connection;      /* the caller's */
-    double score;          /* scratch */
+    uint64_t stalled_ms;   /* Time since it last transferred part of a request or response. */
+    uint64_t address_hash; /* Hash of the client's address. */
+    bool is_preferred;     /* Authenticated; closed last when a total is exceeded. */
+    void *connection;      /* Opaque; belongs to the caller. */
+    double score;          /* Used internally. */
 };
 
 /* Moves the connections to close to the front of `usages` and returns their number. A total that

@@ -1,24 +1,24 @@
-/*
- * Which requests a canary takes from the version that has their route. The rules, their order and
- * the words "always" and "never" are those of ingress-nginx: header, then cookie, then weight.
- */
+/* Decides which requests go to a canary instead of the main version. The rules, their order
+ * (header, cookie, weight) and the values "always" and "never" follow ingress-nginx. */
 #ifndef SHOAL_PROXY_CANARY_H
 #define SHOAL_PROXY_CANARY_H
 
 #include "proxy/head.h"
 
-/* An empty text: there is no such rule. */
+/* An empty string disables a rule. */
 struct canary {
     const char *header;
-    const char *header_value; /* takes requests with this value; others go by the next rules */
+    /* Selects requests with this value; others fall through to the next rules. */
+    const char *header_value;
     const char *cookie;
-    uint32_t weight, weight_total; /* takes `weight` of `weight_total` requests; total > 0 */
-    bool mirrors; /* it gets copies of these requests, which the other version answers */
+    /* Selects `weight` out of `weight_total` requests; the total is positive. */
+    uint32_t weight, weight_total;
+    bool mirrors; /* The canary gets only copies, and the main version responds. */
 };
 
-/* Returns true if the canary takes the request. `draw`: a number drawn for this request alone. The
- * weight goes by the value of the cookie if there is one, so that a user stays with one version, at
- * every proxy; a larger weight only adds users to the canary. */
+/* Returns true if the request goes to the canary. `draw` is a random number for this request. If
+ * the cookie is present, its value replaces `draw`, so that a user stays with one version at every
+ * proxy and a larger weight only adds users to the canary. */
 bool canary_takes(const struct canary *canary, const struct http_head *head, uint64_t draw);
 
 #endif

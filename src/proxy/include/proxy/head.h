@@ -1,14 +1,12 @@
-/*
- * Heads of HTTP/1.1 messages (RFC 9112) for a proxy, which must read them as every server behind it
- * does: where two readers may disagree, a second request can be hidden in the first. So there is
- * one spelling for everything: lines end with CR LF, no field is folded, no space stands before a
- * colon, a body has one length. Whatever else comes is refused.
+/* Parses HTTP/1.1 message heads (RFC 9112). A proxy must interpret them exactly as the servers
+ * behind it do, or a second request can be smuggled inside the first. The parser is therefore
+ * strict: lines end with CRLF, fields are not folded, no space precedes a colon, and a body has one
+ * length. Anything else is rejected.
  *
  * This is the program's only HTTP/1 parser (docs/adr/0054). The API server and the HTTP clients use
- * it through the two functions that relax the rules that matter only to a proxy.
+ * it through two functions that relax the rules that matter only to a proxy.
  *
- * Reads in place and allocates nothing: all texts point into the input.
- */
+ * Parsing allocates nothing; all strings point into the input. */
 #ifndef SHOAL_PROXY_HEAD_H
 #define SHOAL_PROXY_HEAD_H
 
@@ -29,52 +27,52 @@ enum http_body {
     HTTP_BODY_NONE,
     HTTP_BODY_SIZED,
     HTTP_BODY_CHUNKED,
-    HTTP_BODY_TO_END, /* of the connection; responses only */
+    HTTP_BODY_TO_END, /* Until the connection closes; responses only. */
 };
 
 struct http_head {
-    size_t size_bytes;           /* of all of it, the empty line included */
-    struct bytes method, target; /* of a request; the target begins with "/" or is "*" */
-    unsigned status;             /* of a response */
+    size_t size_bytes;           /* Size of the head, including the empty line. */
+    struct bytes method, target; /* Requests only. The target starts with "/" or is "*". */
+    unsigned status;             /* Responses only. */
     struct bytes reason;
     bool is_old; /* HTTP/1.0 */
     struct http_field fields[HTTP_FIELDS_MAX];
     size_t fields_count;
-    struct bytes host; /* of a request, with its port; empty: it names none */
+    struct bytes host; /* Requests only. Includes the port; empty if absent. */
     enum http_body body;
-    uint64_t body_bytes; /* HTTP_BODY_SIZED */
-    bool closes;         /* nothing comes after this message */
-    bool upgrades;       /* wants, or has agreed, to speak something else: `protocol` */
+    uint64_t body_bytes; /* For HTTP1_BODY_SIZED. */
+    bool closes;         /* The connection closes after this message. */
+    bool upgrades;       /* Requests or accepts a switch to `protocol`. */
     struct bytes protocol;
     bool expects_continue;
-    bool is_lenient; /* from http_read_response_as_client */
+    bool is_lenient; /* Set by `http1_read_response_as_client`. */
 };
 
 enum http_verdict {
     HTTP_COMPLETE,
-    HTTP_MORE, /* the input ends within the head */
+    HTTP_MORE, /* The head is incomplete. */
     HTTP_REFUSED,
 };
 
-/* Refused: `ret_status` is the code to answer with. */
+/* Parses a request. If it is rejected, `ret_status` is the status to respond with. */
 enum http_verdict http_read_request(struct bytes input, struct http_head *ret_head,
                                     unsigned *ret_status);
-/* `method`: of the request that it answers. */
+/* Parses the response to a request with the given `method`. */
 enum http_verdict http_read_response(struct bytes input, struct bytes method,
                                      struct http_head *ret_head);
 
-/* Like http_read_request, for the server that handles the request itself. Host is optional, and the
- * path may contain "..". The syntax and the framing are as strict. */
+/* Works like `http1_read_request`, for a server that handles the request itself. Host is optional,
+ * and the path may contain "..". Syntax and framing are equally strict. */
 enum http_verdict http_read_request_as_server(struct bytes input, struct http_head *ret_head,
                                               unsigned *ret_status);
-/* Like http_read_response, for a client that does not forward the response and did not send HEAD.
- * Accepts what Go's client accepts from simple servers: lines that end with a bare LF, and chunk
- * extensions. Continuation lines and fields beyond HTTP_FIELDS_MAX are left out of `fields`. */
+/* Works like `http1_read_response`, for a client that does not forward the response and did not
+ * send HEAD. Like Go's client, it accepts bare LF line endings and chunk extensions. Continuation
+ * lines and fields beyond HTTP1_FIELDS_MAX are omitted from `fields`. */
 enum http_verdict http_read_response_as_client(struct bytes input, struct http_head *ret_head);
 
-/* Letter case does not count. */
+/* Compares case-insensitively. */
 bool http_text_is(struct bytes text, const char *word);
-/* One of the words of a list with commas. */
+/* Returns true if the comma-separated list contains `word`, ignoring case. */
 bool http_list_has(struct bytes list, struct bytes word);
 
 #endif
