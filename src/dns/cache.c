@@ -7,16 +7,16 @@
 #include "base/hash.h"
 #include "base/memory.h"
 
-#define BUCKETS_COUNT 4096 /* a power of two */
-/* A wrong answer must not outlive its correction by much, whatever its server says. */
+#define BUCKETS_COUNT 4096 /* Must be a power of two. */
+/* Caps upstream TTLs, so that a wrong answer does not long outlive its correction. */
 #define TTL_S_MAX 300
-/* RFC 2308 5: "no" is kept as its SOA says, and no longer than this. */
+/* Caps the SOA's TTL for negative answers (RFC 2308 5). */
 #define NEGATIVE_TTL_S_MAX 30
 #define SOA_NUMBERS_BYTES  20
 
 struct entry {
     LIST_ENTRY(entry) in_bucket;
-    TAILQ_ENTRY(entry) in_use; /* the last asked for last */
+    TAILQ_ENTRY(entry) in_use; /* Most recently used last. */
     struct dns_name name;
     uint16_t type;
     boot_ms_t put_boot_ms, end_boot_ms;
@@ -76,7 +76,7 @@ static struct entry *find(struct dns_cache *cache, const struct dns_name *name, 
     return NULL;
 }
 
-/* Takes the time that has passed off each record. */
+/* Subtracts the elapsed time from each record's TTL. */
 static void age(uint8_t *answer, size_t size_bytes, uint64_t passed_s)
 {
     struct dns_reader reader;
@@ -110,7 +110,7 @@ bool dns_cache_get(struct dns_cache *cache, const struct dns_name *name, uint16_
     return true;
 }
 
-/* How long a "no" may be kept: the SOA's last number, or its own time to live if that is less. */
+/* Returns the TTL of a negative answer: the lesser of the SOA's MINIMUM field and its own TTL. */
 static uint32_t negative_ttl_s(const struct dns_reader *reader, const struct dns_record *soa)
 {
     if (soa->data_bytes < SOA_NUMBERS_BYTES)
@@ -137,7 +137,7 @@ static uint32_t ttl_s_of(struct bytes answer)
         if (!positive && record.type == DNS_TYPE_SOA)
             ttl_s = negative_ttl_s(&reader, &record);
     }
-    return reader.records_count > 0 ? 0 : ttl_s; /* some are malformed */
+    return reader.records_count > 0 ? 0 : ttl_s; /* Unread records are malformed. */
 }
 
 void dns_cache_put(struct dns_cache *cache, const struct dns_name *name, uint16_t type,

@@ -8,13 +8,13 @@
 #define FLAG_ANSWER        0x8000
 #define FLAG_AUTHORITATIVE 0x0400
 #define FLAG_TRUNCATED     0x0200
-#define FLAG_WANTED        0x0100 /* recursion */
+#define FLAG_WANTED        0x0100 /* Recursion desired. */
 #define FLAG_AVAILABLE     0x0080
 #define FLAG_UNCHECKED     0x0010 /* RFC 4035 3.2.2: copied to the reply */
 #define OPCODE(flags)      ((flags) >> 11 & 15)
 
-/* In one name, which has at most this many labels. Without a limit, every record of a packet could
- * lead through the same chain of thousands. */
+/* Compression pointers per name, which has at most this many labels. Without a limit, every record
+ * of a packet could follow the same chain of thousands. */
 #define POINTERS_MAX 127
 
 static uint16_t read_u16(const uint8_t *data)
@@ -33,10 +33,8 @@ static void write_u16(uint8_t *data, size_t value)
     data[1] = (uint8_t)value;
 }
 
-/*
- * Reads the name at `at`. Returns how many bytes it takes there; 0: malformed. Pointers (RFC 1035
- * 4.1.4) must lead back, each further than the one before, so the walk ends.
- */
+/* Reads the name at `at`. Returns the offset after it, or 0 if it is malformed. Each pointer (RFC
+ * 1035 4.1.4) must point further back than the previous one, which guarantees termination. */
 static size_t read_name(struct bytes packet, size_t at, bool compressed, struct dns_name *ret_name)
 {
     size_t taken_bytes = 0;
@@ -75,7 +73,7 @@ static size_t read_name(struct bytes packet, size_t at, bool compressed, struct 
     return taken_bytes == 0 ? at : taken_bytes;
 }
 
-/* The fixed part of the record at `at`, after its name. */
+/* Reads the name and fixed fields of the record at `*at`, and advances past its data. */
 static bool read_record(struct bytes packet, size_t *at, struct dns_record *ret_record)
 {
     size_t after_name = read_name(packet, *at, true, &ret_record->name);
@@ -107,7 +105,7 @@ static bool read_question(struct bytes packet, struct dns_query *query)
     return true;
 }
 
-/* Looks for OPT, which may stand anywhere among the additional records. */
+/* Finds the OPT record, which may be anywhere among the additional records. */
 static bool read_additional(struct bytes packet, struct dns_query *query)
 {
     struct dns_record record;
@@ -152,7 +150,7 @@ enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, b
     return DNS_CODE_OK;
 }
 
-/* ---- answers of others */
+/* ---- upstream answers */
 
 bool dns_reader_init(struct dns_reader *reader, struct bytes packet)
 {
@@ -206,7 +204,7 @@ void dns_reply_begin(struct dns_reply *reply, const struct dns_query *query, str
     reply->last_at = DNS_HEADER_BYTES;
 }
 
-/* OPT, which dns_reply_end adds. */
+/* Size of the OPT record that `dns_reply_end` adds. */
 #define OPT_BYTES 11
 
 void dns_reply_add(struct dns_reply *reply, enum dns_section section, const struct dns_name *name,
@@ -217,7 +215,7 @@ void dns_reply_add(struct dns_reply *reply, enum dns_section section, const stru
     size_t size_bytes = reply->out->size_bytes - reply->start;
     size_t record_bytes = (repeated ? 2u : name->size_bytes) + sizeof(fixed) + data.size_bytes;
     if (reply->truncated || size_bytes + record_bytes + OPT_BYTES > reply->bytes_max) {
-        /* Additional records are a favour: clients ask for those that they miss. */
+        /* Additional records are optional; clients query for any that they need. */
         reply->truncated = reply->truncated || section != DNS_ADDITIONAL;
         return;
     }
@@ -226,7 +224,7 @@ void dns_reply_add(struct dns_reply *reply, enum dns_section section, const stru
         buf_append(reply->out, fixed, 2);
     } else {
         buf_append(reply->out, name->data, name->size_bytes);
-        /* Beyond this no pointer reaches. */
+        /* Compression pointers have only 14 bits. */
         reply->last_at = size_bytes < 0x4000 ? size_bytes : 0;
         reply->last_name = *name;
     }

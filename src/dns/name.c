@@ -69,7 +69,7 @@ size_t dns_name_labels_count(const struct dns_name *name)
     return count;
 }
 
-/* Where the name begins without its first `count` labels. */
+/* Returns the offset after the first `count` labels. */
 static size_t skip_labels(const struct dns_name *name, size_t count)
 {
     size_t at = 0;
@@ -124,7 +124,7 @@ bool dns_name_dashed_address(const struct dns_name *name, uint8_t ret_address[st
         unsigned number = 0;
         while (at < end && *at >= '0' && *at <= '9' && number <= UINT8_MAX)
             number = 10 * number + (unsigned)(*at++ - '0');
-        /* Some read a leading zero as octal, so CoreDNS refuses it, too. */
+        /* Reject a leading zero, as CoreDNS does, because some parsers read it as octal. */
         if (at == first || number > UINT8_MAX || (*first == '0' && at > first + 1))
             return false;
         address[i] = (uint8_t)number;

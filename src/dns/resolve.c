@@ -4,9 +4,9 @@
 
 #include "base/assert.h"
 
-/* An ExternalName that leads to one that leads to one ... */
+/* Maximum length of a chain of ExternalName aliases. */
 #define ALIASES_MAX 8
-/* Labels in front of a namespace from which on a name may be one of the world outside. */
+/* A name with at least this many labels before the namespace may be an external one. */
 #define OUTSIDE_LABELS_MIN 2
 
 static const struct dns_name root = {.size_bytes = 1};
@@ -28,7 +28,7 @@ static struct bytes data_of(const struct dns_name *name)
     return (struct bytes){name->data, name->size_bytes};
 }
 
-/* RFC 2308 3: how long "no" may be remembered. */
+/* Adds the SOA record, which sets the TTL of negative answers (RFC 2308 3). */
 static void add_soa(struct dns_reply *reply, const struct dns_domains *domains)
 {
     static const uint8_t numbers[20] = {0, 0, 0, 1, 0,    0,    0x1c, 0x20, 0, 0,
@@ -63,8 +63,8 @@ static bool is_wanted(uint16_t wanted, uint16_t type)
     return type == wanted || wanted == DNS_TYPE_ANY;
 }
 
-/* Adds the records of one type, beginning with another one for each query: clients take the
- * first. Returns how many there are. */
+/* Adds the records of one type and returns their number. The order rotates between queries, because
+ * clients use the first. */
 static size_t add_records(struct dns_reply *reply, enum dns_section section,
                           const struct dns_name *name, uint16_t wanted, struct bytes records)
 {
@@ -87,7 +87,7 @@ static size_t add_records(struct dns_reply *reply, enum dns_section section,
     return count;
 }
 
-/* RFC 2782: the addresses of the servers that were named, as far as there is room. */
+/* Adds the addresses of the SRV targets, as far as they fit (RFC 2782). */
 static void add_servers(struct dns_reply *reply, const struct dns_zone *zone, struct bytes records)
 {
     uint16_t type;
@@ -120,7 +120,7 @@ static bool has_wanted(struct bytes records, uint16_t wanted)
     return false;
 }
 
-/* The next name to look at for `name`, or false: its own records are the answer. */
+/* Gets the CNAME target of `name`. Returns false if the name's own records are the answer. */
 static bool next_alias(const struct dns_zone *zone, const struct dns_name *name, uint16_t wanted,
                        struct dns_name *ret_target)
 {
@@ -129,7 +129,7 @@ static bool next_alias(const struct dns_zone *zone, const struct dns_name *name,
            take_alias(records, ret_target);
 }
 
-/* True if the name stands, in the end, for one that others know. */
+/* Returns true if the name's alias chain ends outside the cluster's domain. */
 static bool leads_outside(const struct dns_zone *zone, const struct dns_domains *domains,
                           const struct dns_name *name, uint16_t wanted, struct dns_name *ret_target)
 {
@@ -142,7 +142,7 @@ static bool leads_outside(const struct dns_zone *zone, const struct dns_domains 
     return false;
 }
 
-/* The one A record of a pod's name, in the zone's form. */
+/* The single A record of a pod's name, in the zone's format. */
 struct pod_record {
     uint8_t head[4], address[4];
 };
@@ -165,8 +165,7 @@ static bool find_pod(const struct dns_domains *domains, const struct dns_name *n
     return true;
 }
 
-/* Finds the records of a name in the zone, or of a pod's name. The second kind lies in `storage`.
- */
+/* Finds the records of a name in the zone, or synthesizes those of a pod's name in `storage`. */
 static bool find(const struct dns_zone *zone, const struct dns_domains *domains,
                  const struct dns_name *name, struct pod_record *storage, struct bytes *ret_records)
 {
@@ -176,7 +175,7 @@ static bool find(const struct dns_zone *zone, const struct dns_domains *domains,
     return true;
 }
 
-/* Answers for `name`, which `find` knows; `query` may have asked for an alias of it. */
+/* Answers for `name`, which `find` must know. `query` may be for an alias of it. */
 static bool answer_here(const struct dns_zone *zone, const struct dns_domains *domains,
                         const struct dns_query *query, const struct dns_name *name,
                         size_t bytes_max, struct buf *out, struct dns_plan *ret_plan)
@@ -216,9 +215,9 @@ static void answer_no_name(const struct dns_domains *domains, const struct dns_q
 
 /* ---- the search list */
 
-/* True if the name is that of a pod's first try, "a.b.NAMESPACE.svc.cluster.local"; then its first
- * `ret_labels` labels are what the program looks for. A pod's own name, "db-0.db.NAMESPACE...",
- * looks the same, but "db" is there. */
+/* Returns true for the first name of a pod's search, "a.b.NAMESPACE.svc.cluster.local". Its first
+ * `ret_labels` labels are the name that the program wants. A pod's own name,
+ * "db-0.db.NAMESPACE...", looks the same, but its parent exists. */
 static bool is_first_try(const struct dns_zone *zone, const struct dns_domains *domains,
                          const struct dns_query *query, size_t *ret_labels)
 {
@@ -235,8 +234,8 @@ static bool is_first_try(const struct dns_zone *zone, const struct dns_domains *
     return !dns_zone_find(zone, &parent, &ignored);
 }
 
-/* True for the last domain of a pod's list, "nas.cluster.local": the machine's come after it, which
- * only this server knows. */
+/* Returns true for the last domain of a pod's search list, as in "nas.cluster.local". The host's
+ * domains follow it, and only this server knows them. */
 static bool is_last_try(const struct dns_domains *domains, const struct dns_query *query,
                         size_t *ret_labels)
 {
@@ -247,8 +246,8 @@ static bool is_last_try(const struct dns_domains *domains, const struct dns_quer
     return *ret_labels > 0;
 }
 
-/* Asks for the first `labels` of the name in the machine's domains and then, if `as_it_is`, alone.
- */
+/* Plans queries for the name's first `labels` labels in the host's domains and then, if
+ * `as_absolute`, on their own. */
 static bool search_outside(const struct dns_domains *domains, const struct dns_query *query,
                            size_t labels, bool as_it_is, size_t bytes_max, struct buf *out,
                            struct dns_plan *ret_plan)
@@ -293,7 +292,7 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
     struct pod_record pod;
     size_t labels;
     bool is_ours = dns_name_is_below(&query->name, &domains->cluster);
-    /* Ancestors of ours ("arpa") are in the zone, too, but without records. */
+    /* Ancestors of our names, such as "arpa", are also in the zone but have no records. */
     if (find(zone, domains, &query->name, &pod, &records) && (is_ours || records.size_bytes > 0))
         return answer_here(zone, domains, query, &query->name, bytes_max, out, ret_plan);
     if (!is_ours) {
@@ -309,7 +308,7 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
     return true;
 }
 
-/* ---- what others say */
+/* ---- upstream answers */
 
 /* Adds the addresses, and the aliases that lead to them. */
 static void add_answers(struct dns_reply *reply, struct dns_reader *reader)
@@ -329,7 +328,7 @@ static void add_answers(struct dns_reply *reply, struct dns_reader *reader)
     }
 }
 
-/* The answer as it came, with the client's own question in front. */
+/* Relays the upstream answer with the client's own question. */
 static void relay(const struct dns_query *query, struct bytes answer, size_t bytes_max,
                   struct buf *out)
 {

@@ -6,14 +6,14 @@
 #include "base/hash.h"
 #include "base/memory.h"
 
-#define BUCKETS_MIN 64 /* a power of two */
+#define BUCKETS_MIN 64 /* Must be a power of two. */
 
-/* A name with records, or with names below it, which keep it alive. */
+/* A name that has records or descendants. */
 struct node {
-    struct node *next; /* in its bucket */
+    struct node *next; /* Next in the hash bucket. */
     uint64_t hash;
-    size_t below_count; /* nodes whose parent it is */
-    uint8_t *records;   /* owned */
+    size_t below_count; /* Number of children. */
+    uint8_t *records;   /* Owned. */
     uint32_t records_bytes;
     uint8_t name_bytes;
     uint8_t name[];
@@ -49,7 +49,7 @@ void dns_zone_free(struct dns_zone *zone)
     mem_free(zone);
 }
 
-/* Where the pointer to the node is, or would be. */
+/* Returns the link that points to the node, or where it would be inserted. */
 static struct node **locate(const struct dns_zone *zone, const struct dns_name *name,
                             uint64_t *ret_hash)
 {
@@ -78,7 +78,7 @@ static void grow(struct dns_zone *zone)
     zone->buckets_count = count;
 }
 
-/* The node of the name, made with all its ancestors if it is not there. At most 127 of them. */
+/* Returns the name's node, creating it if needed. The caller adds its ancestors. */
 static struct node *obtain(struct dns_zone *zone, const struct dns_name *name)
 {
     uint64_t hash;
@@ -98,7 +98,7 @@ static struct node *obtain(struct dns_zone *zone, const struct dns_name *name)
     return node;
 }
 
-/* Drops the name if nothing needs it, then its parent, and so on. */
+/* Removes the name, and then its ancestors, while they have no records or children. */
 static void drop_unneeded(struct dns_zone *zone, const struct dns_name *name)
 {
     struct dns_name current = *name;

@@ -1,8 +1,5 @@
-/*
- * Answers of other servers, kept as long as they may be (RFC 1035 7.4, RFC 2308 5) and at most for
- * some minutes. Bounded: the answer that was not asked for longest goes first. One query costs the
- * same whatever is kept.
- */
+/* Caches upstream answers for their TTL (RFC 1035 7.4, RFC 2308 5), up to a few minutes. The cache
+ * is bounded and evicts the least recently used answer. Lookups take constant time. */
 #ifndef SHOAL_DNS_CACHE_H
 #define SHOAL_DNS_CACHE_H
 
@@ -15,13 +12,13 @@
 struct dns_cache;
 
 struct dns_cache *dns_cache_new(uint64_t seed);
-void dns_cache_free(struct dns_cache *cache); /* NULL is fine */
+void dns_cache_free(struct dns_cache *cache); /* Accepts NULL. */
 
-/* Appends the answer as it would be now, its times to live less what has passed. False: there is
- * none that is still good. */
+/* Appends the cached answer with its TTLs reduced by its age. Returns false if there is no
+ * unexpired answer. */
 bool dns_cache_get(struct dns_cache *cache, const struct dns_name *name, uint16_t type,
                    boot_ms_t now_boot_ms, struct buf *out);
-/* Keeps the answer if it may be kept: no failures, nothing truncated. */
+/* Stores the answer if it is cacheable. Failures and truncated answers are not. */
 void dns_cache_put(struct dns_cache *cache, const struct dns_name *name, uint16_t type,
                    boot_ms_t now_boot_ms, struct bytes answer);
 

@@ -1,7 +1,5 @@
-/*
- * DNS messages (RFC 1035 4): a query from a client, records from an answer of another server, and
- * replies in the making. Reads whatever bytes come; allocates nothing but the reply.
- */
+/* DNS messages (RFC 1035 4): parses client queries and upstream answers, and builds replies.
+ * Accepts arbitrary input, and allocates nothing but the reply. */
 #ifndef SHOAL_DNS_MESSAGE_H
 #define SHOAL_DNS_MESSAGE_H
 
@@ -15,8 +13,8 @@
 #define DNS_PORT              53
 #define DNS_HEADER_BYTES      12
 #define DNS_MESSAGE_BYTES_MAX 65535
-/* What a datagram holds for a client that says nothing else (RFC 1035 4.2.1), and at most: larger
- * ones would be sent in fragments, which get lost (RFC 9715). */
+/* The default UDP payload size (RFC 1035 4.2.1) and the maximum. Larger datagrams would be
+ * fragmented, and fragments get lost (RFC 9715). */
 #define DNS_DATAGRAM_BYTES     512
 #define DNS_DATAGRAM_BYTES_MAX 1232
 
@@ -46,19 +44,20 @@ enum dns_code {
 
 struct dns_query {
     uint16_t id;
-    uint16_t flags; /* as they came */
+    uint16_t flags; /* As received. */
     bool has_question;
-    /* The question as it came, letter case included: clients compare it. */
+    /* The question as received. Its letter case is preserved, because clients compare it. */
     uint8_t question[DNS_NAME_BYTES_MAX + 4];
     size_t question_bytes;
     struct dns_name name;
     uint16_t type;
     uint16_t class_number;
     bool has_edns;            /* RFC 6891 */
-    uint16_t reply_bytes_max; /* of a datagram */
+    uint16_t reply_bytes_max; /* Maximum size of a UDP reply. */
 };
 
-/* DNS_CODE_OK, or what to answer. `ret_answer` false: not a query at all, to be ignored. */
+/* Parses a query. Returns DNS_CODE_OK or the error code to reply with. Sets `ret_is_query` to false
+ * for a packet that must be ignored. */
 enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, bool *ret_answer);
 
 struct dns_record {
@@ -66,44 +65,45 @@ struct dns_record {
     uint16_t type;
     uint16_t class_number;
     uint32_t ttl_s;
-    size_t ttl_at, data_at; /* in the packet */
+    size_t ttl_at, data_at; /* Offsets in the packet. */
     uint16_t data_bytes;
 };
 
-/* An answer of another server, record by record: answers, authority, additional. */
+/* Iterates over the records of an upstream answer: answers, authority, then additional. */
 struct dns_reader {
     struct bytes packet;
     size_t at;
-    unsigned answers_count, records_count; /* still to come; answers are the first of them */
+    unsigned answers_count, records_count; /* Records remaining; the answers come first. */
     enum dns_code code;
     bool truncated;
 };
 
-/* False: not an answer to one question. */
+/* Returns false unless the packet is a response to exactly one question. */
 bool dns_reader_init(struct dns_reader *reader, struct bytes packet);
-/* False: there are no more, or the rest is malformed. */
+/* Returns false at the end, or if the rest is malformed. */
 bool dns_reader_next(struct dns_reader *reader, struct dns_record *ret_record);
-/* A name within a record's data. */
+/* Reads a name within a record's data. */
 bool dns_reader_name(const struct dns_reader *reader, size_t at, struct dns_name *ret_name);
 
 enum dns_section { DNS_ANSWER, DNS_AUTHORITY, DNS_ADDITIONAL, DNS_SECTIONS_COUNT };
 
-/* A reply in the making, at the end of `out`. Records must come section by section. */
+/* A reply being built at the end of `out`. Records must be added in section order. */
 struct dns_reply {
     struct buf *out;
-    size_t start; /* of the message in `out` */
+    size_t start; /* Offset of the message in `out`. */
     size_t bytes_max;
     const struct dns_query *query;
     uint16_t counts[DNS_SECTIONS_COUNT];
-    struct dns_name last_name; /* that a record was written for, at last_at */
+    struct dns_name last_name; /* The last record's name, written at `last_at`. */
     size_t last_at;
     bool truncated;
 };
 
-/* The question goes in at once. */
+/* Starts a reply and writes the question. */
 void dns_reply_begin(struct dns_reply *reply, const struct dns_query *query, struct buf *out,
                      size_t bytes_max);
-/* `data` must hold no compressed names. What does not fit is left out, and the reply says so. */
+/* Adds a record, whose `data` must contain no compressed names. A record that does not fit is
+ * omitted and, unless it is additional, marks the reply as truncated. */
 void dns_reply_add(struct dns_reply *reply, enum dns_section section, const struct dns_name *name,
                    uint16_t type, uint32_t ttl_s, struct bytes data);
 void dns_reply_end(struct dns_reply *reply, enum dns_code code, bool authoritative);

@@ -1,9 +1,7 @@
-/*
- * A domain name in wire form (RFC 1035 3.1): labels with their lengths, the root's zero at the end,
- * all letters lower case, so that equal names have equal bytes.
+/* A domain name in wire format (RFC 1035 3.1): length-prefixed labels followed by the root's zero
+ * byte. It is lowercase, so that equal names have equal bytes.
  *
- * Invariant: size_bytes >= 1; each label has 1 to 63 bytes; data[size_bytes - 1] is the root.
- */
+ * Invariants: size_bytes >= 1; each label has 1 to 63 bytes; data[size_bytes - 1] is the root. */
 #ifndef SHOAL_DNS_NAME_H
 #define SHOAL_DNS_NAME_H
 
@@ -20,19 +18,20 @@ struct dns_name {
     uint8_t data[DNS_NAME_BYTES_MAX];
 };
 
-/* "web.default.svc.cluster.local", with or without a dot at the end. False: too long, an empty
- * label, or a byte that is not printable. */
+/* Parses a name such as "web.default.svc.cluster.local", with an optional trailing dot. Returns
+ * false if it is too long or has an empty label or an unprintable byte. */
 bool dns_name_parse(const char *text, struct dns_name *ret_name);
-/* Without the dot at the end; "." for the root. NULL: a label holds what a host name never does (a
- * dot, a backslash, a byte that is not printable). */
+/* Formats the name without a trailing dot, or as "." for the root. Returns NULL if a label contains
+ * a dot, a backslash or an unprintable byte. */
 const char *dns_name_format(const struct dns_name *name, char text[static DNS_NAME_TEXT_BYTES_MAX]);
 bool dns_name_equal(const struct dns_name *a, const struct dns_name *b);
 size_t dns_name_labels_count(const struct dns_name *name);
-/* The name without its first `count` labels; at most all. */
+/* Removes the first `count` labels, or all if there are fewer. */
 void dns_name_parent(const struct dns_name *name, size_t count, struct dns_name *ret_name);
-/* True for the name itself, too. */
+/* Also returns true if the names are equal. */
 bool dns_name_is_below(const struct dns_name *name, const struct dns_name *ancestor);
-/* The first `count` labels of `name` in front of `suffix`. False: that is too long. */
+/* Prepends the first `count` labels of `name` to `suffix`. Returns false if the result is too
+ * long. */
 bool dns_name_join(const struct dns_name *name, size_t count, const struct dns_name *suffix,
                    struct dns_name *ret_name);
 /* Returns true if the first label is an IPv4 address with dashes, "10-1-0-3". */

@@ -1,49 +1,48 @@
-/*
- * What to answer a client: from the zone at once, or with what other servers say, who are to be
- * asked in a given order.
+/* Resolves a query, either directly from the zone or through an ordered plan of upstream queries.
  *
- * Pods search a list of domains, the first of them their namespace's: for "example.com" they ask
- * "example.com.shop.svc.cluster.local" before anything else. This server walks the rest of the list
- * itself and answers that first question with an alias (CNAME) of the name that exists, so a pod
- * sends one question instead of four.
- */
+ * Pods use a search list that starts with their namespace's domain, so for "example.com" they first
+ * query "example.com.shop.svc.cluster.local". This server walks the rest of the list itself and
+ * answers that first query with a CNAME to the name that exists. A pod therefore sends one query
+ * instead of four. */
 #ifndef SHOAL_DNS_RESOLVE_H
 #define SHOAL_DNS_RESOLVE_H
 
 #include "dns/message.h"
 #include "dns/zone.h"
 
-/* Of names in the zone: pods come and go. Kubernetes has the same. */
+/* TTL of names in the zone. It is short because pods change, as in Kubernetes. */
 #define DNS_TTL_S        5
 #define DNS_SEARCHES_MAX 6 /* resolv.conf(5) */
 
 struct dns_domains {
-    struct dns_name cluster;  /* "cluster.local": nobody else is asked for names below it */
+    struct dns_name cluster;  /* "cluster.local". Names below it are never forwarded. */
     struct dns_name services; /* "svc.cluster.local" */
-    struct dns_name searches[DNS_SEARCHES_MAX]; /* of the machine; at the end of the pods' lists */
+    /* The host's search domains, which end the pods' lists. */
+    struct dns_name searches[DNS_SEARCHES_MAX];
     size_t searches_count;
 };
 
 enum dns_plan_kind {
-    DNS_PLAN_RELAY, /* the answer as it comes */
-    DNS_PLAN_ALIAS, /* the name stands for another (ExternalName) */
+    DNS_PLAN_RELAY, /* Relay the upstream answer unchanged. */
+    DNS_PLAN_ALIAS, /* The name is an alias (ExternalName). */
     DNS_PLAN_SEARCH,
 };
 
-/* Whom to ask others for: the first name that exists is the answer. */
+/* The names to query upstream. The first one that exists is the answer. */
 struct dns_plan {
     enum dns_plan_kind kind;
     struct dns_name names[DNS_SEARCHES_MAX + 1];
-    size_t names_count, next; /* names[next] is to be asked for */
-    bool failed;              /* a server did not answer one of them */
+    size_t names_count, next; /* `names[next]` is queried next. */
+    bool failed;              /* An upstream query failed. */
 };
 
-/* Appends the reply to `out` and returns true; or false: follow `ret_plan`. */
+/* Appends the reply to `out` and returns true, or returns false if the caller must follow
+ * `ret_plan`. */
 bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
                  const struct dns_query *query, size_t bytes_max, struct buf *out,
                  struct dns_plan *ret_plan);
-/* Others have answered for names[next]; empty: they have not. As dns_resolve; false: go on with
- * the next name. */
+/* Continues with the upstream answer for `names[next]`, which is empty on failure. Returns true if
+ * it appended the reply, or false if the next name must be queried. */
 bool dns_resume(const struct dns_domains *domains, const struct dns_query *query,
                 struct dns_plan *plan, struct bytes answer, size_t bytes_max, struct buf *out);
 

@@ -1,10 +1,8 @@
-/*
- * The records that this server knows by itself, by name. Whoever fills it may change single names
- * at any time. Finding a name takes the same time whatever their number.
+/* The records for which this server is authoritative, by name. Individual names may be changed at
+ * any time. Lookups take constant time.
  *
- * Records of a name are one run of bytes: type (2), size (2) and data of each, numbers big-endian;
- * names in the data are in wire form, lower case, uncompressed.
- */
+ * A name's records are one byte string: type (2), size (2) and data for each, with big-endian
+ * numbers. Names in the data are in wire format, lowercase and uncompressed. */
 #ifndef SHOAL_DNS_ZONE_H
 #define SHOAL_DNS_ZONE_H
 
@@ -14,27 +12,27 @@
 #include "base/buf.h"
 #include "dns/message.h"
 
-/* Of one name: a headless Service with 5,000 pods. */
+/* Limit for one name. It fits a headless Service with 5,000 pods. */
 #define DNS_RECORDS_BYTES_MAX ((size_t)48 << 10)
 
 struct dns_zone;
 
-/* `seed` keeps those who choose names from choosing where they are kept. */
+/* `seed` prevents users from choosing names whose hashes collide. */
 struct dns_zone *dns_zone_new(uint64_t seed);
-void dns_zone_free(struct dns_zone *zone); /* NULL is fine */
+void dns_zone_free(struct dns_zone *zone); /* Accepts NULL. */
 
-/* In place of what the name had; empty: the name goes. False, and nothing is changed: `records` are
- * malformed or too many. */
+/* Replaces the name's records, or removes the name if they are empty. Returns false and changes
+ * nothing if `records` are malformed or too large. */
 bool dns_zone_set(struct dns_zone *zone, const struct dns_name *name, struct bytes records);
-/* True if the name is there, or one below it; it may have no records then. Valid until the next
- * change. */
+/* Returns true if the name or a descendant exists. The records may be empty, and are valid until
+ * the next change. */
 bool dns_zone_find(const struct dns_zone *zone, const struct dns_name *name,
                    struct bytes *ret_records);
-size_t dns_zone_names_count(const struct dns_zone *zone); /* that have records */
+size_t dns_zone_names_count(const struct dns_zone *zone); /* Counts names with records. */
 
-/* Appends a record in the form above. */
+/* Appends a record in the format above. */
 void dns_record_put(struct buf *records, enum dns_type type, struct bytes data);
-/* Takes the next one off `records`, which a zone has accepted. False: there is none. */
+/* Removes the next record from `records`, which must be valid. Returns false at the end. */
 bool dns_record_take(struct bytes *records, uint16_t *ret_type, struct bytes *ret_data);
 
 #endif
