@@ -1,4 +1,5 @@
-/* The walk through the source has the copy's directory open that belongs to its own. */
+/* Copies a tree. While it walks the source, it keeps the corresponding destination directory
+ * open. */
 #include <errno.h>
 #include <linux/fs.h>
 #include <stdio.h>
@@ -14,7 +15,7 @@
 #include "walk.h"
 
 #define PIECE_BYTES ((size_t)1 << 20)
-/* Free room is looked at after so much has been written. */
+/* Free space is checked after this much has been written. */
 #define LOOK_BYTES ((uint64_t)64 << 20)
 /* Limits of the kernel (limits.h: XATTR_LIST_MAX, XATTR_SIZE_MAX). */
 #define NAMES_BYTES_MAX ((size_t)64 << 10)
@@ -22,10 +23,10 @@
 
 struct copy {
     const struct dirtree_copying *copying;
-    int to_fd;             /* where the walk is */
-    char *piece;           /* PIECE_BYTES */
-    uint64_t unseen_bytes; /* written since free room was looked at */
-    int errnum;            /* why it ended; 0: it goes on */
+    int to_fd;             /* The current destination directory. */
+    char *piece;           /* A buffer of PIECE_BYTES. */
+    uint64_t unseen_bytes; /* Written since the last free space check. */
+    int errnum;            /* The first error, or 0. */
 };
 
 static bool fail(struct copy *copy)
@@ -35,7 +36,7 @@ static bool fail(struct copy *copy)
     return false;
 }
 
-/* True: all of them are there, or the file system of the copy has no such attributes. */
+/* Copies the extended attributes. Also succeeds if the destination does not support them. */
 static bool copy_attributes(struct copy *copy, int from_fd, int to_fd)
 {
     char *names = copy->piece, *value = copy->piece + NAMES_BYTES_MAX;
@@ -49,7 +50,8 @@ static bool copy_attributes(struct copy *copy, int from_fd, int to_fd)
     return true;
 }
 
-/* In this order: chown takes set-id bits and capabilities away, and attributes change the mode. */
+/* The order matters: chown clears set-ID bits and capabilities, and attributes can change the
+ * mode. */
 static bool copy_meta(struct copy *copy, int from_fd, int to_fd, const struct stat *status)
 {
     const struct timespec times[2] = {status->st_atim, status->st_mtim};
@@ -58,7 +60,7 @@ static bool copy_meta(struct copy *copy, int from_fd, int to_fd, const struct st
            copy_attributes(copy, from_fd, to_fd) && (futimens(to_fd, times) == 0 || fail(copy));
 }
 
-/* ---- what is in a file */
+/* ---- file contents */
 
 static bool has_room(struct copy *copy, size_t more_bytes)
 {
@@ -100,7 +102,7 @@ static bool copy_extent(struct copy *copy, int from_fd, int to_fd, off_t at, off
         if (count < 0 || is_cancelled(copy))
             return fail(copy);
         if (count == 0)
-            return true; /* it was cut meanwhile */
+            return true; /* The file was truncated meanwhile. */
         if (!has_room(copy, (size_t)count) || !write_piece(copy, to_fd, (size_t)count, at))
             return false;
         at += count;
@@ -115,7 +117,7 @@ static bool copy_contents(struct copy *copy, int from_fd, int to_fd, off_t size_
     for (off_t at = 0, end = 0; at < size_bytes; at = end) {
         at = lseek(from_fd, at, SEEK_DATA);
         if (at < 0 && errno == ENXIO)
-            break; /* a hole up to the end */
+            break; /* The rest is a hole. */
         end = at < 0 ? -1 : lseek(from_fd, at, SEEK_HOLE);
         if (end < 0)
             return fail(copy);
@@ -126,7 +128,7 @@ static bool copy_contents(struct copy *copy, int from_fd, int to_fd, off_t size_
     return ftruncate(to_fd, size_bytes) == 0 || fail(copy);
 }
 
-/* ---- what is in a directory */
+/* ---- directory entries */
 
 static bool copy_file(struct copy *copy, int dir_fd, const char *name)
 {
@@ -146,14 +148,15 @@ static bool copy_file(struct copy *copy, int dir_fd, const char *name)
     return copied;
 }
 
-/* A link, a pipe, a socket or a device. */
+/* Copies a symbolic link, FIFO, socket or device. */
 static bool copy_node(struct copy *copy, int dir_fd, const char *name, const struct stat *status)
 {
     const struct timespec times[2] = {status->st_atim, status->st_mtim};
     bool is_link = S_ISLNK(status->st_mode);
     ssize_t length = is_link ? readlinkat(dir_fd, name, copy->piece, PIECE_BYTES - 1) : 0;
     if (length < 0)
-        return errno == ENOENT || errno == EINVAL || fail(copy); /* replaced meanwhile */
+        /* The link was replaced meanwhile. */
+        return errno == ENOENT || errno == EINVAL || fail(copy);
     copy->piece[length] = '\0';
     int made = is_link ? symlinkat(copy->piece, copy->to_fd, name)
                        : mknodat(copy->to_fd, name, status->st_mode, status->st_rdev);
@@ -164,7 +167,8 @@ static bool copy_node(struct copy *copy, int dir_fd, const char *name, const str
            fail(copy);
 }
 
-/* The time of its birth tells a file from a later one with the same number. */
+/* Includes the birth time, which distinguishes a file from a later one with the same inode
+ * number. */
 static void name_link(int dir_fd, const char *name, const struct stat *status, char text[static 64])
 {
     struct statx more = {.stx_mask = 0};
@@ -190,7 +194,7 @@ static bool visit(void *context, int dir_fd, const char *name, const struct stat
     if (S_ISREG(status->st_mode) ? !copy_file(copy, dir_fd, name)
                                  : !copy_node(copy, dir_fd, name, status))
         return false;
-    if (linked) /* a file with too many links gets a copy of its own */
+    if (linked) /* If this fails because of too many links, the next name gets its own copy. */
         (void)!linkat(copy->to_fd, name, copy->copying->links_fd, link, 0);
     return true;
 }

@@ -6,11 +6,11 @@
 
 struct heir {
     gid_t group;
-    int errnum; /* of the first entry that could not be changed */
+    int errnum; /* The first error, or 0. */
 };
 
-/* chown(2) clears the setuid and setgid bits of files, and so comes first. Through a descriptor, so
- * that nobody puts a link there in between. */
+/* Calls chown(2) first, because it clears setuid and setgid bits. Uses a descriptor, so that the
+ * file cannot be swapped for a link in between. */
 static int give(int fd, gid_t group, const struct stat *status)
 {
     mode_t wanted = S_ISDIR(status->st_mode) ? S_ISGID | S_IRWXG : S_IRGRP | S_IWGRP;
@@ -25,8 +25,8 @@ static bool hand_over(void *context, int dir_fd, const char *name, const struct 
 {
     struct heir *heir = context;
     if (!S_ISREG(status->st_mode) && !S_ISDIR(status->st_mode))
-        return true;    /* to open a device or a pipe could do something */
-    struct stat opened; /* of the file that has the name now */
+        return true;    /* Opening a device or FIFO could have side effects. */
+    struct stat opened; /* The name may refer to another file by now. */
     int fd = open_file_or_directory(dir_fd, name, &opened);
     if (fd < 0) {
         if (errno != ENOENT && errno != EXDEV && heir->errnum == 0)

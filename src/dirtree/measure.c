@@ -2,7 +2,7 @@
 #include "open.h"
 #include "walk.h"
 
-/* A file with several links is met several times: each counts its part. */
+/* A hard-linked file is visited once per link, so each visit counts a share. */
 static bool add(void *context, int dir_fd, const char *name, const struct stat *status)
 {
     struct dirtree_size *size = context;

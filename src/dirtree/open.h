@@ -1,4 +1,4 @@
-/* How the parts of this module open what a container made. */
+/* Safely opens files that a container created. */
 #ifndef SHOAL_DIRTREE_OPEN_H
 #define SHOAL_DIRTREE_OPEN_H
 
@@ -15,7 +15,7 @@
 #define RESOLVE_FLAGS                                                                              \
     (RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV)
 
-/* For reading, `name` being one name in `dir_fd`: not through a link, not across a mount. */
+/* Opens one name in `dir_fd` for reading, without following links or crossing mounts. */
 static inline int open_beneath(int dir_fd, const char *name, int flags)
 {
     struct open_how how = {

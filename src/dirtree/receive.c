@@ -13,25 +13,25 @@
 
 /* Free space is checked after about this much has been written. */
 #define CHECK_BYTES ((uint64_t)4 << 20)
-#define INODE_BYTES 4096 /* what an entry counts for */
+#define INODE_BYTES 4096 /* Space charged for each entry. */
 
 struct receiver {
     const struct dirtree_receiving *receiving;
     struct error *error;
-    struct bytes piece; /* what is left of the last one */
+    struct bytes piece; /* The unread part of the last piece. */
     int dir_fd;
-    size_t depth; /* 1: the root; 0: the root is finished */
-    int file_fd;  /* the current entry, while it takes contents; else -1 */
-    bool is_link; /* the current entry is a symbolic link */
+    size_t depth; /* 1 at the root; 0 when the root is finished. */
+    int file_fd;  /* The file being written, or -1. */
+    bool is_link; /* The current entry is a symbolic link. */
     uint64_t unchecked_bytes;
-    char name[NAME_MAX + 1]; /* of the current entry; "." is the directory itself */
+    char name[NAME_MAX + 1]; /* The current entry; "." is the directory itself. */
     struct record record;
-    char bytes[RECORD_BYTES_MAX + 1]; /* of the record, followed by NUL */
+    char bytes[RECORD_BYTES_MAX + 1]; /* The record's payload, followed by NUL. */
 };
 
 static int malformed(struct receiver *receiver)
 {
-    return error_set(receiver->error, ERROR_CORRUPT, "the data arrived damaged");
+    return error_set(receiver->error, ERROR_CORRUPT, "the received data is corrupt");
 }
 
 static int fail(struct receiver *receiver, const char *action)
@@ -86,7 +86,7 @@ static int check_space(struct receiver *receiver, uint64_t more_bytes)
     if (fstatvfs(receiver->dir_fd, &disk) < 0 || disk.f_bavail >= disk.f_blocks / 100 * percent)
         return 0;
     return error_set(receiver->error, ERROR_NO_SPACE,
-                     "it would leave less than %u%% of the disk free", percent);
+                     "the data would leave less than %u%% of the disk free", percent);
 }
 
 /* ---- records */
@@ -150,7 +150,7 @@ static int take_entry(struct receiver *receiver)
     return S_ISDIR(type) ? change_directory(receiver, name) : 0;
 }
 
-/* The name under which `links_fd` has the file. */
+/* Formats the file's name in `links_fd`. */
 static const char *link_name(uint64_t inode, char ret_name[static 17])
 {
     (void)snprintf(ret_name, 17, "%" PRIx64, inode);

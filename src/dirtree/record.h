@@ -9,14 +9,14 @@
 #include "base/error.h"
 
 enum record_type {
-    RECORD_ENTRY = 1, /* mode, device; name, NUL, target of a symbolic link */
-    RECORD_LINK,      /* inode; name */
-    RECORD_DATA,      /* offset; contents */
-    RECORD_OWNER,     /* user, group, mode, size */
-    RECORD_ATTRIBUTE, /* name, NUL, value */
-    RECORD_FINISH,    /* access time, modification time (each s, ns), inode or 0 */
-    RECORD_END,       /* digest */
-    RECORD_ERROR,     /* message */
+    RECORD_ENTRY = 1, /* Mode, device; name, NUL, symbolic link target. */
+    RECORD_LINK,      /* Inode; name. */
+    RECORD_DATA,      /* Offset; contents. */
+    RECORD_OWNER,     /* User, group, mode, size. */
+    RECORD_ATTRIBUTE, /* Name, NUL, value. */
+    RECORD_FINISH,    /* Access and modification time (each s, ns), inode or 0. */
+    RECORD_END,       /* Digest. */
+    RECORD_ERROR,     /* Message. */
     RECORD_TYPES_END
 };
 
@@ -25,14 +25,14 @@ enum record_type {
 #define RECORD_BYTES_MAX  ((size_t)128 << 10)
 #define RECORD_PATH_BYTES (NAME_MAX + 32)
 
-/* Every record has the same header: these numbers, each in 8 bytes, little endian. */
+/* The header of every record. Each field is 8 bytes, little-endian. */
 struct record {
     uint64_t type;
-    uint64_t size_bytes; /* of what follows the header */
+    uint64_t size_bytes; /* Size of the payload after the header. */
     uint64_t numbers[RECORD_NUMBERS_MAX];
 };
 
-/* Extended attributes have no calls that take a directory descriptor. */
+/* Builds a /proc path, because no extended attribute call takes a directory descriptor. */
 static inline const char *record_path(int dir_fd, const char *name,
                                       char ret_path[static RECORD_PATH_BYTES])
 {
@@ -40,7 +40,7 @@ static inline const char *record_path(int dir_fd, const char *name,
     return ret_path;
 }
 
-/* Returns -1. Names are arbitrary bytes, but messages must be printable. */
+/* Sets the error and returns -1. Replaces unprintable bytes in the name. */
 static inline int record_fail(struct error *error, int errnum, const char *action, const char *name)
 {
     char text[NAME_MAX + 1] = "";

@@ -1,10 +1,7 @@
-/*
- * Removes trees without a stack. Only the top directory is ever walked by name. A subdirectory of
- * it is emptied in place: what lies directly in it is unlinked, and its own non-empty
- * subdirectories are renamed into the top directory, where their turn comes later. So the tree
- * becomes flatter with every step, whatever its depth, and the only list of what is left to do is
- * the top directory itself, which survives a crash.
- */
+/* Removes trees without a stack. Only the top directory is walked. For each of its subdirectories,
+ * the direct entries are unlinked, and non-empty subdirectories are renamed into the top directory
+ * to be processed later. The tree thus becomes flatter with every step, whatever its depth. The top
+ * directory itself is the work list, so it survives a crash. */
 #include "dirtree/dirtree.h"
 
 #include <dirent.h>
@@ -21,19 +18,19 @@
 
 #include "open.h"
 
-/* Flags of chattr(1) that stand in the way: immutable and append-only forbid to unlink, an
- * inherited project forbids to rename into the directory (EXDEV). */
+/* chattr(1) flags that block removal. Immutable and append-only prevent unlinking, and project
+ * inheritance prevents renaming into the directory (EXDEV). */
 #define FLAGS_IN_THE_WAY (FS_IMMUTABLE_FL | FS_APPEND_FL | FS_PROJINHERIT_FL)
-/* A number in decimal, as a name. */
+/* Size of a name that is a decimal number. */
 #define NUMBER_BYTES 24
 
 struct removal {
     int top_fd;
-    uint64_t end_ms;      /* monotonic; 0: none */
-    uint64_t first_moved; /* names of the directories that were moved to the top: from ... */
-    uint64_t next_moved;  /* ... up to here */
+    uint64_t end_ms;      /* Monotonic deadline, or 0. */
+    uint64_t first_moved; /* First numeric name of the directories moved to the top. */
+    uint64_t next_moved;  /* The next name to use. */
     uint64_t removed_count;
-    int errnum; /* of the last thing that stayed */
+    int errnum; /* The last removal error. */
 };
 
 static uint64_t monotonic_ns(void)
@@ -55,7 +52,7 @@ static void close_keeping_errno(int fd)
     errno = errnum;
 }
 
-/* File systems without such flags refuse the call, and then nothing is in the way. */
+/* The ioctl fails on file systems without such flags, which is harmless. */
 static void clear_flags(int fd)
 {
     unsigned flags = 0;
@@ -73,7 +70,7 @@ static int open_directory(int dir_fd, const char *name)
     return fd;
 }
 
-/* Only files and directories have flags; to open a device could do something. */
+/* Only files and directories have flags, and opening a device could have side effects. */
 static void clear_flags_of(int dir_fd, const char *name)
 {
     struct stat status;
@@ -84,7 +81,7 @@ static void clear_flags_of(int dir_fd, const char *name)
     (void)close(fd);
 }
 
-/* Whatever it is, unless it is a directory with something in it (ENOTEMPTY). */
+/* Removes one entry of any type. Fails with ENOTEMPTY for a non-empty directory. */
 static int remove_one(int dir_fd, const char *name)
 {
     for (int attempt = 0;; attempt++) {
@@ -92,7 +89,7 @@ static int remove_one(int dir_fd, const char *name)
             return 0;
         if (errno == EISDIR && (unlinkat(dir_fd, name, AT_REMOVEDIR) == 0 || errno == ENOENT))
             return 0;
-        if (errno == EEXIST) /* rmdir(2): the other name of ENOTEMPTY */
+        if (errno == EEXIST) /* rmdir(2) may use EEXIST for ENOTEMPTY. */
             errno = ENOTEMPTY;
         if (errno != EPERM || attempt > 0)
             return -1;
@@ -100,8 +97,8 @@ static int remove_one(int dir_fd, const char *name)
     }
 }
 
-/* Moves a directory from below to the top. rename(2) replaces an empty directory; any other name
- * that is taken is passed over. */
+/* Moves a nested directory to the top. rename(2) replaces an empty directory; other names in use
+ * are skipped. */
 static int move_to_top(struct removal *removal, int dir_fd, const char *name)
 {
     for (int refused_count = 0; refused_count < 2;) {
@@ -125,8 +122,8 @@ static int move_to_top(struct removal *removal, int dir_fd, const char *name)
 
 typedef int remove_entry_fn(struct removal *removal, int dir_fd, const char *name);
 
-/* Calls `remove_entry` for all that lies in a directory; takes the descriptor over. 1: the time is
- * up. */
+/* Calls `remove_entry` for each entry of a directory. Takes ownership of `fd`. Returns 1 if time
+ * ran out. */
 static int each_entry(struct removal *removal, int fd, remove_entry_fn *remove_entry)
 {
     DIR *dir = fdopendir(fd);
@@ -185,14 +182,14 @@ static int remove_with_moved(struct removal *removal, int top_fd, const char *na
 
 int dirtree_remove_contents(int dir_fd, uint32_t time_ms_max)
 {
-    /* The time as the first number: names that an earlier call left behind are not tried again. */
+    /* Start numbering at the current time, to avoid names left by an earlier call. */
     uint64_t now_ns = monotonic_ns();
     struct removal removal = {.top_fd = dir_fd, .first_moved = now_ns, .next_moved = now_ns};
     if (time_ms_max > 0)
         removal.end_ms = now_ns / 1000000 + time_ms_max;
     clear_flags(dir_fd);
-    /* Again while something goes: what failed for want of space may work after the rest has gone,
-     * and a directory that changes may not have shown everything. */
+    /* Repeat while there is progress. A removal that failed for lack of space may work later, and
+     * reading a changing directory may miss entries. */
     do {
         removal.removed_count = 0;
         removal.errnum = 0;
@@ -202,7 +199,7 @@ int dirtree_remove_contents(int dir_fd, uint32_t time_ms_max)
             return result;
     } while (removal.removed_count > 0);
     if (removal.errnum != 0 && is_time_up(&removal))
-        return 1; /* it may only have stayed because the time was up */
+        return 1; /* The failure may be due to the deadline. */
     errno = removal.errnum;
     return removal.errnum == 0 ? 0 : -1;
 }

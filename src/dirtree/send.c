@@ -1,4 +1,4 @@
-/* Reads a tree, adds up its digest, and optionally writes it as records. The digest is a sum, so
+/* Reads a tree, computes its digest, and optionally writes it as records. The digest is a sum, so
  * that the order of entries, attributes and blocks does not matter. */
 #include <endian.h>
 #include <string.h>
@@ -16,22 +16,22 @@
 #define BLOCK_BYTES     4096
 #define ATTRIBUTE_BYTES ((size_t)64 << 10) /* XATTR_LIST_MAX and XATTR_SIZE_MAX */
 
-/* A file with several names that has been sent. */
+/* A hard-linked file that has been sent. */
 struct linked {
-    uint64_t inode; /* 0: the place is free */
+    uint64_t inode; /* 0 for a free slot. */
     uint64_t hash;
 };
 
 struct sender {
-    int out_fd; /* -1: digest only */
+    int out_fd; /* -1 to compute only the digest. */
     const atomic_bool *cancelled;
     struct error *error;
     struct buf out;
     uint64_t digest;
-    uint64_t *paths; /* hashes of the paths of the directories from the root to here */
+    uint64_t *paths; /* Path hashes of the directories from the root to the current one. */
     size_t depth, paths_capacity;
-    size_t unentered_count; /* directories that were visited, but not entered */
-    struct linked *linked;  /* open addressing; the capacity is 0 or a power of two */
+    size_t unentered_count; /* Directories that were visited but not entered. */
+    struct linked *linked;  /* Open addressing; the capacity is 0 or a power of two. */
     size_t linked_count, linked_capacity;
     char names[ATTRIBUTE_BYTES];
     char bytes[RECORD_BYTES_MAX];
@@ -68,9 +68,9 @@ static int put(struct sender *sender, struct record record, const void *data)
     return sender->out.size_bytes >= RECORD_BYTES_MAX ? flush(sender) : 0;
 }
 
-/* ---- files with several names */
+/* ---- hard links */
 
-/* Returns the inode's place, or the free one where it belongs. */
+/* Returns the inode's slot, or the free slot where it belongs. */
 static struct linked *find_linked(const struct sender *sender, uint64_t inode)
 {
     size_t mask = sender->linked_capacity - 1, at = hash64_pair(inode, 0) & mask;
@@ -118,13 +118,13 @@ static int send_extents(struct sender *sender, int fd, off_t size_bytes, uint64_
             at = lseek(fd, at, SEEK_DATA);
             end = at < 0 ? -1 : lseek(fd, at, SEEK_HOLE);
             if (end < 0)
-                return errno == ENXIO ? 0 : -1; /* only a hole is left */
+                return errno == ENXIO ? 0 : -1; /* Only a hole is left. */
             at -= at % BLOCK_BYTES;
         }
         size_t wanted = end - at < (off_t)RECORD_BYTES_MAX ? (size_t)(end - at) : RECORD_BYTES_MAX;
         wanted += (BLOCK_BYTES - wanted % BLOCK_BYTES) % BLOCK_BYTES;
         wanted = size_bytes - at < (off_t)wanted ? (size_t)(size_bytes - at) : wanted;
-        errno = EBUSY; /* a short read: the file has changed */
+        errno = EBUSY; /* A short read means that the file has changed. */
         if (pread(fd, sender->bytes, wanted, at) != (ssize_t)wanted ||
             put(sender, (struct record){RECORD_DATA, wanted, {(uint64_t)at}}, sender->bytes) < 0)
             return -1;
@@ -179,7 +179,8 @@ static bool is_linked(const struct stat *status)
     return !S_ISDIR(status->st_mode) && status->st_nlink > 1;
 }
 
-/* In this order: a new owner clears set-ID bits and capabilities, and an ACL changes the mode. */
+/* The order matters: a new owner clears set-ID bits and capabilities, and an ACL changes the
+ * mode. */
 static int send_metadata(struct sender *sender, int dir_fd, const char *name,
                          const struct stat *status, uint64_t *hash)
 {
@@ -240,7 +241,7 @@ static bool visit(void *context, int dir_fd, const char *name, const struct stat
         return false;
     struct linked *linked = is_linked(status) ? find_linked(sender, status->st_ino) : NULL;
     if (linked != NULL && linked->inode != 0) {
-        /* The second term tells a link from a copy, whichever name came first. */
+        /* The second term distinguishes a link from a copy, whichever name came first. */
         sender->digest += hash64_pair(path_hash(sender, name), linked->hash) + linked->hash;
         return put(sender, (struct record){RECORD_LINK, strlen(name), {status->st_ino}}, name) == 0;
     }

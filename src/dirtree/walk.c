@@ -1,8 +1,5 @@
-/*
- * Walks down and up with one open directory. On the way down it remembers, of each level, which
- * directory it was and how far it had been read; on the way up it opens ".." and goes on from
- * there.
- */
+/* Walks with one open directory. When descending, it saves the directory's identity and read
+ * position. When ascending, it opens ".." and resumes there. */
 #include "walk.h"
 
 #include <dirent.h>
@@ -13,20 +10,20 @@
 #include "base/memory.h"
 #include "open.h"
 
-/* Each level takes a block of the disk itself: 256 MiB until here on most file systems. */
+/* Each level takes a disk block, so this depth needs 256 MiB on most file systems. */
 #define LEVELS_MAX 65536
-/* A clock is read this often. */
+/* Entries between two reads of the clock. */
 #define ENTRIES_PER_LOOK 64
 
 struct level {
     dev_t device;
     ino_t inode;
-    long position; /* of readdir */
+    long position; /* From telldir(). */
 };
 
 struct walk {
     DIR *dir;
-    struct level *levels; /* those above the open directory */
+    struct level *levels; /* Ancestors of the open directory. */
     size_t levels_count, levels_capacity;
     uint64_t entries_count;
     const struct tree_visitor *visitor;
@@ -40,7 +37,7 @@ uint64_t monotonic_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* Takes the descriptor over. */
+/* Takes ownership of `fd`. */
 static bool enter(struct walk *walk, int fd)
 {
     DIR *dir = fdopendir(fd);
@@ -65,7 +62,7 @@ static void note_failure(struct walk *walk)
 static void go_down(struct walk *walk, const char *entry_name)
 {
     struct stat status;
-    char name[NAME_MAX + 1]; /* the entry is freed with the directory that is open now */
+    char name[NAME_MAX + 1]; /* The entry is freed when the current directory is closed. */
     (void)snprintf(name, sizeof(name), "%s", entry_name);
     if (walk->levels_count == LEVELS_MAX) {
         walk->is_incomplete = true;
@@ -89,7 +86,7 @@ static void go_down(struct walk *walk, const char *entry_name)
         walk->visitor->enter(walk->visitor->context, name);
 }
 
-/* False: at the top again, or somebody moved the directory elsewhere while we were in it. */
+/* Returns false at the top, or if the directory was moved during the walk. */
 static bool go_up(struct walk *walk)
 {
     struct stat status;
@@ -108,7 +105,7 @@ static bool go_up(struct walk *walk)
     return true;
 }
 
-/* False: the visitor has had enough. */
+/* Returns false if the visitor stops the walk. */
 static bool look_at(struct walk *walk, const char *name)
 {
     struct stat status;

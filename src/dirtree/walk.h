@@ -1,4 +1,4 @@
-/* Visits everything in a tree, however deep, with one open directory at a time. */
+/* Walks a tree of any depth with one open directory at a time. */
 #ifndef SHOAL_DIRTREE_WALK_H
 #define SHOAL_DIRTREE_WALK_H
 
@@ -7,19 +7,20 @@
 #include <sys/stat.h>
 
 struct tree_visitor {
-    /* `name` in `dir_fd`, a directory before what is in it; may change its owner and mode. False
-     * ends the walk. */
+    /* Visits `name` in `dir_fd`, each directory before its contents. May change the owner and mode.
+     * Returns false to stop the walk. */
     bool (*visit)(void *context, int dir_fd, const char *name, const struct stat *status);
-    /* Both or none. The walk goes into the directory `name`, which it has just visited. */
+    /* Called on entering the directory `name`, just after visiting it. Set both `enter` and
+     * `leave`, or neither. */
     void (*enter)(void *context, const char *name);
-    /* It has seen all of `dir_fd`, and goes back to the directory above. */
+    /* Called when `dir_fd` is finished, before returning to its parent. */
     void (*leave)(void *context, int dir_fd);
     void *context;
 };
 
-/* Takes the directory `fd` over, which is not visited itself. False: something was left out,
- * because of the visitor, the time, the depth, an I/O error, or somebody who moved directories
- * meanwhile. */
+/* Walks the directory `fd`, which it takes ownership of and does not visit itself. Returns false if
+ * anything was skipped because of the visitor, the deadline, the depth, an I/O error or a
+ * concurrent move. */
 bool tree_walk(int fd, uint64_t end_ms, const struct tree_visitor *visitor);
 uint64_t monotonic_ms(void);
 

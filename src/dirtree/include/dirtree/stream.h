@@ -1,15 +1,13 @@
-/*
- * A tree of files as a stream, for volumes that move to another node (proto/placement.md 11.1).
- * Everything arrives: owners, modes, times in nanoseconds, extended attributes (and with them ACLs
- * and file capabilities), hard links, symbolic links, holes, FIFOs, sockets and devices, under any
- * name and at any depth. Inode flags (chattr(1)) and SELinux labels belong to a node and stay.
+/* Streams a directory tree, for volumes that move to another node (proto/placement.md 11.1). It
+ * preserves owners, modes, nanosecond times, extended attributes (including ACLs and file
+ * capabilities), hard links, symbolic links, holes, FIFOs, sockets and devices, under any name and
+ * at any depth. Inode flags (chattr(1)) and SELinux labels are specific to a node and are not sent.
  *
  * The digest covers all of that except access times and the difference between holes and zeros. It
  * does not depend on the order of directory entries. It detects faults, not forgery.
  *
  * These functions block, and need root for trees with files of other users. Nothing else may write
- * to the tree meanwhile.
- */
+ * to the tree meanwhile. */
 #ifndef SHOAL_DIRTREE_STREAM_H
 #define SHOAL_DIRTREE_STREAM_H
 
@@ -19,31 +17,31 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* Files with more than one name in a tree. The sender needs up to 48 bytes of memory for each. */
+/* Maximum number of hard-linked files in a tree. The sender needs up to 48 bytes for each. */
 #define DIRTREE_LINKED_FILES_MAX ((size_t)1 << 22)
 
 /* Writes the directory `dir_fd` with everything below it to `out_fd`. Fails if anything cannot be
  * read; the stream then ends with the error. `ret_digest` is never 0. */
 int dirtree_send(int dir_fd, int out_fd, uint64_t *ret_digest, struct error *error);
 
-/* Computes the digest alone. Drops each file from the page cache first, so that after a sync it
- * reads what the disk holds. `cancelled` may be NULL. */
+/* Computes only the digest. Drops each file from the page cache first, so that after a sync it
+ * reads what is on disk. `cancelled` may be NULL. */
 int dirtree_digest(int dir_fd, const atomic_bool *cancelled, uint64_t *ret_digest,
                    struct error *error);
 
 struct dirtree_receiving {
-    /* Returns the next piece of the stream, valid until the next call. Empty: the stream is over.
-     */
+    /* Returns the next piece of the stream, valid until the next call. An empty piece marks the
+     * end. */
     int (*read)(void *context, struct bytes *ret_piece, struct error *error);
     void *context;
-    int to_fd;                 /* an empty directory */
-    int links_fd;              /* another one on that file system, for the caller to remove */
-    uint32_t free_percent_min; /* fails with ERROR_NO_SPACE before less of the disk is free */
+    int to_fd;    /* An empty directory. */
+    int links_fd; /* A scratch directory on the same file system; the caller removes it. */
+    uint32_t free_percent_min; /* Fail with ERROR_NO_SPACE before less of the disk is free. */
 };
 
 /* Creates the tree in `to_fd` and returns the sender's digest. Does not sync. Touches nothing
- * outside the two directories, whatever the stream holds. ERROR_CORRUPT: the stream is malformed or
- * incomplete. After a failure, part of the tree exists. */
+ * outside the two directories, whatever the stream contains. Fails with ERROR_CORRUPT if the stream
+ * is malformed or incomplete. After a failure, part of the tree exists. */
 int dirtree_receive(const struct dirtree_receiving *receiving, uint64_t *ret_digest,
                     struct error *error);
 
