@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SIZE_OCTAL_MAX  077777777777 /* eleven digits */
-#define OWNER_OCTAL_MAX 07777777     /* seven */
+#define SIZE_OCTAL_MAX  077777777777 /* Eleven digits. */
+#define OWNER_OCTAL_MAX 07777777     /* Seven digits. */
 
 /* The fields of a ustar header. */
 struct ustar {
@@ -29,7 +29,7 @@ size_t tar_padding_bytes(uint64_t size_bytes)
     return (size_t)((TAR_BLOCK_BYTES - size_bytes % TAR_BLOCK_BYTES) % TAR_BLOCK_BYTES);
 }
 
-/* With its own bytes counted as spaces. */
+/* The checksum field itself counts as spaces. */
 static unsigned checksum(const uint8_t *block)
 {
     unsigned sum = 0;
@@ -41,7 +41,7 @@ static unsigned checksum(const uint8_t *block)
 
 /* ---- writing */
 
-/* Copies what fits; a field that is full has no NUL. */
+/* Copies what fits. A full field has no NUL. */
 static void put_text(char *field, size_t size_bytes, const char *text)
 {
     size_t length = strlen(text);
@@ -168,7 +168,7 @@ static bool take_text(char text[static TAR_PATH_BYTES_MAX], const char *value, s
     return true;
 }
 
-/* A line end follows the value. */
+/* A newline follows the value. */
 static bool take_decimal(const char *value, const char *end, uint64_t number_max,
                          uint64_t *ret_number)
 {
@@ -185,7 +185,7 @@ static bool take_owner(const char *value, const char *end, uint32_t *ret_id)
     return valid;
 }
 
-/* `record`: "KEY=VALUE". Keys that say nothing here are passed over. */
+/* Applies one "KEY=VALUE" record. Unknown keys are ignored. */
 static bool take_record(const char *record, size_t size_bytes, struct tar_entry *entry)
 {
     const char *equals = memchr(record, '=', size_bytes);

@@ -19,16 +19,16 @@ struct packer {
     const struct tarball_notes *notes;
     struct error *error;
     unsigned missed_count;
-    DIR *open[TARBALL_DEPTH_MAX]; /* from the top of the tree to where we are */
+    DIR *open[TARBALL_DEPTH_MAX]; /* From the root to the current directory. */
     size_t depth;
-    struct tar_entry entry; /* its path is where we are */
+    struct tar_entry entry; /* The current entry. */
     char bytes[COPY_BYTES];
 };
 
 static void note(struct packer *packer, const char *why)
 {
     char text[TAR_PATH_BYTES_MAX + 128];
-    (void)snprintf(text, sizeof(text), "%s is left out: %s", packer->entry.path, why);
+    (void)snprintf(text, sizeof(text), "skipped %s: %s", packer->entry.path, why);
     packer->notes->say(packer->notes->user, text);
 }
 
@@ -47,7 +47,7 @@ static int put(struct packer *packer, const void *data, size_t size_bytes)
     while (size_bytes > 0) {
         ssize_t count = write(packer->out_fd, at, size_bytes);
         if (count < 0 && errno != EINTR)
-            return error_set_errno(packer->error, errno, "cannot pass it on");
+            return error_set_errno(packer->error, errno, "cannot write the archive");
         if (count > 0) {
             at += count;
             size_bytes -= (size_t)count;
@@ -79,7 +79,7 @@ static int put_header(struct packer *packer)
     return put(packer, block, sizeof(block));
 }
 
-/* ---- what is there */
+/* ---- entries */
 
 static void describe(struct packer *packer, enum tar_type type, const struct stat *stat)
 {
@@ -93,7 +93,7 @@ static void describe(struct packer *packer, enum tar_type type, const struct sta
         packer->entry.link[0] = '\0';
 }
 
-/* Exactly as much as its header says, also if the file grows or shrinks meanwhile. */
+/* Writes exactly the size in the header, even if the file grows or shrinks meanwhile. */
 static int pack_file(struct packer *packer, int fd, const struct stat *stat)
 {
     bool is_short = false;
@@ -119,7 +119,7 @@ static int pack_file(struct packer *packer, int fd, const struct stat *stat)
     return put_padding(packer, packer->entry.size_bytes);
 }
 
-/* Takes `fd` over; its entries follow. */
+/* Takes ownership of `fd`. `walk` packs the entries later. */
 static int pack_directory(struct packer *packer, int fd, const struct stat *stat)
 {
     DIR *dir = packer->depth < TARBALL_DEPTH_MAX ? fdopendir(fd) : NULL;
@@ -142,7 +142,7 @@ static int pack_link(struct packer *packer, int dir_fd, const char *name, const 
     return put_header(packer);
 }
 
-/* Opened without following a link or waiting for the writer of a pipe. */
+/* Opens without blocking on a FIFO. `flags` may add O_NOFOLLOW. */
 static int pack_opened(struct packer *packer, int dir_fd, const char *name, int flags)
 {
     struct stat stat;
@@ -165,11 +165,11 @@ static int pack_entry(struct packer *packer, int dir_fd, const char *name)
         return pack_link(packer, dir_fd, name, &stat);
     if (S_ISREG(stat.st_mode) || S_ISDIR(stat.st_mode))
         return pack_opened(packer, dir_fd, name, O_NOFOLLOW);
-    note(packer, "it is neither a file, a directory nor a link");
+    note(packer, "not a regular file, directory or symbolic link");
     return 0;
 }
 
-/* Goes through the directories that are open. */
+/* Packs the contents of the open directories. */
 static int walk(struct packer *packer, size_t path_length)
 {
     size_t lengths[TARBALL_DEPTH_MAX + 1] = {path_length};
@@ -197,7 +197,7 @@ static int walk(struct packer *packer, size_t path_length)
     return 0;
 }
 
-/* The last part of a path, without slashes. */
+/* Gets the last component of a path, without slashes. */
 static void name_of(const char *path, char name[static TAR_PATH_BYTES_MAX])
 {
     size_t end = strlen(path);
@@ -229,7 +229,7 @@ int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes
     if (result == 0)
         result = put(packer, end, sizeof(end));
     if (result == 0 && packer->missed_count > 0)
-        result = error_set(error, ERROR_IO, "%u could not be read", packer->missed_count);
+        result = error_set(error, ERROR_IO, "%u entries could not be read", packer->missed_count);
     while (packer->depth > 0)
         closedir(packer->open[--packer->depth]);
     mem_free(packer);

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
-/* Nothing but real directories on the way. */
+/* Opens a path that consists only of real directories, without links. */
 static int open_below(int dir_fd, const char *path, uint64_t flags)
 {
     const struct open_how how = {.flags = flags | O_CLOEXEC,
@@ -21,7 +21,7 @@ static int open_below(int dir_fd, const char *path, uint64_t flags)
     return (int)syscall(SYS_openat2, dir_fd, path[0] != '\0' ? path : ".", &how, sizeof(how));
 }
 
-/* The directory that holds `path`, and its last name. ".." is no name. */
+/* Opens the parent of `path` and gets its last component, which must not be "..". */
 static int open_parent(const struct place *place, const char *path, const char **ret_name)
 {
     char parent[TAR_PATH_BYTES_MAX];
@@ -79,7 +79,8 @@ int place_file(const struct place *place, const char *path)
     if (dir_fd < 0)
         return -1;
     int fd = openat(dir_fd, name, flags, 0600);
-    /* A file that is there keeps its inode, which may be a mount; anything else is replaced. */
+    /* An existing file keeps its inode, because it may be a mount point. Anything else is
+     * replaced. */
     if (fd >= 0 && (fstat(fd, &stat) < 0 || !S_ISREG(stat.st_mode) || ftruncate(fd, 0) < 0)) {
         close(fd);
         fd = -1;
@@ -128,12 +129,12 @@ static int make_parents(const char *path, struct error *error)
     for (const char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         (void)snprintf(part, sizeof(part), "%.*s", (int)(slash - path), path);
         if (mkdir(part, 0777) < 0 && errno != EEXIST)
-            return error_set_errno(error, errno, "cannot make %s", part);
+            return error_set_errno(error, errno, "cannot create %s", part);
     }
     return 0;
 }
 
-/* Whether what comes goes below the target, under its own name. */
+/* Decides whether the archive is unpacked inside the target, under its own name. */
 static int goes_below(const struct tarball_target *target, bool is_tree, bool *ret_below,
                       struct error *error)
 {
@@ -143,12 +144,13 @@ static int goes_below(const struct tarball_target *target, bool is_tree, bool *r
     bool is_folder = is_there ? S_ISDIR(found.st_mode)
                               : !is_tree && length > 0 && target->path[length - 1] == '/';
     if (is_there && !is_folder && is_tree)
-        return error_set(error, ERROR_INVALID, "%s is a file, and a directory comes", target->path);
+        return error_set(error, ERROR_INVALID, "cannot overwrite file %s with a directory",
+                         target->path);
     *ret_below = is_folder && (target->into || !is_tree);
     return 0;
 }
 
-/* Cuts a path into the directory and the last name. */
+/* Splits a path into its directory and last component. */
 static int split(const char *path, char parent[static PATH_MAX], char *name, size_t size_bytes)
 {
     size_t length = strlen(path);

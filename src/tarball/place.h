@@ -1,5 +1,5 @@
-/* Where what comes out of an archive goes. Invariant: everything below the target is reached from
- * its own directory, without following any link (openat2(2)). */
+/* Creates unpacked entries at their destination. Everything below the target is opened relative to
+ * its directory, without following links (openat2(2)). */
 #ifndef SHOAL_TARBALL_PLACE_H
 #define SHOAL_TARBALL_PLACE_H
 
@@ -9,30 +9,31 @@
 #include "tarball/tarball.h"
 
 struct place {
-    int parent_fd; /* of the target itself; -1: not open */
+    int parent_fd; /* The target's parent directory, or -1. */
     char name[256];
-    int root_fd; /* of a tree, its directory; -1: none yet */
+    int root_fd; /* The root of an unpacked tree, or -1. */
 };
 
-/* Finds out where the first entry goes, and makes the folders that lead there. */
+/* Determines where the first entry goes, and creates its parent directories. */
 int place_open(struct place *place, const struct tarball_target *target,
                const struct tar_entry *root, struct error *error);
 void place_close(struct place *place);
 
-/* Paths are those below the root; "" is the root itself. -1 and errno; ENOTDIR, ELOOP or EXDEV: a
- * link is in the way, or the path leads out. */
+/* Paths are relative to the root; "" is the root itself. These return -1 with errno. ENOTDIR, ELOOP
+ * or EXDEV means that the path crosses a link or escapes the root. */
 int place_directory(struct place *place, const char *path);
-int place_file(const struct place *place, const char *path); /* open for writing, and empty */
+/* Returns an empty file, open for writing. */
+int place_file(const struct place *place, const char *path);
 int place_link(const struct place *place, const char *path, const char *to);
 
-/* What an entry has beside its contents. */
+/* The metadata of an entry. */
 struct place_look {
     uint32_t mode;
     int64_t mtime_s;
 };
-/* The owner stays whoever unpacks, so set-ID bits are dropped. */
+/* Applies the metadata. The unpacking user stays the owner, so set-ID bits are dropped. */
 void place_finish_file(int fd, const struct place_look *look);
-/* Last: a directory may be closed to its owner. */
+/* Call it last, because the directory's mode may deny its owner access. */
 void place_finish_directory(const struct place *place, const char *path,
                             const struct place_look *look);
 

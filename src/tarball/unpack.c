@@ -11,9 +11,9 @@
 
 #define COPY_BYTES ((size_t)64 << 10)
 
-/* A directory that more may go into: its mode and time come last. */
+/* A directory that may get more entries. Its mode and time are set last. */
 struct unfinished {
-    size_t length; /* of its path, which is the beginning of `inside` */
+    size_t length; /* Length of its path, which is a prefix of `inside`. */
     struct place_look look;
 };
 
@@ -24,7 +24,7 @@ struct unpacker {
     struct error *error;
     unsigned missed_count;
     struct place place;
-    char root[TAR_PATH_BYTES_MAX]; /* the first entry's path; all others lie below */
+    char root[TAR_PATH_BYTES_MAX]; /* The first entry's path. All others are below it. */
     bool has_root, is_tree;
     char inside[TAR_PATH_BYTES_MAX];
     struct unfinished unfinished[TARBALL_DEPTH_MAX];
@@ -38,7 +38,7 @@ struct unpacker {
 static void note(struct unpacker *unpacker, const char *why)
 {
     char text[TAR_PATH_BYTES_MAX + 128];
-    (void)snprintf(text, sizeof(text), "%s is left out: %s", unpacker->entry.path, why);
+    (void)snprintf(text, sizeof(text), "skipped %s: %s", unpacker->entry.path, why);
     unpacker->notes->say(unpacker->notes->user, text);
 }
 
@@ -52,7 +52,7 @@ static void miss(struct unpacker *unpacker, const char *why)
 
 static int cut_short(struct unpacker *unpacker)
 {
-    return error_set(unpacker->error, ERROR_CORRUPT, "it was cut short");
+    return error_set(unpacker->error, ERROR_CORRUPT, "the archive is truncated");
 }
 
 static int get(struct unpacker *unpacker, void *data, size_t size_bytes)
@@ -63,7 +63,7 @@ static int get(struct unpacker *unpacker, void *data, size_t size_bytes)
         if (count == 0)
             return cut_short(unpacker);
         if (count < 0 && errno != EINTR)
-            return error_set_errno(unpacker->error, errno, "cannot read what comes");
+            return error_set_errno(unpacker->error, errno, "cannot read the archive");
         if (count > 0) {
             at += count;
             size_bytes -= (size_t)count;
@@ -88,7 +88,7 @@ static int put(struct unpacker *unpacker, int fd, size_t size_bytes)
     return 0;
 }
 
-/* `fd` -1: nobody wants it. */
+/* Copies the entry's data to `fd`, or discards it if `fd` is -1. */
 static int copy(struct unpacker *unpacker, int fd)
 {
     for (uint64_t left = unpacker->entry.size_bytes; left > 0;) {
@@ -102,7 +102,7 @@ static int copy(struct unpacker *unpacker, int fd)
     return skip_padding(unpacker, unpacker->entry.size_bytes);
 }
 
-/* ---- what is put where */
+/* ---- creating entries */
 
 static struct place_look look_of(const struct unpacker *unpacker)
 {
@@ -110,7 +110,7 @@ static struct place_look look_of(const struct unpacker *unpacker)
     return (struct place_look){.mode = entry->mode, .mtime_s = entry->mtime_s};
 }
 
-/* Directories that `path` is not in get their modes: NULL: all. */
+/* Sets the metadata of the directories that do not contain `path`, or of all if it is NULL. */
 static void leave_directories(struct unpacker *unpacker, const char *path)
 {
     while (unpacker->depth > 0) {
@@ -128,15 +128,16 @@ static int refuse(struct unpacker *unpacker)
 {
     if (errno == ENOSPC || errno == EDQUOT || errno == EIO || errno == EROFS)
         return error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
-    miss(unpacker,
-         errno == ELOOP || errno == EXDEV ? "it leads out, or through a link" : strerror(errno));
+    miss(unpacker, errno == ELOOP || errno == EXDEV
+                       ? "the path escapes the destination or crosses a link"
+                       : strerror(errno));
     return 0;
 }
 
 static int unpack_directory(struct unpacker *unpacker, const char *path)
 {
     if (unpacker->depth == TARBALL_DEPTH_MAX) {
-        miss(unpacker, "too deep");
+        miss(unpacker, "nested too deeply");
         return 0;
     }
     if (place_directory(&unpacker->place, path) < 0)
@@ -161,8 +162,8 @@ static int unpack_file(struct unpacker *unpacker, const char *path)
     return result;
 }
 
-/* Whether a link at `path` stays in the tree, whatever other links are on its way: it climbs only
- * at its beginning, from real directories, and not above the top. */
+/* Returns true if a link at `path` stays in the tree, whatever other links it crosses. ".." may
+ * appear only at the start of its target, and must not go above the root. */
 static bool stays_inside(const char *path, const char *to)
 {
     size_t depth = 0;
@@ -186,7 +187,7 @@ static int unpack_link(struct unpacker *unpacker, const char *path)
 {
     const char *to = unpacker->entry.link;
     if (!unpacker->target->all_links && (path[0] == '\0' || !stays_inside(path, to))) {
-        note(unpacker, "the link leads out of what is copied");
+        note(unpacker, "the link points outside the copied tree");
         return 0;
     }
     return place_link(&unpacker->place, path, to) < 0 ? refuse(unpacker) : 0;
@@ -194,7 +195,7 @@ static int unpack_link(struct unpacker *unpacker, const char *path)
 
 /* ---- entries */
 
-/* The path below the root; NULL: it is not there. */
+/* Returns the entry's path relative to the root, or NULL if it is outside. */
 static const char *below_root(const struct unpacker *unpacker)
 {
     const char *path = unpacker->entry.path;
@@ -211,7 +212,7 @@ static int begin(struct unpacker *unpacker)
         path[length - 1] = '\0';
     if (path[0] == '\0' || strchr(path, '/') != NULL || strcmp(path, "..") == 0)
         return error_set(unpacker->error, ERROR_CORRUPT,
-                         "it begins with '%.100s', which is no name", path);
+                         "the archive starts with an invalid name: '%.100s'", path);
     unpacker->has_root = true;
     unpacker->is_tree = unpacker->entry.type == TAR_DIRECTORY;
     memcpy(unpacker->root, path, strlen(path) + 1);
@@ -227,7 +228,7 @@ static int unpack_entry(struct unpacker *unpacker)
     if (!is_first)
         path = below_root(unpacker);
     if (path == NULL) {
-        miss(unpacker, "it does not belong to what is copied");
+        miss(unpacker, "outside the copied tree");
         return copy(unpacker, -1);
     }
     leave_directories(unpacker, is_first ? NULL : path);
@@ -238,13 +239,13 @@ static int unpack_entry(struct unpacker *unpacker)
     if (unpacker->entry.type == TAR_DIRECTORY && unpack_directory(unpacker, path) < 0)
         return -1;
     if (is_first && unpacker->is_tree && unpacker->place.root_fd < 0)
-        return error_set(unpacker->error, ERROR_IO, "the directory cannot be made");
+        return error_set(unpacker->error, ERROR_IO, "cannot create the directory");
     if (unpacker->entry.type != TAR_LINK && unpacker->entry.type != TAR_DIRECTORY)
-        miss(unpacker, "it is neither a file, a directory nor a link");
+        miss(unpacker, "not a regular file, directory or symbolic link");
     return copy(unpacker, -1);
 }
 
-/* 1: an entry is there; 0: the end. */
+/* Returns 1 for an entry, 0 at the end, or -1 on error. */
 static int next_entry(struct unpacker *unpacker)
 {
     uint8_t block[TAR_BLOCK_BYTES];
@@ -254,7 +255,7 @@ static int next_entry(struct unpacker *unpacker)
         if (get(unpacker, block, sizeof(block)) < 0)
             return -1;
         if (!tar_read_header(block, entry))
-            return error_set(unpacker->error, ERROR_CORRUPT, "what comes is no tar archive");
+            return error_set(unpacker->error, ERROR_CORRUPT, "the input is not a tar archive");
         if (entry->type == 0)
             return 0;
         if (entry->type != TAR_RECORDS)
@@ -271,7 +272,7 @@ static int next_entry(struct unpacker *unpacker)
     return 1;
 }
 
-/* So that whoever writes it is not told of a closed pipe. */
+/* Drains the input, so that the writer does not get EPIPE. */
 static void read_rest(const struct unpacker *unpacker, char *bytes)
 {
     ssize_t count;
@@ -297,9 +298,10 @@ int tarball_unpack(int in_fd, const struct tarball_target *target,
     if (result == 0) {
         read_rest(unpacker, unpacker->bytes);
         if (!unpacker->has_root)
-            result = error_set(error, ERROR_CORRUPT, "nothing came");
+            result = error_set(error, ERROR_CORRUPT, "the archive is empty");
         else if (unpacker->missed_count > 0)
-            result = error_set(error, ERROR_IO, "%u could not be copied", unpacker->missed_count);
+            result = error_set(error, ERROR_IO, "%u entries could not be copied",
+                               unpacker->missed_count);
     }
     place_close(&unpacker->place);
     mem_free(unpacker);

@@ -89,7 +89,7 @@ START_TEST(a_tree_arrives_as_it_was)
           "chmod 755 tool;"
           "touch -d 2001-02-03T04:05:06Z closed/random; chmod 500 closed");
     copy("from", "to", false);
-    ck_assert_ptr_nonnull(strstr(notes_text, "from/odd is left out"));
+    ck_assert_ptr_nonnull(strstr(notes_text, "skipped from/odd"));
     shell(
         "rm from/odd; diff -r --no-dereference from to; cd from; find . -printf '%p %m %y %T@\n' |"
         "sed 's/[.][0-9]*$//' | sort > ../a; cd ../to; find . -printf '%p %m %y %T@\n' | sed "
@@ -203,12 +203,12 @@ START_TEST(a_broken_stream_says_so)
     struct error error = ERROR_INIT;
     int fd = new_stream();
     ck_assert_int_eq(unpack(fd, "to", false, &error), -1);
-    ck_assert_ptr_nonnull(strstr(error.message, "cut short"));
+    ck_assert_ptr_nonnull(strstr(error.message, "truncated"));
     fd = new_stream();
     for (int i = 0; i < 100; i++)
         ck_assert_int_eq(write(fd, "no archive", 10), 10);
     ck_assert_int_eq(unpack(fd, "to", false, &error), -1);
-    ck_assert_ptr_nonnull(strstr(error.message, "no tar archive"));
+    ck_assert_ptr_nonnull(strstr(error.message, "not a tar archive"));
     ck_assert_int_eq(tarball_pack(1, "absent", &notes, &error), -1);
     ck_assert_int_eq(error.code, ERROR_NOT_FOUND);
 }

@@ -1,10 +1,7 @@
-/*
- * A file or a tree of files as a tar stream (POSIX.1-2001 pax), packed on one machine and unpacked
- * on another. Files, directories and symbolic links travel, with their permissions and times. A
- * file with several names arrives as several
- * files, without extended attributes. Both functions block, use a fixed amount of memory, and trust
- * neither the tree nor the stream.
- */
+/* Packs and unpacks a file or directory tree as a tar stream (POSIX.1-2001 pax). Files, directories
+ * and symbolic links are copied with their permissions and times. Hard links become separate files,
+ * and extended attributes are dropped. Both functions block, use a fixed amount of memory, and
+ * trust neither the tree nor the stream. */
 #ifndef SHOAL_TARBALL_TARBALL_H
 #define SHOAL_TARBALL_TARBALL_H
 
@@ -12,33 +9,34 @@
 
 #include "base/error.h"
 
-#define TARBALL_DEPTH_MAX 128 /* directories in each other */
+#define TARBALL_DEPTH_MAX 128 /* Maximum directory nesting. */
 
-/* Something is left out, which is no reason to stop: a socket, a link that leads out. */
+/* Receives non-fatal warnings about skipped entries, such as sockets or links that escape the
+ * tree. */
 struct tarball_notes {
     void *user;
     void (*say)(void *user, const char *text);
 };
 
-/* Writes what `path` leads to; below it links stay links. Its name in the stream is the last part
- * of `path`, or "." for "/", "." and "..". -1 also if something could not be read, which `notes`
- * named; the rest has been written then. */
+/* Packs `path`, following it if it is a link but preserving links below it. Its name in the stream
+ * is the last component of `path`, or "." for "/", "." and "..". If some entries cannot be read,
+ * reports them to `notes`, writes the rest and returns -1. */
 int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes,
                  struct error *error);
 
 struct tarball_target {
-    const char *path; /* folders that lead to it are made */
-    const char *name; /* of what comes, whatever the stream says; NULL: as it says */
-    /* What to do with a tree when `path` is a directory: put it there under its own name, or its
-     * contents among those of `path`. A file always goes in there under its name. */
+    const char *path; /* Missing parent directories are created. */
+    const char *name; /* Overrides the name in the stream, unless NULL. */
+    /* If `path` is a directory, true unpacks a tree into it under its own name, and false merges
+     * the contents. A file always goes into it under its name. */
     bool into;
-    /* Also links that lead out of the tree: for a container, whose links lead nowhere else. */
+    /* Allow links that escape the tree. Safe in a container, which confines them. */
     bool all_links;
 };
 
-/* Reads a stream as tarball_pack() writes it. Nothing outside of the target is touched, whatever
- * names and links the stream has: no existing link below the target is followed. -1: what the
- * stream brought before is there. */
+/* Unpacks a stream written by tarball_pack(). Touches nothing outside the target, whatever names
+ * and links the stream contains, and follows no existing link below the target. After a failure,
+ * the entries unpacked so far remain. */
 int tarball_unpack(int in_fd, const struct tarball_target *target,
                    const struct tarball_notes *notes, struct error *error);
 
