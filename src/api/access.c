@@ -1,11 +1,9 @@
-/* Whether the user of a request may do what it asks, and the words by which it is refused. */
+/* Authorizes requests and formats the denial messages. */
 #include "access.h"
 
 #include <string.h>
 
 #include "rbac.h"
-
-/* ---- what is asked */
 
 static const char *verb_of(const struct request *request, bool one)
 {
@@ -46,13 +44,13 @@ struct access_wish access_wish_of(const struct request *request)
     bool reads = strcmp(wish.verb, "get") == 0 || strcmp(wish.verb, "list") == 0;
     if (reads && url->subresource[0] == '\0' && request_flag(request, "watch"))
         wish.verb = "watch";
-    /* As in Kubernetes, a Namespace counts as being in itself. */
+    /* As in Kubernetes, a Namespace object belongs to its own namespace. */
     if (url->namespace_name[0] == '\0' && strcmp(url->resource, "namespaces") == 0)
         wish.namespace_name = url->name;
     return wish;
 }
 
-/* In the words of Kubernetes. */
+/* Responds with 403, in Kubernetes' wording. */
 static void refuse(struct api_connection *connection, const struct access_wish *wish)
 {
     struct buf text = BUF_INIT;
@@ -84,7 +82,8 @@ bool access_may(struct api *api, const struct access_user *user, const struct ac
     return access_permits(user, wish) || (!access_is_owner(user) && rbac_permits(api, user, wish));
 }
 
-/* As somebody else, without the right to be: nothing is done in the user's own name either. */
+/* Returns true if impersonation was requested but denied. Such a request must not fall back to the
+ * client's own identity. */
 static bool may_not_impersonate(const struct api_connection *connection)
 {
     const struct request *request = &connection->request;
@@ -115,8 +114,7 @@ bool access_allows(struct api_connection *connection)
         respond_failure(connection, 403, "Forbidden", NULL,
                         "users \"%s\" is forbidden: User \"%s\" cannot impersonate it%s",
                         buf_text(&request->as_user), connection->user.name,
-                        access_is_owner(&connection->user) ? " in groups that there are not here"
-                                                           : "");
+                        access_is_owner(&connection->user) ? " with unknown groups" : "");
         return false;
     }
     if (access_is_allowed(connection)) {

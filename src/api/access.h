@@ -1,44 +1,45 @@
-/* Who asks (identity.c), and whether he may (access.c). */
+/* Authentication (identity.c) and authorization (access.c). */
 #ifndef SHOAL_API_ACCESS_H
 #define SHOAL_API_ACCESS_H
 
 #include "api_internal.h"
 
-/* Of the objects that hold accesses, followed by the name: {"by": "root", "namespace": "",
- * "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
+/* Key prefix of credential objects, followed by the name. Their body is {"by": "root", "namespace":
+ * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
 #define ACCESS_PREFIX "accesses.shoal.dev//"
-/* All peers read all accesses whenever one changes: a millisecond for so many. */
+/* Every node reloads all credentials when one changes, which takes about 1 ms at this limit. */
 #define ACCESSES_MAX 1000
 
-/* The headers are complete: sets connection->user. */
+/* Authenticates the request once its headers are complete, and sets `connection->user`. */
 void access_take(struct api_connection *connection);
-/* By a bearer's token. False: nobody. */
+/* Finds the user of a bearer token. Returns false if the token is not valid. */
 bool access_find_token(struct api *api, const char *token, struct access_user *user);
-/* Returns true if an access is confined to this namespace. */
+/* Returns true if any credential is confined to this namespace. */
 bool access_has_tenants(struct api *api, const char *namespace_name);
-/* By name, whoever that may be. */
+/* Finds a user by name, without authentication. */
 void access_find_name(struct api *api, const char *name, struct access_user *user);
-/* Makes an owner of whom a binding to cluster-admin names. */
+/* Promotes the user to owner if a binding grants cluster-admin. */
 void access_promote(struct api *api, struct access_user *user);
-/* The claims of a service account's token that holds now; new reference, NULL: it does not. */
+/* Returns a new reference to the claims of a service account token, or NULL if it is not valid
+ * now. */
 json_t *access_token_claims(struct api *api, const char *token);
 bool access_has_audience(const json_t *claims, const char *audience);
-/* By its role or by a binding. */
+/* Returns true if the user's role or an RBAC binding allows the action. */
 bool access_may(struct api *api, const struct access_user *user, const struct access_wish *wish);
-/* Returns what the request asks for. The strings belong to the request. */
+/* Returns the request's authorization attributes. The strings belong to the request. */
 struct access_wish access_wish_of(const struct request *request);
-/* Checks a permission that the request needs in addition. False: answered. */
+/* Checks an additional permission. Sends an error response and returns false if it is denied. */
 bool access_requires(struct api_connection *connection, const struct access_wish *wish);
-/* Whether the user may do what the request asks. */
+/* Returns true if the user is authorized for the request. */
 bool access_is_allowed(struct api_connection *connection);
-/* The same; false: answered. */
+/* Like `access_is_allowed`, but also sends the error response on denial. */
 bool access_allows(struct api_connection *connection);
-/* Tells the log who did what. */
+/* Writes an audit line to the agent's log. */
 void access_log(struct api_connection *connection, const char *verb, const char *what);
-/* For another member, which passes the request on no further; appended. */
+/* Appends the user's identity in the form that a request forwarded to a peer carries. */
 void access_format(const struct access_user *user, struct buf *text);
 
-/* ---- escalation.c: what must not be obtained indirectly. False: answered. */
+/* ---- escalation.c: privilege escalation checks. A failed check sends the error response. */
 /* Checks that a pod or token of the service account gives the user no rights beyond the user's
  * scope. */
 bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
@@ -49,8 +50,8 @@ bool escalation_confines_token(const struct api_connection *connection, const ch
 /* Checks the privileges and the service account of the pods of a canonical object. */
 bool escalation_allows_pods(struct api_connection *connection, const struct spec_key *key,
                             struct bytes body);
-/* Checks that the user could have created the running pod that the request enters. Unless
- * `sees_files`, its service account does not matter. */
+/* Checks that the user could have created the running pod that the request enters. The pod's
+ * service account is checked only if `sees_files` is set. */
 bool escalation_allows_entering(struct api_connection *connection, const struct wire_claim *claim,
                                 bool sees_files);
 /* Checks "escalate" for a role, "bind" for a binding, and the pinned images of a ReplicaSet. */
@@ -69,12 +70,12 @@ void subject_review_handle(struct api_connection *connection);
 void token_review_handle(struct api_connection *connection);
 
 /* ---- identity.c */
-/* The object or pod with this key has changed. */
+/* Signals that the object or pod with this key has changed. */
 void accesses_note(struct api *api, struct bytes key);
 void accesses_fini(struct accesses *accesses);
-/* When the access of a request under way must be looked at. */
+/* Returns when the credential of a request in progress must be checked again. */
 boot_ms_t access_due(const struct api_connection *connection);
-/* It was revoked, or has ended. */
+/* Returns true if the request's credential was revoked or has expired. */
 bool access_lost(struct api_connection *connection);
 
 #endif

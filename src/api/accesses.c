@@ -1,4 +1,4 @@
-/* /shoal/v1/access: who has access, giving it out and revoking it. A token is shown once. */
+/* /shoal/v1/access: lists, creates and revokes credentials. Each token is returned only once. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,13 +13,13 @@
 #define TOKEN_BYTES   32
 #define TTL_S_DEFAULT (30 * 24 * 3600)
 #define TTL_S_MAX     (366 * 24 * 3600)
-/* Of one access: each file that `shoal kubeconfig` writes has its own. */
+/* Limit per credential. Each file written by `shoal kubeconfig` has its own token. */
 #define TOKENS_MAX 64
-/* What has ended for so long is deleted when another is given out, a few at a time. */
+/* Creating a credential also deletes a few that expired more than this long ago. */
 #define ENDED_MS_MAX     (7 * UINT64_C(86400000))
 #define ENDED_AT_ONCE    8
 #define ACCESS_KEY_BYTES (sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX)
-/* `shoal kubeconfig` uses the access of this name if none is given. */
+/* The credential that `shoal kubeconfig` uses by default. */
 #define KUBECONFIG_NAME "admin"
 
 static wall_ms_t now_of(const struct api *api)
@@ -37,7 +37,7 @@ static json_t *load(const struct brain_object *object)
     return spec_stored_parse(object->body.data, object->body.size_bytes);
 }
 
-/* New reference; NULL: there is none. */
+/* Returns a new reference to the credential, or NULL if it does not exist. */
 static json_t *find(struct api *api, const char *name)
 {
     char key[ACCESS_KEY_BYTES];
@@ -48,7 +48,7 @@ static json_t *find(struct api *api, const char *name)
     return brain_object(api->host.brain(api->host.context), key, &object) ? load(&object) : NULL;
 }
 
-/* Of its last token. */
+/* Returns the latest expiration time of the credential's tokens. */
 static wall_ms_t ends_of(const json_t *access)
 {
     json_int_t last = 0;
@@ -62,7 +62,7 @@ static wall_ms_t ends_of(const json_t *access)
     return (wall_ms_t)last;
 }
 
-/* An administrator of one namespace cares for the accesses to it. */
+/* Returns true if the user may manage credentials for this namespace. */
 static bool is_mine(const struct api_connection *connection, const char *namespace_name)
 {
     return access_is_owner(&connection->user) ||
@@ -76,7 +76,7 @@ static const char *text_of(const json_t *json, const char *name)
     return text != NULL ? text : "";
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 static json_t *present(const struct api *api, const char *name, const json_t *access)
 {
@@ -113,10 +113,10 @@ void accesses_list(struct api_connection *connection)
                  json_pack("{s:s, s:o}", "kind", "AccessList", "items", listing.items));
 }
 
-/* ---- writing */
+/* ---- Writing */
 
 struct change {
-    struct api_connection *connection; /* NULL: it is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
     json_t *answer;
 };
 
@@ -140,7 +140,7 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     mem_free(change);
 }
 
-/* Takes `answer`. */
+/* Takes ownership of `response`. */
 static void submit(struct api_connection *connection, enum brain_verb verb, const char *name,
                    const json_t *access, json_t *answer)
 {
@@ -165,7 +165,7 @@ static void put_hex(const uint8_t *data, size_t size_bytes, char *ret_text)
         (void)snprintf(ret_text + 2 * i, 3, "%02x", data[i]);
 }
 
-/* Adds a new one and takes out those that have ended. */
+/* Adds a new token and removes the expired ones. */
 static void add_token(struct api *api, json_t *access, char ret_token[static 2 * TOKEN_BYTES + 1])
 {
     uint8_t secret[TOKEN_BYTES], hash[SEAL_DIGEST_BYTES];
@@ -189,7 +189,7 @@ static void add_token(struct api *api, json_t *access, char ret_token[static 2 *
     memset(secret, 0, sizeof(secret));
 }
 
-/* Gives `access` another token, stores it and answers with it. */
+/* Adds a token to the credential, stores the credential and responds with the token. */
 static void give(struct api_connection *connection, enum brain_verb verb, const char *name,
                  json_t *access)
 {
@@ -201,7 +201,7 @@ static void give(struct api_connection *connection, enum brain_verb verb, const 
     memset(token, 0, sizeof(token));
 }
 
-/* ---- what ended long ago */
+/* ---- Removing expired credentials */
 
 struct ended {
     struct api *api;
@@ -229,7 +229,7 @@ static void ignore_reply(void *user, enum error_code code, const char *message, 
     (void)object;
 }
 
-/* Returns how many accesses there are. */
+/* Deletes a few long-expired credentials. Returns the total number of credentials. */
 static size_t sweep(struct api *api)
 {
     struct ended ended = {.api = api};
@@ -241,38 +241,38 @@ static size_t sweep(struct api *api)
     return ended.all_count;
 }
 
-/* ---- requests */
+/* ---- Handlers */
 
 struct wanted {
     const char *name, *role, *namespace_name;
     json_int_t ttl_s;
 };
 
-/* The log uses these for clients without a token; older nodes use "member". Names that begin with
- * "system:" are impossible, since a name has no colon. */
+/* Returns true for names that the log uses for clients without a token (older nodes use "member").
+ * Names cannot contain a colon, so "system:" needs no check. */
 static bool is_system_name(const char *name)
 {
     return strcmp(name, "root") == 0 || strcmp(name, "member") == 0 ||
            strcmp(name, "join-token") == 0;
 }
 
-/* What is wrong with it; NULL: nothing. */
+/* Returns a validation error, or NULL if the request is valid. */
 static const char *fault_of(const struct wanted *wanted)
 {
     enum access_role role = ACCESS_NOBODY;
     size_t length = strlen(wanted->name);
     if (length == 0 || length > ACCESS_NAME_CHARS_MAX ||
         strspn(wanted->name, "abcdefghijklmnopqrstuvwxyz0123456789-.@_") != length)
-        return "name: at most 63 of a-z, 0-9, '-', '.', '@' and '_'";
+        return "name: must be 1 to 63 characters from a-z, 0-9, '-', '.', '@' and '_'";
     if (strcmp(wanted->name, ".") == 0 || strcmp(wanted->name, "..") == 0 ||
         is_system_name(wanted->name))
         return "name: this name is reserved; choose another one";
     if (!access_role_find(wanted->role, &role))
-        return "role: admin, edit, view, or none for what bindings give";
+        return "role: must be admin, edit, view, or none (role bindings only)";
     if (wanted->namespace_name[0] != '\0' && !spec_is_namespace_name(wanted->namespace_name))
-        return "namespace: this is no name";
+        return "namespace: invalid name";
     if (wanted->ttl_s < 1 || wanted->ttl_s > TTL_S_MAX)
-        return "ttlSeconds: 1 second to 366 days";
+        return "ttlSeconds: must be between 1 second and 366 days";
     return NULL;
 }
 
@@ -290,19 +290,19 @@ void accesses_create(struct api_connection *connection)
         respond_failure(connection, 400, "BadRequest", NULL, "%s", fault);
     } else if (!is_mine(connection, wanted.namespace_name)) {
         respond_failure(connection, 403, "Forbidden", NULL,
-                        "%s is administrator of the namespace %s only", connection->user.name,
+                        "%s is an administrator of namespace %s only", connection->user.name,
                         connection->user.namespace_name);
     } else if (!access_is_owner(&connection->user) && strcmp(wanted.name, KUBECONFIG_NAME) == 0) {
         respond_failure(connection, 403, "Forbidden", NULL,
-                        "the name %s is reserved for administrators of the cluster", wanted.name);
+                        "the name %s is reserved for cluster administrators", wanted.name);
     } else if (before != NULL && ends_of(before) > now_of(connection->api)) {
         respond_failure(connection, 409, "AlreadyExists", NULL,
-                        "there is an access %s already: revoke it first, or write another file for "
-                        "it with `shoal kubeconfig --access %s`",
+                        "credential %s already exists: revoke it first, or create another "
+                        "kubeconfig for it with `shoal kubeconfig --access %s`",
                         wanted.name, wanted.name);
     } else if (sweep(connection->api) >= ACCESSES_MAX) {
         respond_failure(connection, 429, "TooManyRequests", NULL,
-                        "there are %d accesses: revoke those that nobody needs", ACCESSES_MAX);
+                        "the limit of %d credentials is reached: revoke unused ones", ACCESSES_MAX);
     } else {
         json_t *access =
             json_pack("{s:s, s:s, s:s, s:I, s:[]}", "by", connection->user.name, "namespace",
@@ -314,7 +314,8 @@ void accesses_create(struct api_connection *connection)
     json_decref(json);
 }
 
-/* The access of the path; new reference. NULL: answered. */
+/* Returns a new reference to the credential named in the path, or responds with 404 and returns
+ * NULL. */
 static json_t *take_named(struct api_connection *connection)
 {
     const char *name = connection->request.name;
@@ -323,7 +324,7 @@ static json_t *take_named(struct api_connection *connection)
         return access;
     json_decref(access);
     respond_failure(connection, 404, "NotFound", NULL,
-                    "there is no access %s: see `shoal access list`", name);
+                    "credential %s not found: see `shoal access list`", name);
     return NULL;
 }
 
@@ -333,9 +334,10 @@ void accesses_give(struct api_connection *connection)
     if (access == NULL)
         return;
     if (json_array_size(json_object_get(access, "tokens")) >= TOKENS_MAX)
-        respond_failure(connection, 429, "TooManyRequests", NULL,
-                        "the access %s has %d tokens: make another one", connection->request.name,
-                        TOKENS_MAX);
+        respond_failure(
+            connection, 429, "TooManyRequests", NULL,
+            "credential %s has reached the limit of %d tokens: create another credential",
+            connection->request.name, TOKENS_MAX);
     else
         give(connection, BRAIN_REPLACE, connection->request.name, access);
     json_decref(access);
@@ -350,7 +352,7 @@ void accesses_delete(struct api_connection *connection)
     json_decref(access);
 }
 
-/* ---- what a client needs to find in: where members listen, and how it knows them */
+/* ---- Server addresses and CA certificate for kubeconfig files */
 
 static bool add_server(void *context, const struct brain_member *member)
 {
@@ -376,7 +378,7 @@ void servers_handle(struct api_connection *connection)
     brain_each_member(api->host.brain(api->host.context), add_server, servers);
     if (!api->host.authority(api->host.context, &authority)) {
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
-                        "this member has no certificate yet: it waits for the cluster's key");
+                        "this node has no certificate yet: it is waiting for the cluster key");
         json_decref(servers);
     } else {
         respond_json(connection, 200,

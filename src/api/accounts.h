@@ -1,15 +1,14 @@
-/* The numbers in struct brain_stats that people are shown, by name. */
+/* Names and descriptions of the statistics in `struct core_stats`. */
 #ifndef SHOAL_API_ACCOUNTS_H
 #define SHOAL_API_ACCOUNTS_H
 
 #include "api_internal.h"
 
 struct account {
-    const char
-        *field;       /* of struct brain_stats: "probes_sent", from which the metric has its name */
-    const char *json; /* "probesSent" */
-    const char *help; /* a sentence */
-    bool gauge;       /* it may fall */
+    const char *field; /* The struct field, such as "probes_sent"; also names the metric. */
+    const char *json;  /* "probesSent" */
+    const char *help;  /* A complete sentence. */
+    bool gauge;        /* True if the value can decrease. */
     size_t offset_bytes, size_bytes;
 };
 

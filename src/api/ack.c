@@ -1,11 +1,12 @@
-/* ?ack=local|majority|all&ackTimeout=SECONDS of every write: whose disks must have it. */
+/* Parses ?ack=local|majority|all&ackTimeout=SECONDS, which selects the nodes that must persist a
+ * write. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "api_internal.h"
 
-/* Whoever does not say is answered when all living members show it, so that the next request may go
- * to any; one that is slow or gone keeps nobody longer. */
+/* By default, a write waits until it is visible on all live nodes, so that the next request can go
+ * to any node. A slow or unreachable node delays the response by at most this long. */
 #define SHOWN_MS 100
 
 bool ack_take(struct api_connection *connection, enum brain_ack *ret_ack, uint32_t *ret_timeout_ms)
@@ -19,7 +20,7 @@ bool ack_take(struct api_connection *connection, enum brain_ack *ret_ack, uint32
     if (timeout != NULL &&
         (timeout[0] < '1' || timeout[0] > '9' || *end != '\0' || timeout_s > ACK_TIMEOUT_S_MAX)) {
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "ackTimeout is a number of seconds from 1 to %d", ACK_TIMEOUT_S_MAX);
+                        "ackTimeout must be a number of seconds from 1 to %d", ACK_TIMEOUT_S_MAX);
         return false;
     }
     if (level == NULL) {
@@ -34,6 +35,6 @@ bool ack_take(struct api_connection *connection, enum brain_ack *ret_ack, uint32
             return true;
         }
     respond_failure(connection, 400, "BadRequest", NULL,
-                    "ack is local, majority or all, not '%.40s'", level);
+                    "ack must be local, majority or all, not '%.40s'", level);
     return false;
 }

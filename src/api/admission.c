@@ -1,6 +1,6 @@
-/* What the labels of a namespace allow (Kubernetes' Pod Security Admission): asked once, when an
- * object with pods is written. Kubernetes takes a Deployment and refuses its pods later; here the
- * Deployment is refused, which is where the user looks. */
+/* Admission control, including Pod Security Admission. The checks run once, when an object with a
+ * pod template is written. Kubernetes accepts a Deployment and rejects its pods later. Shoal
+ * rejects the Deployment itself, so that the user sees the error. */
 #include <string.h>
 
 #include "access.h"
@@ -12,7 +12,8 @@
 #include "spec/workload.h"
 #include "writers.h"
 
-/* How many workloads of a namespace are looked at when its level rises, and how many are named. */
+/* Limits on the workloads that are checked, and reported, when a namespace's level becomes
+ * stricter. */
 #define EXISTING_CHECKED_MAX 500
 #define EXISTING_NAMED_MAX   10
 
@@ -54,7 +55,7 @@ static bool same_template(const struct spec_kind_info *info, struct bytes before
 struct hash_search {
     struct brain *brain;
     uint64_t template_hash;
-    struct bytes body; /* that a pod with this hash runs */
+    struct bytes body; /* The body that a pod with this hash is running. */
 };
 
 static bool find_hash(void *context, const struct wire_claim *claim)
@@ -65,9 +66,9 @@ static bool find_hash(void *context, const struct wire_claim *claim)
     return search->body.size_bytes == 0;
 }
 
-/* Nodes find a running pod's spec by its template hash. A harmless template with the hash of a
- * privileged one would make the privileged pod look harmless to the checks of exec. False:
- * answered. */
+/* Rejects a template whose hash collides with that of a running pod. Nodes look up a pod's spec by
+ * template hash, so a collision could make a privileged pod pass the exec checks. Sends an error
+ * response and returns false on a collision. */
 static bool hash_is_unique(struct api_connection *connection, const struct spec_kind_info *info,
                            const char *key, struct bytes after)
 {
@@ -85,13 +86,13 @@ static bool hash_is_unique(struct api_connection *connection, const struct spec_
     if (search.body.size_bytes == 0 || same_template(info, search.body, after, false))
         return true;
     respond_failure(connection, 409, "Conflict", NULL,
-                    "the pod template has the same hash as a different one that is running: add or "
-                    "change an annotation of the template");
+                    "the pod template has the same hash as a different template that is running: "
+                    "add or change an annotation on the template");
     return false;
 }
 
-/* A change that leaves the pods as they are, and makes no more of them, is nobody's business:
- * labels can be corrected, and what violates a newer level can be scaled down. */
+/* Returns true if the change neither modifies nor adds pods. Such changes skip admission, so that a
+ * workload that violates a newer level can still be relabeled or scaled down. */
 static bool makes_no_pods(const struct spec_kind_info *info, struct bytes before,
                           struct bytes after)
 {
@@ -113,7 +114,7 @@ static bool makes_no_pods(const struct spec_kind_info *info, struct bytes before
     return none;
 }
 
-/* ---- a namespace whose level changes */
+/* ---- Changes to a namespace's Pod Security level */
 
 struct existing {
     struct api_connection *connection;
@@ -128,7 +129,7 @@ static bool check_existing(void *context, const struct brain_object *object)
     size_t count = spec_pod_security_check(object->body, &existing->security, true, &issues);
     if (count > 0) {
         struct buf warning = BUF_INIT;
-        buf_printf(&warning, "%s runs on, but ", object->key);
+        buf_printf(&warning, "%s keeps running, but ", object->key);
         spec_issue_format(&issues.items[0], NULL, &warning);
         if (count > 1)
             buf_printf(&warning, " (and %zu more)", count - 1);
@@ -161,7 +162,7 @@ static void warn_of_existing(struct api_connection *connection, const struct spe
     }
 }
 
-/* ---- an object with pods */
+/* ---- Objects with a pod template */
 
 static void warn_of_priority(struct api_connection *connection, const struct spec_kind_info *info,
                              struct bytes body)
@@ -172,7 +173,8 @@ static void warn_of_priority(struct api_connection *connection, const struct spe
     priorityclasses_check(connection, name);
 }
 
-/* Each as if the user wrote it. False: answered. */
+/* Admits each embedded Job as if the user had written it. Sends an error response and returns false
+ * on denial. */
 static bool jobs_are_allowed(struct api_connection *connection, const struct spec_object *object)
 {
     json_t *json = spec_stored_parse(object->canonical, object->size_bytes);
@@ -185,7 +187,7 @@ static bool jobs_are_allowed(struct api_connection *connection, const struct spe
         if (spec_load_json(json_array_get(jobs, i), NULL, &job, &issues) == 0) {
             allowed = admission_allows(connection, spec_key_format(&job.key, key), &job);
             spec_object_fini(&job);
-        } else { /* a Job that cannot be checked is not allowed */
+        } else { /* Reject a Job that cannot be checked. */
             respond_issues(connection, 422, "Invalid", &issues);
             allowed = false;
         }

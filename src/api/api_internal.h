@@ -1,4 +1,4 @@
-/* What the rooms of this module share. */
+/* Declarations shared by the files of this module. */
 #ifndef SHOAL_API_INTERNAL_H
 #define SHOAL_API_INTERNAL_H
 
@@ -16,20 +16,20 @@
 #include "spec/query.h"
 
 #define PATH_PARTS_MAX 12
-/* A slow reader of a long answer: no more is produced above this. */
+/* A streaming response pauses when this much output is queued for a slow client. */
 #define WRITE_AHEAD_BYTES ((size_t)256 << 10)
-/* Bytes that arrive while a request is being answered wait here (pipelining); beyond, the client is
- * cut off. */
+/* Limit for pipelined input that arrives during a request. Clients that exceed it are
+ * disconnected. */
 #define PIPELINE_BYTES_MAX ((size_t)4 << 20)
-/* An answer of the disk or of a peer that takes longer is a failure to report. */
+/* A request fails if the disk or a peer takes longer than this to respond. */
 #define REQUEST_TIMEOUT_MS 30000
-/* ackTimeout, in seconds: within that. */
+/* Maximum ackTimeout. It must be shorter than REQUEST_TIMEOUT_MS. */
 #define ACK_TIMEOUT_S_MAX 25
 
 TAILQ_HEAD(watches, watch);
 TAILQ_HEAD(works, work);
 
-/* What is done over several turns of the agent's loop, see work.c. */
+/* A task that spans several event loop iterations. See work.c. */
 struct work {
     TAILQ_ENTRY(work) link;
     void (*run)(void *state);
@@ -37,30 +37,30 @@ struct work {
     bool waits;
 };
 
-/* Objects that watches were told lately, as text. */
+/* A cache of serialized objects that were recently sent to watches. */
 #define SHOWN_COUNT 32
 struct shown {
-    uint64_t changed; /* of the journal's entry: no two have the same */
-    char *text;       /* NULL: none */
+    uint64_t changed; /* Revision of the journal entry; unique. */
+    char *text;       /* NULL if the cache entry is unused. */
 };
 
-/* A member that is dead, and in which of its lives. */
+/* A dead member and its generation at the time. */
 struct absent {
     uint64_t node, generation;
 };
 
-/* A pod whose eviction a PodDisruptionBudget allowed here, see budgets.c. */
+/* A pod whose eviction this node allowed under a PodDisruptionBudget. See budgets.c. */
 struct evicted {
     char pod_uid[SPEC_UID_TEXT_BYTES];
-    boot_ms_t until_boot_ms; /* then it counts again */
+    boot_ms_t until_boot_ms; /* After this time, the pod counts as healthy again. */
 };
 
-/* All that were given out, by hash. */
+/* All issued credentials, indexed by token hash. */
 struct accesses {
     struct access_user *users;
     size_t count, capacity;
-    bool known;   /* else they are read again when one is needed */
-    bool changed; /* requests under way are looked at again */
+    bool known;   /* If false, the table is reloaded on the next lookup. */
+    bool changed; /* Requests in progress must be authorized again. */
 };
 
 struct api {
@@ -76,23 +76,23 @@ struct api {
     struct volumes_review *volumes_review;
     struct trace *traces;
     size_t traces_count;
-    uint64_t names_made_count; /* for metadata.generateName */
+    uint64_t names_made_count; /* For metadata.generateName. */
     struct accesses accesses;
     struct journal *journal;
-    struct wire_arena arena;    /* of what is decoded for a moment */
-    uint64_t peer;              /* names this start of the agent in revisions; 0: not known yet */
-    uint64_t services_revision; /* up to there, the journal has what became of Services */
+    struct wire_arena arena;    /* For temporary decoding. */
+    uint64_t peer;              /* Identifies this run of the agent in revisions; 0 until known. */
+    uint64_t services_revision; /* The journal has all Service changes up to this revision. */
     bool services_known;
-    struct keyset endpoints; /* hashes of the keys of Endpoints and EndpointSlices that there are */
+    struct keyset endpoints; /* Key hashes of the existing Endpoints and EndpointSlices. */
     struct absent *absent;
     size_t absent_count, absent_capacity;
     struct evicted *evicted;
     size_t evicted_count, evicted_capacity;
-    bool changed;              /* behind what the watches were told */
-    boot_ms_t watches_boot_ms; /* they are told not before */
+    bool changed;              /* There are changes that watches have not received. */
+    boot_ms_t watches_boot_ms; /* Earliest time to update the watches. */
     struct works work;
-    uint64_t turn, turn_began_us; /* of the loop, since it was first asked for */
-    json_t *rights;               /* roles and bindings by key (rbac.c); NULL: none was needed */
+    uint64_t turn, turn_began_us; /* The loop iteration, and when work first ran in it. */
+    json_t *rights;               /* Roles and bindings by key (rbac.c); NULL until needed. */
 };
 
 struct query {
@@ -100,71 +100,73 @@ struct query {
     char *value;
 };
 
-/* What a path below /api and /apis names. */
+/* The resource that a path under /api or /apis refers to. */
 struct resource_path {
     const struct spec_kind_info *kind;
-    const char *namespace_name; /* "" : all, or a cluster-wide kind */
-    const char *name;           /* NULL: the collection */
-    const char *subresource;    /* NULL: none */
+    const char *namespace_name; /* "" for all namespaces or a cluster-scoped kind. */
+    const char *name;           /* NULL for the whole collection. */
+    const char *subresource;    /* NULL if the cache entry is unused. */
 };
 
-/* A path below /api/VERSION or /apis/GROUP/VERSION, whether or not it is served. Authorization and
- * handlers both read this, so they cannot disagree. Absent parts are "". */
+/* A parsed path under /api/VERSION or /apis/GROUP/VERSION, whether or not it is served.
+ * Authorization and handlers both use it, so they cannot disagree. Missing parts are "". */
 struct resource_url {
-    const char *resource; /* "pods"; NULL: the path has another form, and the rest is not set */
+    const char *resource; /* For example "pods". If NULL, the other fields are unset. */
     const char *group, *version, *namespace_name, *name, *subresource;
 };
 
-/* The request that a connection is busy with. */
+/* The request that a connection is processing. */
 struct request {
     enum http_method method;
-    char *path; /* `parts` joined by slashes */
-    /* Decoded. None is empty, "." or "..", or holds a slash or a control character. */
+    char *path; /* `parts` joined by slashes. */
+    /* Decoded path segments. None is empty, "." or "..", or contains a slash or control
+     * character. */
     char *parts[PATH_PARTS_MAX];
     size_t parts_count;
-    bool resolved; /* the following members up to `name` are set */
+    bool resolved; /* The following fields, through `name`, are set. */
     struct resource_url url;
-    const struct route *route; /* NULL: a resource, or nothing that is served */
-    bool other_method;         /* a route has this path, but not this method */
+    const struct route *route; /* NULL for a resource or an unknown path. */
+    bool other_method;         /* A route matches the path but not the method. */
     enum access_rule rule;
-    const char *name; /* of the parts: the one that the route calls {name}; may be NULL */
+    const char *name; /* The segment that matches {name} in the route; may be NULL. */
     struct query *queries;
     size_t queries_count, queries_capacity;
     struct buf content_type, accept, user_agent;
-    struct buf authorization; /* of the client */
-    struct buf on_behalf;     /* whose request another member passes on; empty: its own */
+    struct buf authorization; /* The Authorization header. */
+    struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
     struct buf upgrade, websocket_key;
-    struct buf subprotocols;      /* of the protocol that `upgrade` names */
-    struct buf as_user, as_group; /* whom the client wants to be, as `kubectl --as` */
-    /* For the details of failures; kind NULL: it is about no object. */
+    struct buf subprotocols;      /* Offered for the protocol in `upgrade`. */
+    struct buf as_user, as_group; /* Impersonation headers, from `kubectl --as`. */
+    /* The object to name in error details. `kind` is NULL if there is none. */
     struct resource_path subject;
-    char *subject_name; /* by the body, when the URL names none */
+    char *subject_name; /* The name from the body, if the URL has none. */
     struct buf body;
     bool too_large;
-    const char *malformed; /* what is wrong with the URL; NULL: nothing */
+    const char *malformed; /* Why the URL is invalid, or NULL. */
     bool keep_alive;
 };
 
-/* What goes on after the handler returned; called when the connection dies before it ended. */
+/* State of a request that continues after its handler returns. `cancel` is called if the connection
+ * closes before the request finishes. */
 struct ongoing {
     void *state;
     void (*abandon)(void *state);
-    void (*writable)(void *state);                /* may be NULL */
-    void (*body)(void *state, struct bytes data); /* takes the body as it comes, when set in time */
+    void (*writable)(void *state);                /* May be NULL. */
+    void (*body)(void *state, struct bytes data); /* Streams the body, if set in time. */
     void (*body_end)(void *state);
-    /* The connection has been upgraded: takes all that comes, which is no HTTP any more. */
+    /* Receives all input after a protocol upgrade. */
     void (*input)(void *state, struct bytes data);
-    bool times_out;           /* after REQUEST_TIMEOUT_MS the client is told so */
-    void (*due)(void *state); /* called at due_boot_ms; NULL: never */
+    bool times_out;           /* The request fails after REQUEST_TIMEOUT_MS. */
+    void (*due)(void *state); /* Called at `due_boot_ms`; may be NULL. */
     boot_ms_t due_boot_ms;
 };
 
-/* What a connection waits for, see limits.c. */
+/* What a connection is waiting for. See limits.c. */
 enum turn {
-    TURN_IDLE,   /* a request */
-    TURN_HEAD,   /* the rest of its headers */
-    TURN_BODY,   /* the rest of its body */
-    TURN_ANSWER, /* us */
+    TURN_IDLE,   /* The next request. */
+    TURN_HEAD,   /* The rest of the headers. */
+    TURN_BODY,   /* The rest of the body. */
+    TURN_ANSWER, /* The server's response. */
 };
 
 struct api_connection {
@@ -173,39 +175,40 @@ struct api_connection {
     struct api_transport transport;
     bool from_peer;
     bool closing;
-    bool busy;                /* between a complete request and the end of its response */
-    bool chunked;             /* the response under way */
-    bool in_parser;           /* connection_feed is on the stack */
-    struct http_framing body; /* of the request, while `turn` is TURN_BODY */
+    bool busy;                /* True from the end of a request to the end of its response. */
+    bool chunked;             /* The current response uses chunked encoding. */
+    bool in_parser;           /* `connection_feed` is on the stack. */
+    struct http_framing body; /* Framing of the request body during TURN_BODY. */
     struct request request;
-    struct access_user user; /* who makes it */
-    bool acts_as_other;      /* `user` is whom its client impersonates */
-    struct buf waiting;      /* input that arrived while busy */
-    struct buf warnings;     /* Warning headers of the response */
+    struct access_user user; /* The authenticated user. */
+    bool acts_as_other;      /* `user` is impersonated by the client. */
+    struct buf waiting;      /* Input that arrived while busy. */
+    struct buf warnings;     /* Warning headers for the response. */
     struct ongoing ongoing;
     boot_ms_t busy_since_boot_ms;
     enum turn turn;
     uint64_t received_bytes, written_bytes;
-    boot_ms_t checked_boot_ms; /* when the client last advanced, and how far it was then */
+    boot_ms_t checked_boot_ms; /* Time and byte count of the client's last progress. */
     uint64_t checked_bytes;
 };
 
 /* ---- http.c */
-/* The next request in what waits, if none is being answered. */
+/* Parses the next buffered request, unless one is in progress. */
 void connection_feed(struct api_connection *connection);
-/* After what was written is out. */
+/* Closes the connection after flushing its output. */
 void connection_close(struct api_connection *connection);
 
 /* ---- limits.c */
 void limits_enter(struct api_connection *connection, enum turn turn);
-/* All that is sent goes through here. */
+/* Sends data to the client. All output goes through this function. */
 void connection_send(struct api_connection *connection, struct bytes data);
-/* When the client must have advanced; BOOT_MS_NEVER: it is not its turn. */
+/* Returns the client's deadline for progress, or BOOT_MS_NEVER if the server is not waiting for
+ * it. */
 boot_ms_t limits_due(const struct api_connection *connection);
-/* It has not, and its time is over. */
+/* Returns true if the client missed its deadline. */
 bool limits_passed(struct api_connection *connection);
-/* The connection that holds most memory if all together hold too much, else NULL. O(connections).
- */
+/* Returns the connection that uses the most memory if the total exceeds the limit, otherwise NULL.
+ * O(connections). */
 struct api_connection *limits_heaviest(struct api *api);
 /* Returns false if the connection's user has too many open requests. O(connections). */
 bool limits_admit(const struct api_connection *connection);
@@ -214,52 +217,54 @@ bool limits_admit(const struct api_connection *connection);
 void request_clear(struct request *request);
 void request_take_path(struct request *request, const char *path, size_t size_bytes);
 void request_take_query(struct request *request, const char *query, size_t size_bytes);
-const char *request_query(const struct request *request, const char *name); /* NULL: not given */
-bool request_flag(const struct request *request, const char *name);         /* true, True, 1 */
+const char *request_query(const struct request *request, const char *name); /* NULL if absent. */
+bool request_flag(const struct request *request, const char *name); /* Accepts true, True and 1. */
 
 /* ---- respond.c */
 void respond(struct api_connection *connection, int status, const char *content_type,
              struct bytes body);
 void respond_header(struct api_connection *connection, const char *name,
-                    const char *value); /* before respond */
-/* Takes `json`. */
+                    const char *value); /* Call before `respond`. */
+/* Takes ownership of `json`. */
 void respond_json(struct api_connection *connection, int status, json_t *json);
-/* A Kubernetes Status object, with the object that the request is about. `causes` (may be NULL) is
- * taken. */
+/* Responds with a Kubernetes Status that names the request's object. Takes ownership of `causes`,
+ * which may be NULL. */
 void respond_failure(struct api_connection *connection, int status, const char *reason,
                      json_t *causes, const char *format, ...) __attribute__((format(printf, 5, 6)));
 void respond_error(struct api_connection *connection, enum error_code code, const char *message);
-/* 404, as Kubernetes words it: `deployments.apps "web" not found`. */
+/* Responds with 404 in Kubernetes' wording: `deployments.apps "web" not found`. */
 void respond_not_found(struct api_connection *connection, const struct spec_kind_info *kind,
                        const char *name);
 void respond_begin(struct api_connection *connection, int status,
-                   const char *content_type); /* chunked */
+                   const char *content_type); /* Starts a chunked response. */
 void respond_chunk(struct api_connection *connection, struct bytes data);
 void respond_end(struct api_connection *connection);
-/* Raw bytes of a response that somebody else made; the connection ends with it. */
+/* Sends raw bytes of a response produced elsewhere. The connection closes after that response. */
 void respond_raw(struct api_connection *connection, struct bytes data);
 void respond_raw_end(struct api_connection *connection);
 
 /* ---- route.c */
-/* Finds the route once the headers are complete. May set connection->ongoing.body to take the body
- * as a stream. */
+/* Resolves the route once the headers are complete. May set `connection->pending.body` to stream
+ * the body. */
 void route_headers(struct api_connection *connection);
 void route(struct api_connection *connection);
 
-/* ---- objects.c: what is wrong with a document, and what its author should know */
+/* ---- objects.c: validation errors and warnings */
 void respond_issues(struct api_connection *connection, int status, const char *reason,
                     const struct spec_issues *issues);
 void respond_warning(struct api_connection *connection, const char *text);
 void respond_warnings(struct api_connection *connection, const struct spec_issues *issues);
 
 /* ---- limitranges.c */
-/* Adds to a document that is about to be checked what the LimitRanges of its namespace say. */
+/* Applies the defaults of the namespace's LimitRanges to a document before validation. */
 void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json);
-/* False: answered. */
+/* Checks the object against the LimitRanges. Sends an error response and returns false if it
+ * fails. */
 bool limitranges_allow(struct api_connection *connection, const struct spec_object *object);
 
 /* ---- quotas.c */
-/* Whether the object fits into the ResourceQuotas of its namespace. False: answered. */
+/* Checks the object against the ResourceQuotas of its namespace. Sends an error response and
+ * returns false if it does not fit. */
 bool quotas_allow(struct api_connection *connection, const char *key,
                   const struct spec_object *object);
 json_t *quota_status(struct api *api, const struct brain_object *object);
@@ -267,82 +272,90 @@ json_t *quota_status(struct api *api, const struct brain_object *object);
 /* ---- budgets.c */
 json_t *budget_status(struct api *api, const struct brain_object *object);
 
-/* ---- admission.c: whether the object's namespace allows its pods; false: answered. */
+/* ---- admission.c: runs the admission checks. Sends an error response and returns false on
+ * denial. */
 bool admission_allows(struct api_connection *connection, const char *key,
                       const struct spec_object *object);
 
-/* ---- ack.c: what the request says of it; false: it is wrong and answered. 0 ms: the default. */
+/* ---- ack.c: parses the ack parameters. A timeout of 0 selects the default. Sends an error
+ * response and returns false if they are invalid. */
 bool ack_take(struct api_connection *connection, enum brain_ack *ret_ack, uint32_t *ret_timeout_ms);
 
-/* ---- the rooms */
+/* ---- Request handlers */
 void objects_handle(struct api_connection *connection, const struct resource_path *path);
 
-/* ---- body.c. What returns false or NULL has answered. */
+/* ---- body.c. A function that returns false or NULL has already sent an error response. */
 struct preconditions {
-    uint64_t hlc; /* 0: none */
+    uint64_t hlc; /* 0 if there is no version precondition. */
     bool has_uid;
     uint8_t uid[16];
 };
-/* The one document of the body, JSON or YAML; new reference. */
+/* Parses the body as a single JSON, YAML or protobuf document. Returns a new reference. */
 json_t *body_document(struct api_connection *connection);
 /* Parses the body, JSON or protobuf, within the limits of spec/bounds.h. Returns a new reference,
  * or NULL with `error`; it does not respond. */
 json_t *body_json(const struct api_connection *connection, struct error *error);
-/* Adds what clients leave out since the URL says it (client-go sends neither kind nor apiVersion),
- * and a name for a generateName. */
+/* Fills in fields that clients omit because the URL implies them (client-go sends neither kind nor
+ * apiVersion), and generates a name for generateName. */
 void body_complete(struct api *api, const struct resource_path *path, json_t *json);
-/* Completes `json` and checks it. */
+/* Applies defaults to `json` and validates it. */
 bool body_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
                 struct spec_object *ret_object);
-/* resourceVersion and uid of metadata or of DeleteOptions' preconditions; `json` may be NULL. */
+/* Reads resourceVersion and uid from metadata or DeleteOptions preconditions. `json` may be
+ * NULL. */
 bool body_preconditions(struct api_connection *connection, const json_t *json,
                         struct preconditions *ret_preconditions);
 
 /* ---- write.c */
-/* Takes dryRun and ack from the URL into `request`; false: answered. */
+/* Copies dryRun and ack from the URL into `request`. Sends an error response and returns false if
+ * they are invalid. */
 bool write_begin(struct api_connection *connection, const struct spec_kind_info *kind,
                  struct brain_request *request);
-/* Submits, and answers with what `present` (which takes the object) makes of it; NULL: the object.
- */
+/* Submits the write and responds with the object. If `present` is not NULL, it takes ownership of
+ * the object and returns the response body. */
 void write_submit(struct api_connection *connection, const struct spec_kind_info *kind,
                   const struct brain_request *request, json_t *(*present)(json_t *object));
-/* The two halves of write_document, for what happens between them. The document is good, with its
- * preconditions in `request`, which point to `preconditions`; false: answered. */
+/* Validates the document and stores its preconditions in `request`, which then points into
+ * `preconditions`. Sends an error response and returns false on failure. This is the first half of
+ * `write_document`. */
 bool write_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
                  struct brain_request *request, struct preconditions *preconditions,
                  struct spec_object *ret_object);
-/* The change is allowed, and submitted. */
+/* Runs admission and submits the write. This is the second half of `write_document`. */
 void write_checked(struct api_connection *connection, const struct resource_path *path,
                    const struct spec_object *object, struct brain_request *request,
                    json_t *(*present)(json_t *object));
-/* Checks the document and writes it by `request`, which has its verb and what write_begin took. */
+/* Validates and writes the document. `request` must have its verb set and have been passed to
+ * `write_begin`. */
 void write_document(struct api_connection *connection, const struct resource_path *path,
                     json_t *json, struct brain_request *request,
                     json_t *(*present)(json_t *object));
 void write_object(struct api_connection *connection, const struct resource_path *path,
                   enum brain_verb verb);
-/* The stored object under the path, as it is presented; new reference. NULL: answered. */
+/* Returns a new reference to the stored object at `path`, as clients see it. Sends an error
+ * response and returns NULL on failure. */
 json_t *write_current(struct api_connection *connection, const struct resource_path *path);
 bool write_patch(struct api_connection *connection, json_t **document,
                  const struct spec_schema_object *schema);
 void patch_object(struct api_connection *connection, const struct resource_path *path);
 void delete_object(struct api_connection *connection, const struct resource_path *path);
 void scale_handle(struct api_connection *connection, const struct resource_path *path);
-json_t *object_find(struct api *api, const struct resource_path *path); /* NULL: there is none */
-/* As it was written, with its resourceVersion. New reference; NULL: there is none. */
+json_t *object_find(struct api *api, const struct resource_path *path); /* NULL if not found. */
+/* Returns a new reference to the object as stored, plus its resourceVersion, or NULL if not
+ * found. */
 json_t *object_stored(struct api *api, const char *key);
 
-/* ---- shown.c: objects are shown with more than their authors wrote, a pod with its node */
-/* Takes out of `json`, which replaces the object under the path, what is there only because it was
- * shown: what was read can be written back. */
+/* ---- shown.c: fields that the server adds when it returns an object, such as a pod's node */
+/* Removes server-computed fields from `json`, the replacement for the object at `path`, so that
+ * clients can write back what they read. */
 void shown_leave_out(struct api *api, const struct resource_path *path, json_t *json);
-/* Adds to `json`, what a write would make of the object, what the present one is shown with. */
+/* Adds the computed fields of the current object to `json`, the result of a proposed write. */
 void shown_add(struct api *api, const struct resource_path *path, json_t *json);
 
 /* ---- apply.c */
 void apply_object(struct api_connection *connection, const struct resource_path *path);
-/* Notes in `object` who manages what is different from the stored one. `document`: what the client
- * wants, unchecked. */
+/* Updates managedFields in `object` for the fields that differ from the stored object. `document`
+ * is the client's unvalidated input. */
 void managed_update(struct api_connection *connection, const struct resource_path *path,
                     const json_t *document, struct spec_object *object);
 
@@ -350,73 +363,77 @@ void managed_update(struct api_connection *connection, const struct resource_pat
 struct view {
     const struct spec_kind_info *kind;
     struct spec_query query;
-    bool table;                       /* rows of a Table instead of objects */
-    bool objects;                     /* with whole objects in the rows */
-    bool no_objects;                  /* without even their metadata */
-    const struct spec_former *former; /* in which the client speaks; NULL: in the current version */
+    bool table;      /* Return Table rows instead of objects. */
+    bool objects;    /* Include whole objects in the rows. */
+    bool no_objects; /* Omit even the metadata from the rows. */
+    /* The client's older API version, or NULL for the current one. */
+    const struct spec_former *former;
 };
-/* What the request says of it; false: it is wrong and answered. */
+/* Parses the request's selectors and output format. Sends an error response and returns false if
+ * they are invalid. */
 bool view_take(struct api_connection *connection, const struct spec_kind_info *kind,
                struct view *ret_view);
 void view_fini(struct view *view);
-/* The older version that the URL names; NULL: it names the current one. */
+/* Returns the older API version in the URL, or NULL if the URL uses the current one. */
 const struct spec_former *view_former(const struct request *request,
                                       const struct spec_kind_info *kind);
-/* The object in that version; takes `item`, which may be shared. */
+/* Converts `item` to that version. Consumes one reference to `item`, which may be shared. */
 json_t *view_in_version(const struct spec_former *former, json_t *item);
 json_t *view_columns(const struct view *view);
-/* Both take `item`: as it stands in a list, and as an answer or event of its own. */
+/* Format `item` as a list element, or as a standalone response or event. Both take ownership of
+ * it. */
 json_t *view_item(const struct view *view, struct api *api, json_t *item);
 json_t *view_alone(const struct view *view, struct api *api, json_t *item, bool columns);
 
-/* A field selector may name the one object that is meant. */
+/* Narrows `path` to a single object if the field selector names one. */
 void view_narrow(const struct view *view, struct resource_path *path);
 
 /* ---- work.c */
-/* False: the requests have had their share of this turn of the loop. */
+/* Returns false once requests have used their time budget for this event loop iteration. */
 bool work_goes_on(struct api *api);
-/* What follows has a share of its own, whatever was done in this turn before. */
+/* Starts a new time budget within the current iteration. */
 void work_begin_share(struct api *api);
-/* Runs `work` in a later turn. */
+/* Schedules `work` for a later iteration. */
 void work_later(struct api *api, struct work *work);
 void work_cancel(struct api *api, struct work *work);
 void work_tick(struct api *api);
 
-/* ---- list.c: what stands under a path, one item after the other. */
-/* Where a list goes on: behind what was taken last, whatever became of it. Zeroed: it begins. */
+/* ---- list.c: iteration over the objects at a path */
+/* A list position. Iteration resumes after the last key, even if that object was deleted. A zeroed
+ * cursor starts at the beginning. */
 struct list_place {
-    unsigned part; /* of lists that are made from several, 0 to 9 */
+    unsigned part; /* Index of the source in a composite list, 0 to 9. */
     char after[SPEC_KEY_TEXT_BYTES_MAX];
 };
-/* Takes `item`; NULL: one was looked at that does not belong to the list. False: not this one now,
- * the list goes on with it later. */
+/* Receives ownership of `item`, which is NULL for a scanned object that is not part of the list.
+ * Returns false to pause; the list then resumes with the same item. */
 typedef bool (*list_item)(void *context, json_t *item);
-/* False: stopped by `add`, `*place` says where. */
+/* Returns false if `add` paused the iteration, and leaves the position in `*cursor`. */
 bool list_each(struct api *api, const struct resource_path *path, struct list_place *place,
                list_item add, void *context);
-/* The stored objects of a kind, as they are presented. */
+/* Visits the stored objects of a kind, as clients see them. */
 bool objects_each(struct api *api, const struct spec_kind_info *kind, const char *namespace_name,
                   struct list_place *place, list_item add, void *context);
-/* The whole of it as the answer, or a watch. */
+/* Responds with the list, or starts a watch. */
 void list_handle(struct api_connection *connection, const struct resource_path *path);
 
 /* ---- watch.c */
-/* Takes what `view` holds. */
+/* Takes ownership of the contents of `view`. */
 void watch_handle(struct api_connection *connection, const struct resource_path *path,
                   const struct view *view);
 void watches_tick(struct api *api);
 boot_ms_t watches_deadline(const struct api *api);
 
-/* ---- changes.c: new references */
-/* Of lists and bookmarks made now. */
+/* ---- changes.c. JSON results are new references. */
+/* Returns the revision for a list or bookmark created now. */
 uint64_t revision_now(struct api *api);
 uint64_t revision_peer(struct api *api);
 json_t *revision_json(uint64_t revision);
 json_t *revision_of_object(struct api *api, const struct brain_object *object);
-/* Something under this key has changed; `last`: what went, as it came with EFFECT_NOTIFY. */
+/* Records a change to `key`. For a deletion, `last` is the final state from EFFECT_NOTIFY. */
 struct journal_entry *change_note(struct api *api, const char *key, enum effect_change change,
                                   struct bytes last);
-/* What was under the path before it went. Never NULL. */
+/* Returns the final state of the deleted object at `path`. Never returns NULL. */
 json_t *last_of(struct api *api, const struct resource_path *path,
                 const struct journal_entry *entry);
 
@@ -426,36 +443,38 @@ void leave_handle(struct api_connection *connection);
 void leases_handle(struct api_connection *connection);
 void roster_reset_handle(struct api_connection *connection);
 void logs_handle(struct api_connection *connection, const struct resource_path *path);
-/* Of a pod that ran here and is gone. */
+/* Serves the logs of a deleted pod that ran on this node. */
 void logs_serve_ended(struct api_connection *connection, const struct resource_path *path);
-/* logs_ended.c: for a name that no pod has now: answers with what its node has kept, if any has. */
+/* logs_ended.c: finds a node that kept the logs of a deleted pod with this name, and serves
+ * them. */
 void logs_find_ended(struct api_connection *connection, const struct resource_path *path);
 void logs_ended_handle(struct api_connection *connection);
 void exec_handle(struct api_connection *connection, const struct resource_path *path);
-/* Adds to a pod's spec what was added to it while it runs. */
+/* Adds a running pod's ephemeral containers to its spec. */
 void ephemeral_show(const struct wire_claim *claim, json_t *spec);
 void ephemeral_handle(struct api_connection *connection, const struct resource_path *path);
 void attach_handle(struct api_connection *connection, const struct resource_path *path);
 void portforward_handle(struct api_connection *connection, const struct resource_path *path);
-/* No node has the pod, or there is none: answers, with what follows from it. */
+/* Sends the error response for a pod that does not exist or is not assigned to a node. */
 void pods_refuse_unplaced(struct api_connection *connection, const struct resource_path *path,
                           const char *so);
 void images_list(struct api_connection *connection);
 void images_load_begin(struct api_connection *connection);
 void images_pull(struct api_connection *connection);
-/* One that the request names, or all that are not used. */
+/* Remove the image named in the request, or all unused images. */
 void images_remove(struct api_connection *connection);
 void images_remove_unused(struct api_connection *connection);
 void blobs_handle(struct api_connection *connection);
 void gossip_handle(struct api_connection *connection);
-/* The events of all living members; of this one alone. */
+/* Serve the Events of all live nodes, or of this node only. */
 void events_read(struct api_connection *connection, const struct resource_path *path);
 void events_own(struct api_connection *connection);
 void trace_handle(struct api_connection *connection);
 void traces_tick(struct api *api);
 boot_ms_t traces_deadline(const struct api *api);
-/* Forwards the request to another node and returns its response; after a 101, all that follows in
- * both directions, too. `who` ("the node of this pod") must outlive the request. */
+/* Forwards the request to another node and relays its response. After a 101 response, it also
+ * relays all traffic in both directions. `who` describes the node in errors and must outlive the
+ * request. */
 void relay(struct api_connection *connection, uint64_t node, const char *who);
 uint64_t relay_self(struct api *api);
 void keys_list(struct api_connection *connection);
@@ -464,13 +483,13 @@ void bans_list(struct api_connection *connection);
 void bans_put(struct api_connection *connection);
 void bans_delete(struct api_connection *connection);
 void metrics_handle(struct api_connection *connection);
-/* ---- requests.c: to Ingresses, at all machines, and at this one */
+/* ---- requests.c: Ingress request statistics for all nodes, or for this node */
 void requests_list(struct api_connection *connection);
 void requests_here(struct api_connection *connection);
-/* ---- volumes_list.c: the data of claims on all machines, and on this one */
+/* ---- volumes_list.c: PVC volumes on all nodes, or on this node */
 void volumes_list(struct api_connection *connection);
 void volumes_here(struct api_connection *connection);
-/* ---- usage.c: of this node's pods, and of all */
+/* ---- usage.c: resource usage of this node's pods, or of all pods */
 void usage_handle(struct api_connection *connection);
 void usage_all_handle(struct api_connection *connection);
 void history_handle(struct api_connection *connection, const struct resource_path *path);
@@ -491,12 +510,12 @@ void openapi_handle(struct api_connection *connection);
 void openapi_v3_list(struct api_connection *connection);
 void openapi_v3_document(struct api_connection *connection);
 
-/* ---- reseal.c: what is to be done next for the key for data. */
+/* ---- reseal.c: the next step in rotating the data key */
 enum reseal_step {
     RESEAL_DONE,
-    RESEAL_INSTALL, /* of `ret_key`, a new one */
-    RESEAL_WAIT,    /* for members, or for Secrets that are being written; ask again */
-    RESEAL_REMOVE,  /* of `ret_key`, which nothing needs any more */
+    RESEAL_INSTALL, /* Install the new key `ret_key`. */
+    RESEAL_WAIT,    /* Nodes or Secret writes are pending; call again. */
+    RESEAL_REMOVE,  /* Remove `ret_key`, which is no longer used. */
 };
 enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key);
 

@@ -1,4 +1,4 @@
-/* Server-side apply, and who manages which fields after any write (spec/managed.h). */
+/* Server-side apply, and managedFields tracking for all other writes (spec/managed.h). */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "spec/patch.h"
 #include "spec/stored.h"
 
-/* ---- who writes */
+/* ---- Field manager */
 
 struct author {
     char manager[SPEC_MANAGER_CHARS_MAX + 1];
@@ -17,7 +17,8 @@ struct author {
     struct spec_writer writer;
 };
 
-/* The query's fieldManager, else what the User-Agent begins with, as in Kubernetes. */
+/* Takes the manager from the fieldManager parameter or the start of User-Agent, as Kubernetes
+ * does. */
 static void author_take(struct api_connection *connection, const char *subresource,
                         struct author *author)
 {
@@ -35,7 +36,8 @@ static void author_take(struct api_connection *connection, const char *subresour
     (void)snprintf(author->manager, sizeof(author->manager), "%.*s",
                    (int)(length < SPEC_MANAGER_CHARS_MAX ? length : SPEC_MANAGER_CHARS_MAX),
                    manager);
-    /* A header or query may hold any bytes, and the cut may split a character. JSON needs UTF-8. */
+    /* The name may contain any bytes, and truncation may split a character, but JSON requires
+     * UTF-8. */
     json_t *valid =
         present_text((struct bytes){(const uint8_t *)author->manager, strlen(author->manager)});
     (void)snprintf(author->manager, sizeof(author->manager), "%s", json_text(valid));
@@ -48,7 +50,7 @@ static void author_take(struct api_connection *connection, const char *subresour
                                           .time = author->time};
 }
 
-/* ---- ordinary writes */
+/* ---- Ordinary writes */
 
 void managed_update(struct api_connection *connection, const struct resource_path *path,
                     const json_t *document, struct spec_object *object)
@@ -69,7 +71,7 @@ void managed_update(struct api_connection *connection, const struct resource_pat
     json_decref(live);
 }
 
-/* ---- apply */
+/* ---- Apply */
 
 struct conflicts {
     json_t *causes;
@@ -90,7 +92,8 @@ static void add_conflict(void *context, const char *manager, const char *api_ver
     buf_fini(&message);
 }
 
-/* Adds who manages what to `object`; false: another manager is in the way, and that is answered. */
+/* Sets managedFields in `object`. Responds with 409 and returns false if another manager
+ * conflicts. */
 static bool settle(struct api_connection *connection, const struct resource_path *path,
                    json_t *live, json_t *config, const struct author *author,
                    struct spec_object *object)

@@ -1,10 +1,9 @@
-/* What autoscalers have decided, as part of what they scale and as their own status. */
+/* Presents autoscaler decisions in the target's replica count and in the autoscaler's status. */
 #include "api_internal.h"
 #include "kinds.h"
 #include "spec/field.h"
 #include "spec/scaling.h"
 
-/* False: there is none. */
 static bool find_decision(struct api *api, const char *target, struct brain_object *ret_decision)
 {
     char key[SPEC_KEY_TEXT_BYTES_MAX];
@@ -32,7 +31,7 @@ static void add_condition(json_t *status, const char *type, bool is_true, const 
                                           message));
 }
 
-/* Of the target as it is shown; NULL: there is none. */
+/* Fills in the autoscaler's status from `target`, the scaled object as clients see it. */
 static void fill_status(struct api *api, const json_t *target, const char *key, json_t *status)
 {
     struct brain_object decision;
@@ -40,15 +39,15 @@ static void fill_status(struct api *api, const json_t *target, const char *key, 
     (void)json_object_set_new(status, "currentReplicas",
                               json_integer(field_number(target, "status.replicas", 0)));
     (void)json_object_set_new(status, "desiredReplicas", json_integer(wanted));
-    add_condition(status, "AbleToScale", true, "SucceededGetScale", "its target is there");
+    add_condition(status, "AbleToScale", true, "SucceededGetScale", "the scale target exists");
     if (wanted == 0) {
         add_condition(status, "ScalingActive", false, "ScalingDisabled",
-                      "the target was scaled to 0; give it replicas to scale it again");
+                      "the target is scaled to 0; scale it up to resume autoscaling");
         return;
     }
     if (!find_decision(api, key, &decision)) {
         add_condition(status, "ScalingActive", false, "FailedGetResourceMetric",
-                      "nothing is known yet of what its pods use");
+                      "no metrics are available for the target's pods yet");
         return;
     }
     json_t *json = present_body(api, &decision);
@@ -83,7 +82,7 @@ json_t *autoscaler_status(struct api *api, const struct brain_object *object)
         fill_status(api, target, spec_key_format(&key, text), status);
     else
         add_condition(status, "AbleToScale", false, "FailedGetScale",
-                      "there is no object of the kind and name in scaleTargetRef");
+                      "the object named in scaleTargetRef does not exist");
     json_decref(target);
     json_decref(json);
     return status;

@@ -1,13 +1,13 @@
-/* /shoal/v1/backup[?keys=true]: this node's state, whole. */
+/* /shoal/v1/backup[?keys=true]: streams a backup of this node's state. */
 #include "api_internal.h"
 #include "base/memory.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 
 struct backup {
-    struct api_connection *connection; /* NULL: the client is gone, the copy is still being made */
+    struct api_connection *connection; /* NULL if the client left during the snapshot. */
     struct api *api;
-    void *handle; /* NULL: being made */
+    void *handle; /* NULL until the snapshot is ready. */
 };
 
 static void backup_abandon(void *state)
@@ -21,7 +21,8 @@ static void backup_abandon(void *state)
     mem_free(backup);
 }
 
-/* A client that gets no proper end knows that the copy is not whole. */
+/* Streams the backup. After an error, the final chunk is omitted so that the client sees a
+ * truncated response. */
 static void pump(void *state)
 {
     struct backup *backup = state;
@@ -75,9 +76,9 @@ void backup_handle(struct api_connection *connection)
 {
     struct api *api = connection->api;
     if (!connection->transport.local) {
-        respond_failure(
-            connection, 403, "Forbidden", NULL,
-            "a backup holds all that the cluster knows: it is made on the machine itself only");
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "a backup contains the entire cluster state and can only be created on the "
+                        "node itself");
         return;
     }
     struct backup *backup = MEM_NEW(struct backup);

@@ -1,4 +1,4 @@
-/* /shoal/v1/bans and /shoal/v1/nodes/NAME/ban: which nodes' keys do not count any more. */
+/* /shoal/v1/bans and /shoal/v1/nodes/NAME/ban: lists, adds and removes node bans. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "kinds.h"
 #include "spec/stored.h"
 
-/* ---- reading */
+/* ---- Reading */
 
 static bool add_ban(void *context, const struct brain_object *object)
 {
@@ -34,11 +34,11 @@ void bans_list(struct api_connection *connection)
     respond_json(connection, 200, present_bans(connection->api));
 }
 
-/* ---- which node is meant: a member's name or id, or a banned node's */
+/* ---- Finding a member or banned node by name or ID */
 
 struct search {
     const char *text;
-    uint64_t id; /* that the text is, if it is one */
+    uint64_t id; /* `text` parsed as a node ID, or 0. */
     uint64_t node;
     char name[256];
     size_t count;
@@ -76,7 +76,7 @@ static bool match_ban(void *context, const struct brain_object *object)
     return true;
 }
 
-/* False: answered. */
+/* Sends an error response and returns false unless exactly one node matches. */
 static bool find(struct api_connection *connection, const char *text, struct search *ret_search)
 {
     struct brain *brain = connection->api->host.brain(connection->api->host.context);
@@ -92,18 +92,18 @@ static bool find(struct api_connection *connection, const char *text, struct sea
         return true;
     if (ret_search->count == 0)
         respond_failure(connection, 404, "NotFound", NULL,
-                        "no node is called '%s' or has that id (16 hex digits)", text);
+                        "no node has the name or ID '%s' (an ID has 16 hex digits)", text);
     else
         respond_failure(connection, 409, "Conflict", NULL,
-                        "%zu nodes are called '%s': say which by its id (shoal gossip status)",
+                        "%zu nodes are named '%s': specify one by its ID (see shoal gossip status)",
                         ret_search->count, text);
     return false;
 }
 
-/* ---- writing */
+/* ---- Writing */
 
 struct change {
-    struct api_connection *connection; /* NULL: it is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
 static void change_abandon(void *state)
@@ -150,7 +150,7 @@ void bans_put(struct api_connection *connection)
         return;
     if (brain_member(api->host.brain(api->host.context), search.node, &member) && member.self) {
         respond_failure(connection, 409, "Conflict", NULL,
-                        "this is the node that answers: ban it from another one");
+                        "a node cannot ban itself: run the command on another node");
         return;
     }
     (void)snprintf(id, sizeof(id), "%016" PRIx64, search.node);
@@ -158,7 +158,8 @@ void bans_put(struct api_connection *connection)
                              "node", id, "reason", reason != NULL ? reason : "");
     char *text = json != NULL ? json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     if (text == NULL || strlen(text) > 4096)
-        respond_failure(connection, 422, "Invalid", NULL, "the reason is no text, or too long");
+        respond_failure(connection, 422, "Invalid", NULL,
+                        "the reason is too long or is not valid UTF-8");
     else
         submit(connection, BRAIN_APPLY, search.node,
                (struct bytes){(const uint8_t *)text, strlen(text)});

@@ -10,7 +10,7 @@
 #include "spec/stored.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
-#define DELETED         "the claim was deleted meanwhile"
+#define DELETED         "the PVC was deleted during the operation"
 
 typedef void (*reply_fn)(void *user, enum error_code code, const char *message,
                          struct bytes answer);
@@ -37,7 +37,7 @@ bool binding_find(struct api *api, const struct brain_object *claim,
            read_object(ret_change, &object, &ret_change->binding);
 }
 
-/* ---- the objects */
+/* ---- VolumeBinding and PersistentVolume objects */
 
 static void replace(struct binding_change *change, const char *key, uint64_t hlc,
                     const json_t *json, reply_fn reply)
@@ -53,13 +53,13 @@ static void replace(struct binding_change *change, const char *key, uint64_t hlc
     mem_free(text);
 }
 
-/* The change may be freed by now. */
+/* The change may already have been freed. */
 static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
     (void)user, (void)code, (void)message, (void)object;
 }
 
-/* The PersistentVolume names the node, too. */
+/* Updates the node name in the PersistentVolume's node affinity. */
 static void publish_volume(struct binding_change *change)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -81,8 +81,8 @@ static void publish_volume(struct binding_change *change)
     json_decref(json);
 }
 
-/* A node that does not confirm in time gets the binding later. Until then it neither sends the data
- * nor starts a pod without it. */
+/* A timeout counts as success, because a slow node receives the binding later. Until then, that
+ * node neither sends the data nor starts a pod without it. */
 static void on_published(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct binding_change *change = user;
@@ -113,7 +113,7 @@ void binding_publish(struct binding_change *change, binding_done done)
     json_decref(json);
 }
 
-/* ---- the register */
+/* ---- The register */
 
 static void ask_register(struct binding_change *change, const struct brain_register_request *strong,
                          struct bytes body, reply_fn reply)
@@ -138,7 +138,8 @@ static void write_register(struct binding_change *change, reply_fn reply)
     json_decref(json);
 }
 
-/* Takes the sequence from an answer. False: the register holds no binding. */
+/* Decodes the binding and sequence number from a response. Returns false if the register holds no
+ * binding. */
 static bool take_answer(struct binding_change *change, struct bytes encoded,
                         struct spec_binding *ret_binding)
 {
@@ -165,13 +166,14 @@ static void on_restored(void *user, enum error_code code, const char *message, s
     struct spec_binding stored;
     if (code == ERROR_NONE)
         (void)take_answer(change, answer, &stored);
-    if (code == ERROR_CONFLICT) /* another node was faster */
+    if (code == ERROR_CONFLICT) /* Another node restored it first. */
         binding_read(change, change->done);
     else
         change->done(change, code, message);
 }
 
-/* The register may belong to a later claim of the same name, which this node has yet to hear of. */
+/* Returns true if the register belongs to a newer PVC of the same name that this node has not
+ * seen. */
 static bool is_superseded(const struct binding_change *change, const struct spec_binding *stored)
 {
     return memcmp(stored->claim_uid, change->binding.claim_uid, sizeof(stored->claim_uid)) != 0 &&
@@ -212,7 +214,7 @@ static void on_written(void *user, enum error_code code, const char *message, st
     struct binding_change *change = user;
     (void)answer;
     if (code == ERROR_CONFLICT)
-        change->done(change, code, "this move was canceled, or another one has begun");
+        change->done(change, code, "this move was canceled or replaced by another move");
     else if (code != ERROR_NONE)
         change->done(change, code, message);
     else
@@ -231,7 +233,7 @@ void binding_set_target(struct binding_change *change, uint64_t node, const char
 {
     struct spec_binding *binding = &change->binding;
     if (binding->moving_to == node) {
-        binding_publish(change, done); /* an earlier attempt may have stopped before that */
+        binding_publish(change, done); /* An earlier attempt may have stopped before publishing. */
         return;
     }
     binding->moving_to = node;
@@ -240,7 +242,7 @@ void binding_set_target(struct binding_change *change, uint64_t node, const char
     binding_write(change, done);
 }
 
-/* ---- the first binding */
+/* ---- Initial binding */
 
 static void on_created(void *user, enum error_code code, const char *message, struct bytes answer)
 {
@@ -280,7 +282,7 @@ static void on_read_first(void *user, enum error_code code, const char *message,
         change->done(change, ERROR_NOT_FOUND, DELETED);
     else if (has_value && stored.node != change->binding.node &&
              memcmp(stored.claim_uid, change->binding.claim_uid, sizeof(stored.claim_uid)) == 0)
-        change->done(change, ERROR_CONFLICT, "a pod has bound the PVC meanwhile");
+        change->done(change, ERROR_CONFLICT, "a pod bound the PVC during the operation");
     else
         change->done(change, ERROR_NONE, "");
 }

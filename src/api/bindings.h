@@ -1,8 +1,6 @@
-/*
- * Changes to the binding of a PVC. Its register decides, and the VolumeBinding, which every node
- * has, follows (proto/placement.md 11). Each function calls `done` exactly once, possibly before it
- * returns; the change must stay allocated until then.
- */
+/* Changes the binding of a PVC. The PVC's register is authoritative, and the replicated
+ * VolumeBinding mirrors it (proto/placement.md 11). Each function calls `done` exactly once,
+ * possibly before returning. The change must stay allocated until then. */
 #ifndef SHOAL_API_BINDINGS_H
 #define SHOAL_API_BINDINGS_H
 
@@ -15,29 +13,32 @@ typedef void (*binding_done)(struct binding_change *change, enum error_code code
 
 struct binding_change {
     struct api *api;
-    char claim[SPEC_KEY_TEXT_BYTES_MAX], key[SPEC_KEY_TEXT_BYTES_MAX]; /* of the PVC, the binding */
+    /* Keys of the PVC and its VolumeBinding. */
+    char claim[SPEC_KEY_TEXT_BYTES_MAX], key[SPEC_KEY_TEXT_BYTES_MAX];
     struct spec_binding binding;
-    uint64_t sequence; /* of the register's value */
+    uint64_t sequence; /* Sequence number of the register's value. */
     binding_done done;
 };
 
-/* Fills the change from this node's VolumeBinding. False: the PVC is not bound. */
+/* Initializes the change from this node's VolumeBinding. Returns false if the PVC is not bound. */
 bool binding_find(struct api *api, const struct brain_object *claim,
                   struct binding_change *ret_change);
-/* Reads the register into `binding`. First restores it if a reset of the voters has lost it. */
+/* Reads the register into `binding`, restoring it first if it was lost in a voter reset. */
 void binding_read(struct binding_change *change, binding_done done);
-/* After binding_read: writes `binding` as the next revision, and publishes it. ERROR_CONFLICT: the
- * register has changed since. */
+/* Writes `binding` as the next revision and publishes it. Call `binding_read` first. Fails with
+ * ERROR_CONFLICT if the register has changed since. */
 void binding_write(struct binding_change *change, binding_done done);
-/* After binding_read: makes the VolumeBinding and the PersistentVolume say what `binding` does. */
+/* Updates the VolumeBinding and PersistentVolume to match `binding`. Call `binding_read` first. */
 void binding_publish(struct binding_change *change, binding_done done);
-/* After binding_read: sets the node that the data is moving to. 0 cancels a move. */
+/* Sets the destination node of a move, or cancels the move if `node` is 0. Call `binding_read`
+ * first. */
 void binding_set_target(struct binding_change *change, uint64_t node, const char *name,
                         binding_done done);
-/* Reads the register of a PVC that has no VolumeBinding. The caller fills the change, including the
- * wanted `binding`. ERROR_CONFLICT: a pod has bound the PVC meanwhile. */
+/* Reads the register of a PVC that has no VolumeBinding. The caller initializes the change,
+ * including the desired `binding`. Fails with ERROR_CONFLICT if a pod has bound the PVC in the
+ * meantime. */
 void binding_read_unbound(struct binding_change *change, binding_done done);
-/* After binding_read_unbound: writes `binding`, and creates the VolumeBinding. */
+/* Writes `binding` and creates the VolumeBinding. Call `binding_read_unbound` first. */
 void binding_create(struct binding_change *change, binding_done done);
 
 #endif

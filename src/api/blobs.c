@@ -1,5 +1,5 @@
-/* /shoal/v1/blobs/DIGEST, /shoal/v1/blobs/manifest?of=IMAGE: parts of images, for members that lack
- * them and for archives. A member that gets no proper end asks another one for the rest. */
+/* /shoal/v1/blobs/DIGEST and /shoal/v1/blobs/manifest?of=IMAGE: serves image blobs to peers and for
+ * image archives. If a response is truncated, the peer requests the rest from another node. */
 #include <stdlib.h>
 
 #include "outflow.h"
@@ -15,7 +15,7 @@ void blobs_handle(struct api_connection *connection)
     const struct api_host *host = &connection->api->host;
     const struct request *request = &connection->request;
     struct error error = ERROR_INIT;
-    const char *of = request_query(request, "of"); /* the manifest of an image */
+    const char *of = request_query(request, "of"); /* Requests the manifest of this image. */
     const struct api_blob_request wanted = {
         .digest = of != NULL ? of : request->name,
         .offset_bytes = number(request, "offset"),

@@ -1,4 +1,4 @@
-/* What a request's body says: one object, completed from the URL, checked whole by module spec. */
+/* Parses a request body into one object, fills in fields from the URL and validates the result. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -11,7 +11,7 @@
 #include "spec/field.h"
 #include "spec/protobuf.h"
 
-/* ---- answers */
+/* ---- Errors and warnings */
 
 static json_t *causes_of(const struct spec_issues *issues)
 {
@@ -25,7 +25,7 @@ static json_t *causes_of(const struct spec_issues *issues)
     return causes;
 }
 
-/* `unknown field "spec.replicass"; did you mean replicas?`: clients look for these words. */
+/* Formats an issue. Clients match on the wording `unknown field "spec.replicass"`. */
 static void put_issue(const struct spec_issue *issue, struct buf *text)
 {
     static const char words[] = "unknown field";
@@ -55,7 +55,7 @@ void respond_issues(struct api_connection *connection, int status, const char *r
     buf_fini(&message);
 }
 
-/* RFC 7234 5.5: code, agent, and the text as a quoted string. */
+/* Adds a Warning header: code, agent and quoted text (RFC 7234 5.5). */
 void respond_warning(struct api_connection *connection, const char *text)
 {
     struct buf warning = BUF_INIT;
@@ -82,7 +82,7 @@ void respond_warnings(struct api_connection *connection, const struct spec_issue
     }
 }
 
-/* ---- reading */
+/* ---- Parsing */
 
 json_t *body_json(const struct api_connection *connection, struct error *error)
 {
@@ -121,11 +121,12 @@ json_t *body_document(struct api_connection *connection)
     return json;
 }
 
-/* Kubernetes' alphabet for made names: no vowels, so no words. */
+/* Kubernetes' alphabet for generated names. It has no vowels, to avoid forming words. */
 #define NAME_SUFFIX_CHARS 5
 static const char name_letters[] = "bcdfghjklmnpqrstvwxz2456789";
 
-/* metadata.generateName + five letters: of the clock and a counter, so that no two are alike. */
+/* Sets the name to metadata.generateName plus five characters hashed from the clock, a counter and
+ * the node ID. */
 static void make_name(struct api *api, json_t *metadata)
 {
     const char *prefix = field_text(metadata, "generateName");
@@ -143,7 +144,8 @@ static void make_name(struct api *api, json_t *metadata)
 void body_complete(struct api *api, const struct resource_path *path, json_t *json)
 {
     json_t *metadata = json_object_get(json, "metadata");
-    (void)json_object_del(json, "shoal"); /* what present_object added comes back with a replace */
+    /* Added by `present_object`; clients send it back in a replace. */
+    (void)json_object_del(json, "shoal");
     if (json_object_get(json, "kind") == NULL && json_object_get(json, "apiVersion") == NULL) {
         (void)json_object_set_new(json, "kind", json_string(path->kind->name));
         (void)json_object_set_new(json, "apiVersion", json_string(path->kind->api_version));
@@ -168,8 +170,8 @@ static bool is_what_url_names(const struct resource_path *path, const struct spe
            (path->name == NULL || strcmp(key->name, path->name) == 0);
 }
 
-/* fieldValidation of the query. Strict is Shoal's default: a field that is not known is a mistake,
- * and older clients do not ask. */
+/* Parses the fieldValidation parameter. The default is Strict, because an unknown field is usually
+ * a mistake and older clients do not send the parameter. */
 static bool take_validation(struct api_connection *connection, enum spec_unknown *ret_unknown)
 {
     static const char *const names[] = {
@@ -182,7 +184,7 @@ static bool take_validation(struct api_connection *connection, enum spec_unknown
     for (size_t i = 0; given != NULL && given[0] != '\0'; i++) {
         if (i == sizeof(names) / sizeof(names[0])) {
             respond_failure(connection, 422, "Invalid", NULL,
-                            "fieldValidation is Strict, Warn or Ignore, not \"%.40s\"", given);
+                            "fieldValidation must be Strict, Warn or Ignore, not \"%.40s\"", given);
             return false;
         }
         *ret_unknown = (enum spec_unknown)i;
@@ -218,14 +220,14 @@ bool body_check(struct api_connection *connection, const struct resource_path *p
         respond_issues(connection, 422, "Invalid", &issues);
     } else if (!is_what_url_names(path, &object.key)) {
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "the body is %s %s/%s, which is not what the URL names",
+                        "the body contains %s %s/%s, which does not match the URL",
                         spec_kind_info(object.key.kind)->name, object.key.namespace_name,
                         object.key.name);
         spec_object_fini(&object);
     } else if (path->kind->namespaced &&
                !namespace_exists(connection->api, object.key.namespace_name)) {
         respond_failure(connection, 404, "NotFound", NULL,
-                        "namespaces \"%s\" not found: apply a Namespace of that name first",
+                        "namespaces \"%s\" not found: create the namespace first",
                         object.key.namespace_name);
         spec_object_fini(&object);
     } else {
@@ -237,9 +239,9 @@ bool body_check(struct api_connection *connection, const struct resource_path *p
     return taken;
 }
 
-/* ---- preconditions */
+/* ---- Preconditions */
 
-/* "ddbf5a0e-...": 8-4-4-4-12 digits. */
+/* Parses a UID of 8-4-4-4-12 hex digits. */
 static bool parse_uid(const char *text, uint8_t ret_uid[static 16])
 {
     size_t digits = 0;
@@ -265,14 +267,15 @@ bool body_preconditions(struct api_connection *connection, const json_t *json,
     *ret_preconditions = (struct preconditions){.has_uid = uid[0] != '\0'};
     if (version[strspn(version, "0123456789")] != '\0' || strlen(version) > 20) {
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "resourceVersion must be one that an answer gave, not \"%.40s\"", version);
+                        "invalid resourceVersion \"%.40s\": use a value returned by the server",
+                        version);
         return false;
     }
     for (const char *c = version; *c != '\0'; c++)
         ret_preconditions->hlc = ret_preconditions->hlc * 10 + (uint64_t)(*c - '0');
     if (ret_preconditions->has_uid && !parse_uid(uid, ret_preconditions->uid)) {
         respond_failure(connection, 409, "Conflict", NULL,
-                        "the object has another uid than \"%.40s\"", uid);
+                        "precondition failed: the object's UID is not \"%.40s\"", uid);
         return false;
     }
     return true;

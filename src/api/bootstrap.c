@@ -1,14 +1,14 @@
-/*
- * Reads of objects are rejected like writes. A 404 or an empty list makes clients act: Helm
- * installs a release again with new passwords, and an operator creates a second database.
- */
+/* Rejects reads as well as writes until the node has synchronized, because clients act on a 404 or
+ * an empty list: Helm reinstalls a release with new passwords, and an operator creates a second
+ * database. */
 #include "bootstrap.h"
 
 #include <string.h>
 
 #include "route.h"
 
-/* Routes that describe this node or the membership. A new route is excluded by default. */
+/* Returns true for routes that describe this node or the membership. New routes are excluded by
+ * default. */
 static bool is_about_node(const struct route *route)
 {
     static const char *const prefixes[] = {

@@ -1,4 +1,5 @@
-/* What a node serves before its first synchronization (proto/state.md 10). */
+/* Restricts the requests that a node serves before its first synchronization (proto/state.md
+ * 10). */
 #ifndef SHOAL_API_BOOTSTRAP_H
 #define SHOAL_API_BOOTSTRAP_H
 

@@ -9,12 +9,12 @@
 #include "spec/field.h"
 #include "spec/stored.h"
 
-/* Kubernetes' DeletionTimeout and MaxDisruptedPodSize: an eviction that never reached the pod's
- * node is forgotten after that time. */
+/* Kubernetes' DeletionTimeout and MaxDisruptedPodSize. An eviction that never reaches the pod's
+ * node is forgotten after the timeout. */
 #define EVICTED_MS  120000
 #define EVICTED_MAX 2000
 
-/* ---- pods that were evicted here, whose claims may not say so yet */
+/* ---- Pods evicted through this node, whose assignments may not show it yet */
 
 bool budget_was_evicted(const struct api *api, const char *pod_uid)
 {
@@ -50,13 +50,13 @@ bool budget_pod_is_healthy(const struct api *api, const json_t *pod)
            !budget_was_evicted(api, field_text(pod, "metadata.uid"));
 }
 
-/* ---- counting */
+/* ---- Counting pods */
 
 struct tally {
     struct api *api;
     const struct spec_budget *budget;
     struct spec_budget_pods pods;
-    json_t *owners; /* their uids -> [reference, how many pods of it are there] */
+    json_t *owners; /* Maps an owner's UID to [reference, pod count]. */
 };
 
 static void add_owned(struct tally *tally, const json_t *pod)
@@ -84,7 +84,7 @@ static bool add_pod(void *context, json_t *pod)
     return true;
 }
 
-/* What the owner is scaled to; of one that has no such number, its pods that are there. */
+/* Returns the owner's replica count, or its current number of pods if it is not scalable. */
 static uint32_t wanted_of(struct api *api, const char *namespace_name, const json_t *entry)
 {
     const json_t *owner = json_array_get(entry, 0);
@@ -118,7 +118,7 @@ static struct spec_budget_state state_of(struct api *api, const char *namespace_
     return spec_budget_count(budget, &tally.pods);
 }
 
-/* ---- the budget of a pod */
+/* ---- Finding a pod's budget */
 
 struct search {
     const json_t *pod;
@@ -168,7 +168,7 @@ void budget_covering_fini(struct covering *covering)
     spec_budget_fini(&covering->budget);
 }
 
-/* ---- status */
+/* ---- Status */
 
 json_t *budget_status(struct api *api, const struct brain_object *object)
 {

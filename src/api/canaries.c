@@ -1,4 +1,5 @@
-/* Stops canaries that fail too often: all proxies read the annotation that is written for it. */
+/* Stops a canary that exceeds its error limit by writing an annotation that all ingress proxies
+ * read. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +10,8 @@
 #include "spec/ingress.h"
 #include "spec/stored.h"
 
-/* Where another machine was faster, or the Ingress has changed, there is nothing left to do. */
+/* A conflict needs no handling: another node stopped the canary first, or the Ingress has
+ * changed. */
 static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
     (void)user;
@@ -68,8 +70,8 @@ bool api_canary_failed(struct api *api, const char *ingress, uint64_t requests_c
     if (!is_canary || stopped || 100 * failed_count <= max_percent * count)
         return stopped;
     (void)snprintf(reason, sizeof(reason),
-                   "%" PRIu64 " of %" PRIu64 " requests at one machine have failed; allowed are "
-                   "%" PRIu32 "%%",
+                   "%" PRIu64 " of %" PRIu64 " requests failed on one node; the limit is %" PRIu32
+                   "%%",
                    failed_count, requests_count, max_percent);
     stop(api, &object, reason);
     return true;

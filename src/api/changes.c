@@ -1,7 +1,5 @@
-/*
- * What the brain says has changed, put into the journal as what clients see: a claim is a pod, and
- * changes the status of its workload. Also the revisions that clients are shown.
- */
+/* Translates the core's change notifications into journal entries for API objects. A changed
+ * assignment changes both a pod and its workload's status. Also computes resource versions. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,8 +13,8 @@
 #include "spec/scaling.h"
 #include "volumes_review.h"
 
-/* Members that are away at once, of which it is known in which generation. Of more, each that comes
- * back counts as one that had been cut off. */
+/* Maximum number of dead members whose generation is tracked. Beyond it, every member that returns
+ * is treated as having been partitioned. */
 #define ABSENT_MAX 1024
 
 static struct instant now_of(const struct api *api)
@@ -50,7 +48,7 @@ static void note_node(struct api *api, uint64_t node)
                           (struct bytes){.data = NULL});
 }
 
-/* ---- members that had been cut off: what they bring is old, and new here */
+/* ---- Members that return from a partition bring changes that are old but new to this node */
 
 static void watch_absence(struct api *api, uint64_t node)
 {
@@ -66,7 +64,7 @@ static void watch_absence(struct api *api, uint64_t node)
         api->absent[api->absent_count++] =
             (struct absent){.node = node, .generation = member.record->generation};
     } else if (member.status == BRAIN_MEMBER_ALIVE && (known || api->absent_count == ABSENT_MAX)) {
-        /* One that was started again had no clients that go on elsewhere. */
+        /* A member that restarted has no clients that could resume a watch here. */
         if (!known || api->absent[at].generation == member.record->generation)
             journal_rejoined(api->journal, now_of(api));
         if (known)
@@ -74,7 +72,7 @@ static void watch_absence(struct api *api, uint64_t node)
     }
 }
 
-/* ---- claims */
+/* ---- Assignments */
 
 static void note_claim(struct api *api, enum effect_change change, struct bytes encoded)
 {
@@ -97,7 +95,8 @@ static void note_claim(struct api *api, enum effect_change change, struct bytes 
         return;
     (void)spec_key_format(&pod, text);
     accesses_note(api, (struct bytes){(const uint8_t *)text, strlen(text)});
-    /* A Pod that nobody runs is there all the same; one of that name may run elsewhere by now. */
+    /* A Pod object exists even without an assignment, and a pod with this name may now run
+     * elsewhere. */
     struct wire_claim other;
     if ((key.kind == SPEC_KIND_POD && exists) ||
         (change == EFFECT_VANISHED && pods_in_slot(api, &claim.slot, name, &other)))
@@ -108,7 +107,7 @@ static void note_claim(struct api *api, enum effect_change change, struct bytes 
     entry->ordinal = claim.slot.ordinal;
 }
 
-/* A deleted Pod is shown until nothing of it runs. */
+/* Returns true for a deleted Pod that is still visible because its containers have not stopped. */
 static bool is_still_shown(struct api *api, const char *text, const struct effect *effect)
 {
     struct wire_claim claim;
@@ -124,7 +123,7 @@ static bool is_still_shown(struct api *api, const char *text, const struct effec
     return pods_in_slot(api, &slot, key.name, &claim);
 }
 
-/* What a controller writes down of an object, in one that it owns, is part of its status. */
+/* Marks the object's owners as changed, because their status includes data from owned objects. */
 static void note_owners(struct api *api, const char *key, bool is_new)
 {
     const struct brain *brain = api->host.brain(api->host.context);
@@ -167,7 +166,7 @@ void api_changed(struct api *api, const struct effect *effect)
     }
 }
 
-/* ---- what is gone */
+/* ---- Deleted objects */
 
 static json_t *last_object(struct api *api, const struct resource_path *path, struct bytes encoded)
 {
@@ -208,7 +207,7 @@ json_t *last_of(struct api *api, const struct resource_path *path,
     return json;
 }
 
-/* ---- revisions */
+/* ---- Revisions */
 
 uint64_t revision_peer(struct api *api)
 {

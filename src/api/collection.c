@@ -1,4 +1,4 @@
-/* Deleting all objects of a kind that selectors let through, some at a time, so that other clients
+/* Deletes all objects of a kind that match the selectors. Works in batches so that other clients
  * are served in between. */
 #include <string.h>
 
@@ -6,22 +6,22 @@
 #include "delete.h"
 #include "spec/field.h"
 
-#define BATCH_COUNT 16 /* under way at once */
+#define BATCH_COUNT 16 /* Concurrent deletions. */
 
 struct collection {
-    struct work work; /* looks for the next batch */
+    struct work work; /* Collects the next batch. */
     struct api *api;
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
     struct delete_options options;
     struct resource_path path;
-    char *namespace_name; /* of `path` */
+    char *namespace_name; /* Owns the string in `path`. */
     struct view view;
     struct list_place place;
-    bool listed; /* nothing follows `place` */
+    bool listed; /* The list is exhausted. */
     char *keys[BATCH_COUNT];
     size_t keys_count, under_way;
-    bool looked;        /* at one at least in this turn */
-    struct error error; /* the first failure */
+    bool looked;        /* At least one object was scanned in this iteration. */
+    struct error error; /* The first failure. */
 };
 
 static bool choose(void *context, json_t *item)
@@ -54,7 +54,7 @@ static void collection_abandon(void *state)
         finish(collection);
 }
 
-/* Answers and frees. */
+/* Sends the response and frees the collection. */
 static void finish(struct collection *collection)
 {
     struct api_connection *connection = collection->connection;
@@ -78,7 +78,7 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
     struct collection *collection = user;
     (void)object;
     collection->under_way--;
-    /* Somebody else may have deleted it. */
+    /* Another client may have deleted the object. */
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && collection->error.code == ERROR_NONE)
         (void)error_set(&collection->error, code, "%s", message);
     if (collection->under_way == 0 && collection->connection == NULL)
@@ -92,7 +92,7 @@ static void submit(struct collection *collection)
     const struct api_host *host = &collection->api->host;
     size_t count = collection->keys_count;
     collection->keys_count = 0;
-    collection->under_way = count; /* all, since the first may be answered at once */
+    collection->under_way = count; /* Set up front, since replies may arrive immediately. */
     for (size_t i = 0; i < count; i++) {
         char *key = collection->keys[i];
         const struct brain_request request = {
@@ -108,7 +108,7 @@ static void submit(struct collection *collection)
     }
 }
 
-/* The next batch, or the end. */
+/* Submits the next batch, or finishes the request. */
 static void proceed(void *state)
 {
     struct collection *collection = state;

@@ -1,4 +1,4 @@
-/* Deleting, with what goes along. */
+/* Deletes a single object, with its propagation policy and grace period. */
 #include "delete.h"
 #include "kinds.h"
 
@@ -7,11 +7,11 @@
 
 #include "spec/field.h"
 
-/* ---- what clients ask for */
+/* ---- DeleteOptions */
 
 #define GRACE_S_MAX 86400
 
-/* What becomes of the objects that this one owns. */
+/* Parses the propagation policy for the object's dependents. */
 static bool take_propagation(struct api_connection *connection, const struct spec_kind_info *kind,
                              const json_t *json, struct delete_options *options)
 {
@@ -28,15 +28,17 @@ static bool take_propagation(struct api_connection *connection, const struct spe
         return false;
     }
     if (options->orphans && spec_kind_is_workload(kind)) {
-        respond_failure(connection, 422, "Invalid", NULL,
-                        "the pods of %s end with it: propagationPolicy Orphan is not possible",
-                        kind->plural);
+        respond_failure(
+            connection, 422, "Invalid", NULL,
+            "propagationPolicy Orphan is not supported for %s: their pods are deleted with them",
+            kind->plural);
         return false;
     }
     return true;
 }
 
-/* The grace period in seconds, -1: none is given; false: wrong, and answered. */
+/* Parses the grace period in seconds, or -1 if none is given. Sends an error response and returns
+ * false if it is invalid. */
 static bool take_grace(struct api_connection *connection, const json_t *json, json_int_t *ret_s)
 {
     const char *text = request_query(&connection->request, "gracePeriodSeconds");
@@ -65,7 +67,7 @@ bool delete_options_read(struct api_connection *connection, const struct spec_ki
         !take_grace(connection, json, &grace_s) ||
         !take_propagation(connection, kind, json, ret_options))
         return false;
-    if (grace_s >= 0) /* at once is one millisecond, since 0 is what the pod says */
+    if (grace_s >= 0) /* Use 1 ms for "immediately", because 0 selects the pod's default. */
         ret_options->grace_ms = grace_s > 0 ? (uint32_t)grace_s * 1000 : 1;
     ret_options->dry_run = json_array_size(json_object_get(json, "dryRun")) > 0;
     return true;
@@ -85,7 +87,7 @@ bool delete_options_take(struct api_connection *connection, const struct spec_ki
     return good;
 }
 
-/* ---- one object */
+/* ---- Deleting an object */
 
 void delete_submit(struct api_connection *connection, const struct resource_path *path,
                    const struct delete_options *options, json_t *(*present)(json_t *object))
@@ -97,7 +99,7 @@ void delete_submit(struct api_connection *connection, const struct resource_path
         return;
     if (!spec_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
                       path->name)) {
-        respond_failure(connection, 400, "BadRequest", NULL, "this is not a name");
+        respond_failure(connection, 400, "BadRequest", NULL, "invalid object name");
         return;
     }
     if (path->kind->kind == SPEC_KIND_NAMESPACE && namespace_is_given(path->name)) {
@@ -121,7 +123,8 @@ void delete_object(struct api_connection *connection, const struct resource_path
     const struct api_kind *kind = api_kind(path->kind);
     if (kind->is_builtin != NULL && kind->is_builtin(path->name))
         respond_failure(connection, 403, "Forbidden", NULL,
-                        "%s \"%s\" is built in and never changes", path->kind->plural, path->name);
+                        "%s \"%s\" is built in and cannot be changed", path->kind->plural,
+                        path->name);
     else if (delete_options_take(connection, path->kind, &options))
         delete_submit(connection, path, &options, NULL);
 }

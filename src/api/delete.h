@@ -1,4 +1,4 @@
-/* Deleting objects: what clients ask for beside the name. */
+/* DeleteOptions and the handlers that delete objects. */
 #ifndef SHOAL_API_DELETE_H
 #define SHOAL_API_DELETE_H
 
@@ -6,19 +6,20 @@
 
 struct delete_options {
     struct preconditions preconditions;
-    uint32_t grace_ms; /* for pods to end; 0: as long as their specs say */
-    bool orphans;      /* what it owns stays */
-    bool foreground;   /* it stays until what it owns is gone */
+    uint32_t grace_ms; /* Termination grace period; 0 uses the value in the pod spec. */
+    bool orphans;      /* Keep the dependents. */
+    bool foreground;   /* Keep the object until its dependents are gone. */
     bool dry_run;
 };
 
-/* meta/v1 DeleteOptions of the body, or of the URL; false: wrong, and answered. */
+/* Parses meta/v1 DeleteOptions from the body or URL. Sends an error response and returns false if
+ * they are invalid. */
 bool delete_options_take(struct api_connection *connection, const struct spec_kind_info *kind,
                          struct delete_options *ret_options);
-/* The same of an object that was read already; NULL: none. */
+/* Like `delete_options_parse`, but reads the parsed object `json`, which may be NULL. */
 bool delete_options_read(struct api_connection *connection, const struct spec_kind_info *kind,
                          const json_t *json, struct delete_options *ret_options);
-/* Submits the deletion and answers. `present` as in write_submit. */
+/* Submits the deletion and responds. See `write_submit` for `present`. */
 void delete_submit(struct api_connection *connection, const struct resource_path *path,
                    const struct delete_options *options, json_t *(*present)(json_t *object));
 

@@ -1,5 +1,5 @@
-/* What is here: /version, health, and the legacy discovery that every Kubernetes client
- * understands. */
+/* Serves /version, the health checks, and legacy API discovery, which all Kubernetes clients
+ * support. */
 #include <string.h>
 
 #include "base/architecture.h"
@@ -12,7 +12,7 @@ void health_handle(struct api_connection *connection)
     respond(connection, 200, "text/plain", (struct bytes){(const uint8_t *)"ok", 2});
 }
 
-/* Python's client insists on all fields that Kubernetes has. */
+/* The Python client requires every field that Kubernetes returns. */
 void version_handle(struct api_connection *connection)
 {
     const struct api *api = connection->api;
@@ -27,7 +27,7 @@ void version_handle(struct api_connection *connection)
     buf_fini(&git);
 }
 
-/* ---- the resources of a group and version */
+/* ---- Resources of an API group version */
 
 static json_t *resource(const struct spec_kind_info *info)
 {
@@ -49,8 +49,8 @@ static json_t *resource(const struct spec_kind_info *info)
     return json;
 }
 
-/* Clients find it, so that their requests come and are told that it is not offered yet. Without
- * verbs it is in no list for people. */
+/* Lists an unsupported resource, so that clients send the request and get a clear error. It has no
+ * verbs, which hides it from user-facing listings. */
 static json_t *absent_resource(const struct spec_absent *absent)
 {
     json_t *json =
@@ -100,7 +100,7 @@ static void add_subresources(json_t *list, const struct spec_kind_info *info)
     }
 }
 
-/* Strong registers, no objects of the store (leases.c). */
+/* Leases are registers rather than stored objects (leases.c). */
 #define LEASE_GROUP   "coordination.k8s.io"
 #define LEASE_VERSION "v1"
 
@@ -111,7 +111,7 @@ static json_t *lease_resource(void)
                      "list", "update");
 }
 
-/* What nodes meter (usage.c). */
+/* Resource metrics (usage.c). */
 #define METRICS_GROUP   "metrics.k8s.io"
 #define METRICS_VERSION "v1beta1"
 
@@ -122,7 +122,7 @@ static void add_metered(json_t *list, const char *plural, const char *kind, bool
                                                 "kind", kind, "verbs", "get", "list"));
 }
 
-/* /api/v1, /apis/GROUP/VERSION */
+/* Serves /api/v1 and /apis/GROUP/VERSION. */
 void resources_handle(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
@@ -157,7 +157,7 @@ void resources_handle(struct api_connection *connection)
     buf_fini(&group_version);
 }
 
-/* ---- groups */
+/* ---- API groups */
 
 void core_versions_handle(struct api_connection *connection)
 {
@@ -165,8 +165,8 @@ void core_versions_handle(struct api_connection *connection)
                  json_pack("{s:s, s:[s]}", "kind", "APIVersions", "versions", "v1"));
 }
 
-/* Adds the version to its group in `groups`, an object of APIGroups by name. The first of a group
- * is the preferred one. */
+/* Adds the version to its group in `groups`, a map from name to APIGroup. The first version added
+ * to a group is the preferred one. */
 static void add_version(json_t *groups, const char *name, const char *version)
 {
     struct buf group_version = BUF_INIT;

@@ -1,8 +1,6 @@
-/*
- * Endpoints and EndpointSlices: what is behind Services. Those of Services with a selector are made
- * from the pods, to look at; pods that have other numbers for the Service's ports than the rest, as
- * in the middle of an update, are a subset, or a slice, of their own. Others users write.
- */
+/* Generates read-only Endpoints and EndpointSlices from the pods of a Service with a selector. Pods
+ * that resolve the Service's ports to different numbers, as during a rolling update, get a separate
+ * subset or slice. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +13,7 @@
 #include "spec/owner.h"
 #include "spec/stored.h"
 
-/* ---- one endpoint */
+/* ---- Single endpoints */
 
 static json_t *address_of(const struct service_endpoint *endpoint)
 {
@@ -54,13 +52,14 @@ static json_t *ports_of(const struct service *service, const struct service_endp
     return list;
 }
 
-/* Beside the pods of a selector, addresses that users wrote are shown as they wrote them. */
+/* Returns false for a user-written address of a Service with a selector. Those addresses appear
+ * only in the objects that the user wrote. */
 static bool is_shown(const struct service *service, size_t index)
 {
     return service->spec->selector.count == 0 || service->endpoints[index].pod_name[0] != '\0';
 }
 
-/* Both are shown, with the same ports. */
+/* Returns true if both endpoints are visible and have the same ports. */
 static bool goes_with(const struct service *service, size_t index, size_t first)
 {
     return is_shown(service, index) && is_shown(service, first) &&
@@ -68,7 +67,7 @@ static bool goes_with(const struct service *service, size_t index, size_t first)
                   service->spec->ports_count * sizeof(uint16_t)) == 0;
 }
 
-/* No earlier one has the same ports. */
+/* Returns true if this is the first visible endpoint with its set of ports. */
 static bool is_first(const struct service *service, size_t index)
 {
     for (size_t i = 0; i < index; i++)
@@ -77,15 +76,15 @@ static bool is_first(const struct service *service, size_t index)
     return is_shown(service, index);
 }
 
-/* As Kubernetes counts: one that ends is not Ready, though it may have to serve on. */
+/* As in Kubernetes, a terminating endpoint is not ready, although it may still be serving. */
 static bool is_ready(const struct service *service, const struct service_endpoint *endpoint)
 {
     return endpoint->ready && (!endpoint->terminating || service->spec->publish_not_ready);
 }
 
-/* ---- their metadata */
+/* ---- Metadata */
 
-/* `name` of a slice, or NULL. */
+/* `name` is the slice's name, or NULL for the Endpoints object. */
 static json_t *metadata_of(struct api *api, const struct service *service, const char *name)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX], uid[SPEC_UID_TEXT_BYTES];
@@ -145,7 +144,7 @@ static json_t *subset_of(const struct service *service, size_t first)
 
 json_t *endpoints_present(struct api *api, const struct service *service, size_t index)
 {
-    (void)index; /* there is one */
+    (void)index;
     json_t *subsets = json_array();
     for (size_t i = 0; i < service->endpoints_count; i++) {
         json_t *subset = is_first(service, i) ? subset_of(service, i) : NULL;
@@ -162,7 +161,7 @@ json_t *endpoints_present(struct api *api, const struct service *service, size_t
 
 /* ---- EndpointSlices */
 
-/* Where the slice with this number begins; `endpoints_count`: it is empty. */
+/* Returns the first endpoint of slice `index`, or `endpoints_count` if the slice is empty. */
 static size_t first_of(const struct service *service, size_t index)
 {
     size_t i = 0;

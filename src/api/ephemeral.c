@@ -1,5 +1,6 @@
-/* pods/ephemeralcontainers, by which `kubectl debug` looks into running pods. The pod's node keeps
- * what is added with the pod, and tells it in the pod's claim; nothing is stored elsewhere. */
+/* The pods/ephemeralcontainers subresource, used by `kubectl debug`. The pod's node stores the
+ * added container with the pod and publishes it in the pod's assignment. It is not stored anywhere
+ * else. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,8 +12,8 @@
 #include "upgrade.h"
 
 struct addition {
-    struct api_connection *connection; /* NULL: the client is gone */
-    json_t *pod;                       /* as it will be shown */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    json_t *pod;                       /* The pod to return, with the new container. */
 };
 
 static void abandon(void *state)
@@ -35,7 +36,8 @@ static void on_added(void *user, const struct error *error)
     mem_free(addition);
 }
 
-/* The one container that the body has and the pod has not. NULL: answered. */
+/* Returns the one container that is in the body but not in the pod. Otherwise, responds and returns
+ * NULL. */
 static json_t *find_new(struct api_connection *connection, const json_t *pod, const json_t *wanted)
 {
     const json_t *there = field_at(pod, "spec.ephemeralContainers");
@@ -48,7 +50,8 @@ static json_t *find_new(struct api_connection *connection, const json_t *pod, co
             continue;
         if (found != NULL || name[0] == '\0') {
             respond_failure(connection, 422, "Invalid", NULL, "spec.ephemeralContainers: %s",
-                            found != NULL ? "add one at a time" : "each needs a name");
+                            found != NULL ? "add one container at a time"
+                                          : "each container requires a name");
             return NULL;
         }
         found = container;
@@ -58,7 +61,8 @@ static json_t *find_new(struct api_connection *connection, const json_t *pod, co
     return found;
 }
 
-/* What Kubernetes does not take either. False: answered. */
+/* Rejects the fields that Kubernetes forbids in ephemeral containers. Returns false after
+ * responding. */
 static bool is_plain(struct api_connection *connection, const json_t *container)
 {
     static const char *const unwanted[] = {"ports",        "livenessProbe", "readinessProbe",
@@ -76,8 +80,8 @@ static bool is_plain(struct api_connection *connection, const json_t *container)
     return field == NULL;
 }
 
-/* A Pod with this container alone, in the place of that one: what checks and starts pods checks and
- * starts it. */
+/* Builds a copy of the pod with only this container, so that the normal pod code can validate and
+ * start it. */
 static json_t *pod_around(const json_t *pod, const json_t *container)
 {
     static const char *const others[] = {"containers", "initContainers", "ephemeralContainers",
@@ -93,7 +97,7 @@ static json_t *pod_around(const json_t *pod, const json_t *container)
                      field_text(pod, "metadata.namespace"), "spec", spec);
 }
 
-/* As the pod will have it. */
+/* Appends the container to the pod's spec.ephemeralContainers. */
 static void show(json_t *pod, json_t *container)
 {
     json_t *spec = json_object_get(pod, "spec");
@@ -117,7 +121,7 @@ static void add(struct api_connection *connection, const struct wire_claim *clai
         respond_issues(connection, 422, "Invalid", &issues);
     else if (strlen(text) > WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX)
         respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
-                        "an ephemeral container is described in at most %d bytes",
+                        "an ephemeral container's spec must be at most %d bytes",
                         WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX);
     else if (admission_allows(connection, spec_key_format(&object.key, key), &object)) {
         struct addition *addition = MEM_NEW(struct addition);
@@ -143,7 +147,7 @@ static void serve(struct api_connection *connection, const struct wire_claim *cl
     json_t *pod = pods_present(connection->api, claim);
     if (!json_is_object(body) || pod == NULL)
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "the body is a Pod or a merge patch of one, in JSON");
+                        "the body must be a Pod or a merge patch for a Pod, in JSON");
     else {
         json_t *container = find_new(connection, pod, body);
         if (container != NULL && is_plain(connection, container))
@@ -160,7 +164,7 @@ void ephemeral_handle(struct api_connection *connection, const struct resource_p
                                                            .namespace_name = path->namespace_name,
                                                            .name = path->name});
     else
-        upgrade_lead(connection, path, "debug", "nothing can be added to it", serve);
+        upgrade_lead(connection, path, "debug", "no container can be added to it", serve);
 }
 
 void ephemeral_show(const struct wire_claim *claim, json_t *spec)

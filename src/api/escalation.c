@@ -1,8 +1,6 @@
-/*
- * Requests that a user's role permits, but whose effect would give the user more than that role:
- * pods that are root on a node, service accounts with wider rights, and roles and bindings. See
- * docs/adr/0053-credentials-stay-in-their-namespace.md.
- */
+/* Prevents privilege escalation. Rejects requests that a role permits but whose effect would exceed
+ * that role: pods that are root on a node, service accounts with more permissions, and roles and
+ * bindings. See docs/adr/0053-credentials-stay-in-their-namespace.md. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +13,7 @@
 #include "spec/revision.h"
 #include "spec/stored.h"
 
-/* ---- service accounts */
+/* ---- Service accounts */
 
 static void find_account(struct api *api, const char *namespace_name, const char *name,
                          struct access_user *ret_account)
@@ -26,11 +24,12 @@ static void find_account(struct api *api, const char *namespace_name, const char
     buf_fini(&text);
 }
 
-/* Returns true if the user may make this request in every namespace, as operators may. */
+/* Returns true if the user may make this request in every namespace, as an operator typically
+ * can. */
 static bool is_cluster_wide(const struct api_connection *connection)
 {
     struct access_wish wish = access_wish_of(&connection->request);
-    wish.namespace_name = "*"; /* no namespace has this name, so no RoleBinding counts */
+    wish.namespace_name = "*"; /* Matches no namespace, so no RoleBinding applies. */
     return access_may(connection->api, &connection->user, &wish);
 }
 
@@ -45,24 +44,23 @@ bool escalation_allows_account(struct api_connection *connection, const char *na
     find_account(connection->api, namespace_name, name, &account);
     if (access_is_owner(&account)) {
         respond_failure(connection, 403, "Forbidden", NULL,
-                        "the service account \"%s\" is administrator of the cluster, and User "
-                        "\"%s\" is not",
+                        "service account \"%s\" is a cluster administrator, and User \"%s\" is not",
                         name, user->name);
         return false;
     }
     bool wider = !is_cluster_wide(connection) &&
                  rbac_find_outside(connection->api, &account, namespace_name, user, &binding);
     if (wider)
-        respond_failure(connection, 403, "Forbidden", NULL,
-                        "the service account \"%s\" has rights outside of the namespace %s (%s) "
-                        "that User \"%s\" does not have: use another service account, or ask an "
-                        "administrator of the cluster",
-                        name, namespace_name, buf_text(&binding), user->name);
+        respond_failure(
+            connection, 403, "Forbidden", NULL,
+            "service account \"%s\" has permissions outside namespace %s (%s) that User \"%s\" "
+            "does not have: use another service account, or ask a cluster administrator",
+            name, namespace_name, buf_text(&binding), user->name);
     buf_fini(&binding);
     return !wider;
 }
 
-/* The account may be bound to more later, so checking its present rights is not enough. */
+/* The account may gain bindings later, so checking its current permissions is not enough. */
 bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
                                const char *name)
 {
@@ -73,9 +71,9 @@ bool escalation_confines_token(const struct api_connection *connection, const ch
     return !access_is_owner(user) && !renews;
 }
 
-/* ---- pods */
+/* ---- Pods */
 
-/* Anyone may publish a port of the node. */
+/* Rejects pods with privileges that require an administrator. Host ports do not require one. */
 static bool allows_privileges(struct api_connection *connection, const struct spec_key *key,
                               struct bytes body)
 {
@@ -111,8 +109,8 @@ bool escalation_allows_pods(struct api_connection *connection, const struct spec
     return allowed;
 }
 
-/* Returns the running pod as the text of a Pod whose containers include the ephemeral ones, or NULL
- * if its version is no longer stored. The caller frees it with free(). */
+/* Returns the running pod as Pod JSON whose containers include the ephemeral ones, or NULL if its
+ * version is no longer stored. The caller frees it with free(). */
 static char *pod_text(struct api *api, const struct wire_claim *claim)
 {
     json_t *stored = pods_spec(api, claim);
@@ -141,8 +139,8 @@ bool escalation_allows_entering(struct api_connection *connection, const struct 
                      : NULL;
     if (text == NULL) {
         respond_failure(connection, 403, "Forbidden", NULL,
-                        "pods \"%s\" is forbidden: its spec is not known on this node, so only an "
-                        "administrator of the cluster may enter it",
+                        "pods \"%s\" is forbidden: its spec is not available on this node, so only "
+                        "a cluster administrator can access its containers",
                         url->name);
         return false;
     }
@@ -158,7 +156,8 @@ static const json_t *pinned_images(const json_t *object)
     return json_object_get(field_at(object, "metadata.annotations"), SPEC_ANNOTATION_IMAGES);
 }
 
-/* Nodes trust these digests without asking a registry, so they would open any private image. */
+/* Nodes trust pinned digests without asking a registry, so setting them would expose any private
+ * image. */
 static bool allows_pinned_images(struct api_connection *connection,
                                  const struct spec_object *object)
 {
@@ -170,7 +169,7 @@ static bool allows_pinned_images(struct api_connection *connection,
     if (!allowed)
         respond_failure(
             connection, 403, "Forbidden", NULL,
-            "replicasets \"%s\" is forbidden: Shoal writes the annotation " SPEC_ANNOTATION_IMAGES
+            "replicasets \"%s\" is forbidden: Shoal manages the annotation " SPEC_ANNOTATION_IMAGES
             "; remove it",
             object->key.name);
     json_decref(before);
@@ -178,7 +177,7 @@ static bool allows_pinned_images(struct api_connection *connection,
     return allowed;
 }
 
-/* ---- roles and bindings */
+/* ---- Roles and bindings */
 
 static struct access_wish rbac_wish(const char *verb, const struct spec_kind_info *kind,
                                     const char *namespace_name, const char *name)
@@ -191,7 +190,7 @@ static struct access_wish rbac_wish(const char *verb, const struct spec_kind_inf
                                 .name = name};
 }
 
-/* Only administrators of the cluster may learn which namespaces have accesses. */
+/* Warns if a subject's namespace has tenants. Only cluster administrators may see this warning. */
 static void warn_of_tenants(struct api_connection *connection, const json_t *binding,
                             const char *namespace_name)
 {
@@ -202,8 +201,8 @@ static void warn_of_tenants(struct api_connection *connection, const json_t *bin
         const char *own = field_text(subject, "namespace");
         if (strcmp(own, namespace_name) != 0 && access_has_tenants(connection->api, own))
             buf_printf(&text,
-                       "the namespace %s has users of its own, who may gain these rights through "
-                       "pods of the service account %s; see `shoal access list`",
+                       "namespace %s has its own users, who can gain these permissions through "
+                       "pods that use service account %s; see `shoal access list`",
                        own, field_text(subject, "name"));
     }
     if (text.size_bytes > 0 && access_is_owner(&connection->user))
@@ -219,8 +218,8 @@ static bool allows_binding(struct api_connection *connection, const struct spec_
     const struct access_wish bind =
         rbac_wish("bind", is_role ? &spec_kind_role : &spec_kind_clusterrole, namespace_name,
                   field_text(binding, "roleRef.name"));
-    /* A RoleBinding grants at most what the administrator of its namespace has, and whoever may
-     * write any Role there can grant that anyway. */
+    /* A RoleBinding grants at most the permissions of a namespace administrator. A user who can
+     * write any Role in the namespace can already grant those. */
     const struct access_wish any_role = rbac_wish("escalate", &spec_kind_role, namespace_name, "");
     bool allowed =
         (namespace_name[0] != '\0' && access_may(connection->api, &connection->user, &any_role)) ||

@@ -13,7 +13,7 @@ struct entry {
     const struct spec_kind_info *kind, *owner_kind;
     char *namespace_name, *name, *uid, *owner_name, *container, *reason, *message;
     bool warning;
-    uint64_t id; /* the end of its name */
+    uint64_t id; /* The suffix of the Event's name. */
     uint32_t count;
     wall_ms_t first_wall_ms, last_wall_ms;
 };
@@ -21,7 +21,7 @@ struct entry {
 struct event_ring {
     char *node_name;
     uint64_t made_count;
-    size_t count; /* entries, oldest first by their last time */
+    size_t count; /* Entries are sorted by last occurrence, oldest first. */
     struct entry entries[EVENT_RING_COUNT_MAX];
 };
 
@@ -50,9 +50,10 @@ void event_ring_free(struct event_ring *ring)
     mem_free(ring);
 }
 
-/* ---- adding */
+/* ---- Adding */
 
-/* Of a warning the last message counts: "back-off 10 s", "back-off 20 s". */
+/* Returns true if the event repeats the entry. Warnings match even if the message differs, as in
+ * "back-off 10 s" and "back-off 20 s". */
 static bool repeats(const struct entry *entry, const struct api_object_event *event)
 {
     return entry->kind == event->kind && strcmp(entry->uid, event->uid) == 0 &&
@@ -61,7 +62,7 @@ static bool repeats(const struct entry *entry, const struct api_object_event *ev
            (event->warning || strcmp(entry->message, event->message) == 0);
 }
 
-/* Takes the entry out of its place; the ring has room behind the others then. */
+/* Removes and returns the entry, which leaves a free position at the end of the ring. */
 static struct entry take_out(struct event_ring *ring, size_t index)
 {
     struct entry entry = ring->entries[index];
@@ -76,11 +77,12 @@ static char *limited(const char *text)
     size_t size_bytes = strlen(text);
     if (size_bytes > EVENT_MESSAGE_BYTES_MAX)
         for (size_bytes = EVENT_MESSAGE_BYTES_MAX; ((uint8_t)text[size_bytes] & 0xc0) == 0x80;)
-            size_bytes--; /* not in the middle of a character */
+            size_bytes--; /* Do not split a UTF-8 character. */
     return mem_strndup(text, size_bytes);
 }
 
-/* Ends the event's name: unique to this node, or the same at all nodes that tell of it. */
+/* Returns the suffix of the Event's name. It is unique on this node, or equal on all nodes for a
+ * shared Event. */
 static uint64_t id_of(struct event_ring *ring, const struct api_object_event *event,
                       wall_ms_t now_wall_ms)
 {
@@ -133,7 +135,7 @@ void event_ring_add(struct event_ring *ring, const struct api_object_event *even
     ring->entries[ring->count++] = entry_of(ring, event, now_wall_ms);
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 static json_t *text_json(const char *text)
 {
@@ -162,7 +164,8 @@ static json_t *involved(const struct entry *entry)
     return json;
 }
 
-/* Its revision is a time, as those of objects are (proto/state.md 2), and rises with the count. */
+/* As for objects, the resourceVersion is a timestamp (proto/state.md 2). It increases with the
+ * count. */
 static json_t *metadata_of(const struct entry *entry)
 {
     char name[SPEC_NAME_CHARS_MAX + 20], version[24];
@@ -170,7 +173,7 @@ static json_t *metadata_of(const struct entry *entry)
                    entry->id);
     (void)snprintf(version, sizeof(version), "%" PRIu64,
                    entry->last_wall_ms << 16 | (entry->count & 0xffff));
-    /* Events of cluster-wide objects are in the namespace default, as in Kubernetes. */
+    /* Events of cluster-scoped objects are in the default namespace, as in Kubernetes. */
     const char *namespace_name =
         entry->namespace_name[0] != '\0' ? entry->namespace_name : SPEC_NAMESPACE_DEFAULT;
     return json_pack("{s:s, s:s, s:s, s:o}", "name", name, "namespace", namespace_name,

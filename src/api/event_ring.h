@@ -1,8 +1,6 @@
-/*
- * What happened to objects on this node, as Kubernetes' Events: a ring of the newest, in memory
- * only. An event that repeats is counted, not added. Other nodes' events are asked for when
- * somebody reads them (events.c).
- */
+/* An in-memory ring buffer of this node's most recent Kubernetes Events. A repeated Event
+ * increments a count instead of adding an entry. Events of other nodes are fetched on demand
+ * (events.c). */
 #ifndef SHOAL_API_EVENT_RING_H
 #define SHOAL_API_EVENT_RING_H
 
@@ -11,7 +9,7 @@
 #include "api/api.h"
 
 #define EVENT_RING_COUNT_MAX 500
-/* Kubernetes' limit of a message. */
+/* Kubernetes' limit for an Event message. */
 #define EVENT_MESSAGE_BYTES_MAX 1024
 
 struct event_ring;
@@ -21,7 +19,8 @@ void event_ring_free(struct event_ring *ring);
 /* O(EVENT_RING_COUNT_MAX). */
 void event_ring_add(struct event_ring *ring, const struct api_object_event *event,
                     wall_ms_t now_wall_ms);
-/* Newest first, as v1 Event; `each` takes it and returns false to stop. */
+/* Visits the entries as v1 Events, newest first. `each` takes ownership and returns false to
+ * stop. */
 void event_ring_each(const struct event_ring *ring, bool (*each)(void *context, json_t *event),
                      void *context);
 

@@ -1,8 +1,6 @@
-/*
- * Reading events. Each node has its own (event_ring.c), so that they are gathered from all living
- * members: GET /shoal/v1/events/NAMESPACE ("-": all) with the client's selectors. A watch gathers
- * them again and again, and tells what is new.
- */
+/* Lists and watches Events. Each node keeps its own (event_ring.c), so a read gathers them from all
+ * live nodes with GET /shoal/v1/events/NAMESPACE ("-" for all) and the client's selectors. A watch
+ * polls the nodes and sends the Events that are new. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,25 +11,26 @@
 #include "gather.h"
 #include "spec/field.h"
 
-#define EVENTS_SHOWN_MAX   1000 /* the newest of all members together */
+#define EVENTS_SHOWN_MAX   1000 /* Limit across all nodes; the newest are kept. */
 #define EVENTS_OF_PEER_MIN 20
-/* Between two rounds of a watch: people see an event within a second. Each round asks every member,
- * so that large clusters are asked less often. */
+/* Polling interval of a watch, short enough to show an Event within a second. Each round queries
+ * every node, so the interval grows with the cluster. */
 #define WATCH_PAUSE_MS        250
 #define WATCH_PAUSE_MEMBER_MS 10
-/* A watch asks each member for so many of its newest, and for all once more if all were new. */
+/* A watch requests this many recent Events per node, and then all Events if all of those were
+ * new. */
 #define WATCH_LAST 50
 
 struct reading {
     struct view view;
-    char *namespace_name, *name; /* name "": all */
+    char *namespace_name, *name; /* `name` is "" for all Events. */
     json_t *events;
-    /* Of a watch: names -> revisions that the client has; NULL: a list. */
+    /* For a watch, maps Event names to the revisions that the client has. NULL for a list. */
     json_t *known;
     uint64_t since;
     bool told;
-    bool marks_beginning; /* a bookmark follows what there was already */
-    bool brief, missed;   /* this round asks for the newest alone; there may be more */
+    bool marks_beginning; /* Send a bookmark after the initial Events. */
+    bool brief, missed;   /* This round fetches only recent Events; some may be missing. */
 };
 
 static void reading_free(void *state)
@@ -45,11 +44,11 @@ static void reading_free(void *state)
     mem_free(reading);
 }
 
-/* ---- this node's own */
+/* ---- Local Events */
 
 struct selection {
     const struct spec_query *query;
-    const char *namespace_name; /* "": all */
+    const char *namespace_name; /* "" for all namespaces. */
     size_t count_max;
     json_t *events;
 };
@@ -88,14 +87,14 @@ void events_own(struct api_connection *connection)
     respond_json(connection, 200, events);
 }
 
-/* ---- of all members */
+/* ---- Events of all nodes */
 
 static uint64_t revision_of(const json_t *event)
 {
     return strtoull(field_text(event, "metadata.resourceVersion"), NULL, 10);
 }
 
-/* By time; names settle the rest. */
+/* Orders Events by time, then by name. */
 static int compare(const void *a, const void *b)
 {
     const json_t *first = *(json_t *const *)a, *second = *(json_t *const *)b;
@@ -124,8 +123,8 @@ static void take(void *state, const json_t *answer)
             (void)json_array_append(reading->events, json_array_get(items, i));
 }
 
-/* The newest, oldest first; what several nodes tell counts once, as the first of them has it. Takes
- * the gathered events. */
+/* Consumes the gathered Events and returns the most recent ones, oldest first. Of an Event that
+ * several nodes report, only the earliest copy is kept. */
 static json_t *sorted_events(struct reading *reading)
 {
     size_t count = json_array_size(reading->events);
@@ -148,7 +147,7 @@ static json_t *sorted_events(struct reading *reading)
     return sorted;
 }
 
-/* ---- a list, or one */
+/* ---- List and get */
 
 static json_t *list_of(struct api *api, const struct view *view, const json_t *events)
 {
@@ -183,7 +182,7 @@ static void answer(void *state, struct api_connection *connection)
     json_decref(events);
 }
 
-/* ---- a watch */
+/* ---- Watch */
 
 static void tell(struct reading *reading, struct api_connection *connection, const char *type,
                  json_t *event)
@@ -200,8 +199,9 @@ static void tell(struct reading *reading, struct api_connection *connection, con
     json_decref(json);
 }
 
-/* What the client had when it asked is known from the start; from then on names count, since the
- * members' clocks differ. A round that asks for all forgets what no member has any more. */
+/* Sends the new and modified Events. The first round skips Events up to the client's
+ * resourceVersion. Later rounds compare by name, because node clocks differ. A full round also
+ * forgets Events that no node has anymore. */
 static void tell_changes(struct reading *reading, struct api_connection *connection)
 {
     json_t *events = sorted_events(reading);
@@ -275,7 +275,7 @@ static size_t members_count(struct api *api)
     return count;
 }
 
-/* `state` is freed behind it: what it holds goes on in the next round. */
+/* The caller frees `state` afterward, so its contents are moved to the next round. */
 static void go_on(void *state, struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
@@ -296,7 +296,7 @@ static void go_on(void *state, struct api_connection *connection)
     };
 }
 
-/* ---- rounds */
+/* ---- Polling rounds */
 
 static const struct gather_handler list_handler = {
     .take = take, .finish = answer, .free = reading_free};

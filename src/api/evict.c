@@ -1,8 +1,6 @@
-/*
- * policy/v1 Eviction, by which `kubectl drain` ends pods: a deletion that a PodDisruptionBudget may
- * put off. One member decides for each budget, so that two drains at different peers do not both
- * take the last pod that may go (docs/adr/0043).
- */
+/* The policy/v1 Eviction subresource, used by `kubectl drain`: a deletion that a
+ * PodDisruptionBudget can defer. Each budget has one coordinator, so that concurrent drains through
+ * different nodes cannot exceed it (docs/adr/0043). */
 #include "base/hash.h"
 #include "budgets.h"
 #include "delete.h"
@@ -11,10 +9,10 @@
 
 #include <string.h>
 
-/* A member that has just come may not know yet what the one before it allowed, nor all pods. */
+/* A node that just started may not know all pods yet, or what the previous coordinator allowed. */
 #define NEWCOMER_MS 3000
 
-/* ---- who decides */
+/* ---- Choosing the coordinator */
 
 struct decider {
     const uint8_t *budget_uid;
@@ -23,7 +21,7 @@ struct decider {
     boot_ms_t since_boot_ms;
 };
 
-/* The first by rendezvous hashing, among those that answer. */
+/* Selects the first live node in rendezvous hashing order. */
 static bool compare_member(void *context, const struct brain_member *member)
 {
     struct decider *decider = context;
@@ -37,7 +35,7 @@ static bool compare_member(void *context, const struct brain_member *member)
     return true;
 }
 
-/* ---- the answer */
+/* ---- The response */
 
 static json_t *success(json_t *object)
 {
@@ -46,7 +44,7 @@ static json_t *success(json_t *object)
                      "status", "Success");
 }
 
-/* In Kubernetes' words, which clients look for before they try again. */
+/* Responds with 429 in Kubernetes' wording, which clients match before they retry. */
 static void put_off(struct api_connection *connection, const char *cause)
 {
     respond_failure(connection, 429, "TooManyRequests",
@@ -63,7 +61,8 @@ static void refuse(struct api_connection *connection, const struct covering *cov
     buf_fini(&cause);
 }
 
-/* False: answered. */
+/* Checks the eviction against the budget. Sends an error response and returns false if it is
+ * denied. */
 static bool decide(struct api_connection *connection, const json_t *pod,
                    const struct covering *covering, bool dry_run)
 {
@@ -71,18 +70,18 @@ static bool decide(struct api_connection *connection, const json_t *pod,
     const char *uid = field_text(pod, "metadata.uid");
     bool healthy = budget_pod_is_healthy(api, pod);
     if (budget_was_evicted(api, uid))
-        return true; /* it counts as missing already; its node may not have heard */
+        return true; /* Already counted; the pod's node may have missed the deletion. */
     if (!spec_budget_allows(&covering->budget, &covering->state, healthy)) {
         refuse(connection, covering);
         return false;
     }
     if (!healthy || dry_run || budget_note_evicted(api, uid))
         return true;
-    put_off(connection, "too many evictions are under way");
+    put_off(connection, "too many evictions are in progress");
     return false;
 }
 
-/* False: answered, or passed on to the member that decides. */
+/* Returns false if the request was rejected or forwarded to the budget's coordinator. */
 static bool ask_budget(struct api_connection *connection, const json_t *pod,
                        const struct covering *covering, bool dry_run)
 {
@@ -99,15 +98,15 @@ static bool ask_budget(struct api_connection *connection, const json_t *pod,
     if (decider.self && now_boot_ms >= decider.since_boot_ms + NEWCOMER_MS)
         return decide(connection, pod, covering, dry_run);
     if (decider.self)
-        put_off(connection, "the member that decides for the budget has just started");
+        put_off(connection, "the budget's coordinator has just started");
     else if (connection->from_peer)
-        put_off(connection, "members do not agree yet on who decides for the budget");
+        put_off(connection, "nodes do not agree on the budget's coordinator yet");
     else
-        relay(connection, decider.node, "the member that decides for the pod's disruption budget");
+        relay(connection, decider.node, "the coordinator of the pod's disruption budget");
     return false;
 }
 
-/* What does not run takes nothing away from those that use it. */
+/* Returns true if the pod is not running or is terminating, so evicting it disrupts nothing. */
 static bool is_free(const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");

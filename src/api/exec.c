@@ -16,7 +16,7 @@ static const struct api_host *host_of(const struct exec_talk *talk)
     return &talk->connection->api->host;
 }
 
-/* ---- to the client */
+/* ---- Output to the client */
 
 static void on_output(void *user, bool is_error, struct bytes data)
 {
@@ -90,7 +90,7 @@ void exec_hang_up(struct exec_talk *talk)
     respond_raw_end(connection);
 }
 
-/* ---- from the client */
+/* ---- Input from the client */
 
 static void pause_client(struct exec_talk *talk, bool paused)
 {
@@ -133,7 +133,7 @@ void exec_take(struct exec_talk *talk, enum exec_channel channel, struct bytes d
     }
 }
 
-/* ---- the beginning */
+/* ---- Starting a session */
 
 bool exec_begin(struct exec_talk *talk)
 {
@@ -178,14 +178,15 @@ static void serve(struct api_connection *connection, const struct wire_claim *cl
     const char *protocol = upgrade_choose(request, protocols, 2);
     if (protocol == NULL) {
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "this needs a WebSocket or SPDY/3.1 with v4 or v5.channel.k8s.io, which "
-                        "shoal and kubectl ask for");
+                        "this request requires WebSocket or SPDY/3.1 with v4 or v5.channel.k8s.io, "
+                        "as used by shoal and kubectl");
         return;
     }
     if (kind != API_EXEC_ATTACH &&
         request_query(request, kind == API_EXEC_RUN ? "command" : "path") == NULL) {
         respond_failure(connection, 400, "BadRequest", NULL,
-                        kind == API_EXEC_RUN ? "name a command to run" : "name a path to copy");
+                        kind == API_EXEC_RUN ? "a command is required"
+                                             : "a path to copy is required");
         return;
     }
     struct exec_talk *talk = MEM_NEW(struct exec_talk);
@@ -202,7 +203,7 @@ static void serve(struct api_connection *connection, const struct wire_claim *cl
         exec_websocket(talk);
 }
 
-/* Files are copied by whoever may run programs: "copy=out&path=/etc/hosts" (`shoal cp`). */
+/* Also serves `shoal cp` ("copy=out&path=/etc/hosts"), which needs the same permission as exec. */
 static void serve_exec(struct api_connection *connection, const struct wire_claim *claim)
 {
     const char *copy = request_query(&connection->request, "copy");
@@ -211,12 +212,12 @@ static void serve_exec(struct api_connection *connection, const struct wire_clai
     else if (strcmp(copy, "out") == 0 || strcmp(copy, "in") == 0)
         serve(connection, claim, copy[0] == 'o' ? API_EXEC_COPY_OUT : API_EXEC_COPY_IN);
     else
-        respond_failure(connection, 400, "BadRequest", NULL, "copy is \"in\" or \"out\"");
+        respond_failure(connection, 400, "BadRequest", NULL, "copy must be \"in\" or \"out\"");
 }
 
 void exec_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    upgrade_lead(connection, path, "exec", "nothing can run in it", serve_exec);
+    upgrade_lead(connection, path, "exec", "no command can run in it", serve_exec);
 }
 
 static void serve_attach(struct api_connection *connection, const struct wire_claim *claim)

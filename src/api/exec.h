@@ -1,22 +1,23 @@
-/* A program in a container and the client that talks to it, whatever the frames between them. */
+/* An exec session between a client and a process in a container, independent of the framing
+ * protocol. */
 #ifndef SHOAL_API_EXEC_H
 #define SHOAL_API_EXEC_H
 
 #include "api_internal.h"
 
-/* As numbered in WebSocket messages of the subprotocols v4 and v5.channel.k8s.io (KEP 4006). */
+/* Channel numbers of the WebSocket subprotocols v4 and v5.channel.k8s.io (KEP 4006). */
 enum exec_channel {
     EXEC_INPUT,
     EXEC_OUTPUT,
     EXEC_ERROR,
-    EXEC_STATUS, /* the last: a Status that says how it ended */
+    EXEC_STATUS, /* The final message: a Status with the exit code. */
     EXEC_SIZE,   /* {"Width": 80, "Height": 24} */
 };
 
-/* How channels travel (exec_websocket.c, exec_spdy.c). */
+/* The framing protocol of a session (exec_websocket.c, exec_spdy.c). */
 struct exec_wire {
     void (*send)(void *state, enum exec_channel channel, struct bytes data);
-    void (*end)(void *state); /* nothing more is sent */
+    void (*end)(void *state); /* Signals the end of output. */
     void (*free)(void *state);
 };
 
@@ -26,19 +27,20 @@ struct exec_talk {
     void *wire_state;
     uint8_t pod_uid[16];
     enum api_exec_kind kind;
-    void *exec;      /* the host's; NULL: not begun */
-    struct buf size; /* a message of EXEC_SIZE */
-    bool paused;     /* the client, until the program has read */
+    void *exec;      /* The agent's handle; NULL until the process starts. */
+    struct buf size; /* A partial EXEC_SIZE message. */
+    bool paused;     /* Client input is paused until the process reads. */
 };
 
-/* Runs what the request asks for. False: the client was told why not, and it is over. */
+/* Starts the requested operation. On failure, reports the error to the client, frees the session
+ * and returns false. */
 bool exec_begin(struct exec_talk *talk);
-/* From the client. `last`: of a message; of the input, that it ends. */
+/* Handles data from the client. `last` marks the end of a message, or EOF on EXEC_INPUT. */
 void exec_take(struct exec_talk *talk, enum exec_channel channel, struct bytes data, bool last);
-/* The client has left, or talks nonsense: ends the program and the connection. */
+/* Terminates the process and closes the connection after a disconnect or protocol error. */
 void exec_hang_up(struct exec_talk *talk);
 
-/* Both answer the request, and leave the talk with the connection. */
+/* Both functions run the session over the upgraded connection, which then owns the session. */
 void exec_websocket(struct exec_talk *talk);
 void exec_spdy(struct exec_talk *talk);
 

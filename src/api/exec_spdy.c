@@ -1,5 +1,5 @@
-/* Each channel is a stream of its own, which the client opens; the program begins when all that the
- * request speaks of are there. */
+/* Exec over SPDY. The client opens one stream per channel, and the process starts when all
+ * requested streams are open. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -11,7 +11,7 @@
 struct streams {
     struct exec_talk *talk;
     struct spdy_link link;
-    uint32_t streams[CHANNELS_COUNT]; /* 0: not there */
+    uint32_t streams[CHANNELS_COUNT]; /* 0 if not open. */
 };
 
 static const char *const names[CHANNELS_COUNT] = {
@@ -54,7 +54,7 @@ static void streams_free(void *state)
 static const struct exec_wire wire = {
     .send = streams_send, .end = streams_end, .free = streams_free};
 
-/* False: the talk is over. */
+/* Returns false if the session has been freed. */
 static bool open_stream(struct streams *streams, const struct spdy_event *event)
 {
     const char *type = spdy_header(event, "streamtype");
@@ -80,7 +80,7 @@ static void take_data(struct streams *streams, const struct spdy_event *event)
                       i == EXEC_INPUT ? event->last : true);
 }
 
-/* False: the talk is over. */
+/* Returns false if the session has been freed. */
 static bool take_event(void *context, const struct spdy_event *event)
 {
     struct streams *streams = context;

@@ -1,20 +1,20 @@
-/* Each message begins with the number of its channel. */
+/* Exec over WebSocket. The first byte of each message is its channel number. */
 #include <string.h>
 
 #include "base/memory.h"
 #include "exec.h"
 #include "websocket/websocket.h"
 
-/* With v5: the channel whose number follows ends. */
+/* In v5, closes the channel whose number follows. */
 #define CHANNEL_CLOSE 255
 
-/* 1000: in order (RFC 6455 7.4.1). */
+/* Status 1000, normal closure (RFC 6455 7.4.1). */
 static const uint8_t close_normal[2] = {1000 >> 8, 1000 & 0xff};
 
 struct socket {
     struct exec_talk *talk;
     struct websocket_reader reader;
-    uint8_t channel; /* of the message that is coming in */
+    uint8_t channel; /* Channel of the message being received. */
 };
 
 static void send_frame(struct socket *socket, enum websocket_opcode opcode, struct bytes head,

@@ -11,7 +11,7 @@ struct write_check {
     struct brain *brain;
     const char *key, *namespace_name;
     struct bytes body;
-    struct buf reason; /* empty: the write is allowed */
+    struct buf reason; /* Empty if the write is allowed. */
 };
 
 static bool is_ingress_port(const struct services *services, enum spec_protocol protocol,
@@ -26,7 +26,7 @@ static void check_ingress(struct write_check *check)
     struct spec_ingress ingress;
     struct error error = ERROR_INIT;
     if (spec_ingress_decode(check->body, &ingress, &error) < 0)
-        return; /* it is not served, and its status says why */
+        return; /* The Ingress is not served, and its status explains why. */
     if (ingress_is_served(check->brain, ingress.class_name))
         (void)services_ingress_allows(brain_services(check->brain), check->key, &ingress,
                                       check->body.size_bytes, &check->reason);
@@ -46,9 +46,9 @@ static bool wants_port(const struct service *service, const struct spec_service_
     return false;
 }
 
-/* The oldest Service gets a port of the nodes. So an edit of an existing Service could take it from
- * a younger holder, and a tenant's new Service would get 80 and 443 as soon as the Ingresses are
- * recreated. */
+/* The oldest Service wins a port on the nodes. Without this check, editing an old Service could
+ * take the port from a newer one, and a tenant's new Service would get 80 and 443 as soon as the
+ * Ingresses are recreated. */
 static void check_balancer_port(struct write_check *check, const struct service *stored,
                                 const struct spec_service_port *port)
 {
@@ -59,13 +59,13 @@ static void check_balancer_port(struct write_check *check, const struct service 
     if (holder != NULL && stored != NULL &&
         strcmp(holder->namespace_name, check->namespace_name) != 0)
         buf_printf(&check->reason,
-                   "port %u of the nodes belongs to Service %s/%s; use another port", port->port,
+                   "port %u on the nodes is used by Service %s/%s; use another port", port->port,
                    holder->namespace_name, holder->name);
     else if (is_ingress_port(services, port->protocol, port->port) &&
              (stored != NULL || !access_is_owner(&check->connection->user)) &&
              services_others_have_ingresses(services, check->namespace_name))
         buf_printf(&check->reason,
-                   "port %u of the nodes serves the Ingresses of other namespaces; use an Ingress "
+                   "port %u on the nodes serves the Ingresses of other namespaces; use an Ingress "
                    "or another port",
                    port->port);
 }
@@ -84,7 +84,7 @@ static void check_service(struct write_check *check, const char *name)
     spec_service_fini(&spec);
 }
 
-/* ---- host ports */
+/* ---- Host ports */
 
 static bool has_host_port(const struct spec_workload *workload, const struct spec_host_port *port)
 {
@@ -95,8 +95,8 @@ static bool has_host_port(const struct spec_workload *workload, const struct spe
     return false;
 }
 
-/* On its node, a host port gets the traffic before the ingress proxy and before any Service. Node
- * ports are chosen without regard to host ports, so their whole range is reserved. */
+/* On its node, a host port takes precedence over the ingress proxy and all Services. Node ports are
+ * allocated without regard to host ports, so their whole range is reserved. */
 static void check_host_port(struct write_check *check, const struct spec_workload *stored,
                             const struct spec_host_port *port)
 {
@@ -104,17 +104,17 @@ static void check_host_port(struct write_check *check, const struct spec_workloa
     const struct service *holder = services_at_port(services, port->protocol, port->port);
     if (is_ingress_port(services, port->protocol, port->port))
         buf_printf(&check->reason,
-                   "hostPort %u is for Ingresses, and only a cluster administrator can take "
-                   "it; use an Ingress or another port",
+                   "hostPort %u is reserved for Ingresses, and only a cluster administrator can "
+                   "use it; use an Ingress or another port",
                    port->port);
     else if (port->port >= SPEC_NODE_PORT_MIN && port->port <= SPEC_NODE_PORT_MAX)
         buf_printf(&check->reason,
-                   "hostPort %u is for node ports, and only a cluster administrator can take it; "
-                   "use a NodePort Service or a port outside of %d to %d",
+                   "hostPort %u is reserved for node ports, and only a cluster administrator can "
+                   "use it; use a NodePort Service or a port outside %d to %d",
                    port->port, SPEC_NODE_PORT_MIN, SPEC_NODE_PORT_MAX);
     else if (holder != NULL && strcmp(holder->namespace_name, check->namespace_name) != 0 &&
              !has_host_port(stored, port))
-        buf_printf(&check->reason, "hostPort %u belongs to Service %s/%s; use another port",
+        buf_printf(&check->reason, "hostPort %u is used by Service %s/%s; use another port",
                    port->port, holder->namespace_name, holder->name);
 }
 

@@ -28,7 +28,7 @@ static const char *copy(struct bytes bytes, char *text, size_t text_bytes_max)
     return text;
 }
 
-/* `since` tells apart facts with the same reason that are not the same: a container's starts. */
+/* `since` distinguishes facts that have the same reason, such as successive container starts. */
 static void note(struct telling *telling, bool warning, const char *reason, uint64_t since,
                  const char *format, ...) __attribute__((format(printf, 5, 6)));
 
@@ -54,9 +54,9 @@ static void note(struct telling *telling, bool warning, const char *reason, uint
     telling->tell(telling->context, &telling->event);
 }
 
-/* ---- containers */
+/* ---- Containers */
 
-/* "": of an ephemeral container, which no spec names. */
+/* Returns "" for an ephemeral container, which is not in the spec. */
 static const char *image_of(const json_t *spec, const char *container)
 {
     static const char *const lists[] = {"containers", "initContainers"};
@@ -69,7 +69,7 @@ static const char *image_of(const json_t *spec, const char *container)
     return "";
 }
 
-/* A run that was not the first says how the one before it ended. */
+/* Records a container start. For a restart, the message includes how the previous run exited. */
 static void note_start(struct telling *telling, const struct wire_container_status *container)
 {
     char reason[WIRE_CONTAINER_STATUS_LAST_REASON_BYTES_MAX + 1];
@@ -78,7 +78,7 @@ static void note_start(struct telling *telling, const struct wire_container_stat
              telling->event.container);
     else
         note(telling, container->last_exit_code != 0, "Started", container->started_wall_ms,
-             "Started container %s again: its last run ended with %s, exit code %lld",
+             "Restarted container %s: its last run terminated with %s, exit code %lld",
              telling->event.container, copy(container->last_reason, reason, sizeof(reason)),
              (long long)container->last_exit_code);
 }
@@ -106,7 +106,7 @@ static void note_container(struct telling *telling, const struct wire_container_
     copy(container->message, message, sizeof(message));
     const char *image = image_of(spec, name);
     if (container->image_id.size_bytes > 0 && image[0] != '\0')
-        note(telling, false, "Pulled", 0, "Image \"%s\" is on the machine", image);
+        note(telling, false, "Pulled", 0, "Image \"%s\" is present on the node", image);
     if (container->state == WIRE_CONTAINER_STATE_WAITING)
         note_wait(telling, container);
     else if (container->started_wall_ms > 0)
@@ -115,14 +115,14 @@ static void note_container(struct telling *telling, const struct wire_container_
         note(telling, true, "Unhealthy", hash64(message, strlen(message), 0), "%s", message);
     if (container->state == WIRE_CONTAINER_STATE_TERMINATED && container->exit_code != 0)
         note(telling, true, "Failed", container->started_wall_ms,
-             "Container %s ended with exit code %lld: %s", name, (long long)container->exit_code,
+             "Container %s exited with code %lld: %s", name, (long long)container->exit_code,
              message);
     telling->event.container = "";
 }
 
-/* ---- the pod */
+/* ---- The pod */
 
-/* `image "web:1": 3 of 9 MB`: the same fact until another image comes. */
+/* Records one fact per image from progress messages such as `image "web:1": 3 of 9 MB`. */
 static void note_pull(struct telling *telling, const char *message)
 {
     const char *image = strchr(message, '"');
@@ -132,7 +132,7 @@ static void note_pull(struct telling *telling, const char *message)
              (int)length, image);
 }
 
-/* Why there are no containers yet. */
+/* Records why the pod has no containers yet. */
 static void note_trouble(struct telling *telling, const char *reason, const char *message)
 {
     uint64_t hash = hash64(message, strlen(message), 0);

@@ -1,9 +1,7 @@
-/*
- * What Events tell of pods and machines, derived from what a node knows of them. At any time some
- * facts hold: "container web runs since 12:00", "its image is being pulled". An Event is made of
- * each fact that did not hold when the pod was looked at before, so that none is told twice, and
- * what came and went between two looks is left out. Pure.
- */
+/* Derives a pod's Events from its assignment, without side effects. An assignment implies a set of
+ * facts, such as "container web has been running since 12:00". Each fact that was absent at the
+ * previous check produces one Event. Facts that appear and disappear between two checks are
+ * missed. */
 #ifndef SHOAL_API_FACTS_H
 #define SHOAL_API_FACTS_H
 
@@ -11,7 +9,7 @@
 
 #include "api/api.h"
 
-/* Of each container at most this many; three of the pod itself. */
+/* Maximum number of facts per container. The pod itself has up to three more. */
 #define FACTS_OF_CONTAINER 3
 #define FACTS_MAX          (FACTS_OF_CONTAINER * WIRE_CLAIM_CONTAINERS_COUNT_MAX + 3)
 
@@ -22,8 +20,8 @@ struct facts {
 
 typedef void (*facts_tell)(void *context, const struct api_object_event *event);
 
-/* Replaces `facts` by those of the claim and calls `tell` for each new one. `spec`: of the pod, may
- * be NULL. `node_name`: where it is. */
+/* Replaces `facts` with those of the assignment, and calls `emit` for each new one. `spec` is the
+ * pod's spec and may be NULL. */
 void facts_of_claim(struct facts *facts, const struct wire_claim *claim, const char *node_name,
                     const json_t *spec, facts_tell tell, void *context);
 

@@ -5,15 +5,15 @@
 #include "base/memory.h"
 #include "peer_request.h"
 
-/* Each costs a stream for a moment. */
+/* Limit for concurrent queries, each of which uses a stream. */
 #define ASKED_AT_ONCE_MAX 16
-/* A member that hangs costs the reader no more. */
+/* The longest that an unresponsive node can delay the client. */
 #define GATHER_MS_MAX    1500
 #define ANSWER_BYTES_MAX ((size_t)4 << 20)
 
 struct asked {
     struct gather *gather;
-    void *peer; /* NULL: free */
+    void *peer; /* NULL if this entry is unused. */
     struct buf answer;
 };
 
@@ -22,10 +22,10 @@ struct gather {
     const struct gather_handler *handler;
     void *state;
     struct peer_target target;
-    uint64_t *nodes; /* still to be asked */
+    uint64_t *nodes; /* Nodes not yet queried. */
     size_t nodes_count, nodes_capacity;
     struct asked asked[ASKED_AT_ONCE_MAX];
-    bool asking; /* in proceed(): answers that come at once do not start another */
+    bool asking; /* Prevents an immediate response from reentering `proceed`. */
 };
 
 static void gather_free(void *context)
@@ -52,7 +52,7 @@ static void finish(void *context)
     gather_free(gather);
 }
 
-/* A whole response: the member closes the connection behind it. */
+/* Handles a complete response, which ends when the peer closes the stream. */
 static void take_answer(struct gather *gather, const struct buf *answer)
 {
     struct http_head head;
@@ -99,7 +99,7 @@ static void ask(struct gather *gather, struct asked *asked, uint64_t node)
         asked->peer = NULL;
 }
 
-/* Asks the next members while there is room; ends when nobody is left. */
+/* Queries more nodes up to the concurrency limit, and finishes when none are left. */
 static void proceed(struct gather *gather)
 {
     bool waits = false;

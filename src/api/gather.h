@@ -1,7 +1,5 @@
-/*
- * What each member knows of itself alone (its pods' usage) is asked of all living members when
- * somebody wants to see it. Whoever does not answer in time is left out.
- */
+/* Queries all live nodes for data that is not replicated, such as pod usage. Nodes that do not
+ * respond in time are omitted. */
 #ifndef SHOAL_API_GATHER_H
 #define SHOAL_API_GATHER_H
 
@@ -9,15 +7,15 @@
 #include "api_internal.h"
 
 struct gather_handler {
-    /* The JSON of one member, this one included; borrowed. */
+    /* Receives the response of one node, including this one. The JSON is borrowed. */
     void (*take)(void *state, const json_t *answer);
-    /* All have answered, or the time is over: answers the request. `free` follows. */
+    /* Sends the response once all nodes have responded or timed out. `free` is called afterward. */
     void (*finish)(void *state, struct api_connection *connection);
     void (*free)(void *state);
 };
 
-/* Sends an anonymous GET of `target` (taken) to all other nodes, and adds `own` (taken), which is
- * this node's response. The handler must show the client only what the client may see. */
+/* Sends an anonymous GET for `target` to all other nodes, and adds `own`, this node's response.
+ * Takes ownership of both. The handler must filter out data that the client may not see. */
 void gather(struct api_connection *connection, struct peer_target target, json_t *own,
             const struct gather_handler *handler, void *state);
 

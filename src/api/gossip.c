@@ -1,4 +1,4 @@
-/* /shoal/v1/gossip: the protocol's own health, as this peer sees it. */
+/* /shoal/v1/gossip: membership and gossip statistics, as seen by this node. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +18,7 @@ struct members {
     json_t *items;
 };
 
-/* Nothing for what never was. */
+/* Adds the elapsed time, unless `at_boot_ms` is 0, which means never. */
 static void add_ago(json_t *json, const char *name, boot_ms_t now_boot_ms, boot_ms_t at_boot_ms)
 {
     if (at_boot_ms != 0)
@@ -54,7 +54,7 @@ static bool add_member(void *context, const struct brain_member *member)
     add_ago(json, "digestEqualMsAgo", now_boot_ms, member->digest_equal_boot_ms);
     add_ago(json, "digestDiffersMsAgo", now_boot_ms, member->digest_differs_boot_ms);
     wall_ms_t now_wall_ms = members->api->host.now(members->api->host.context).wall_ms;
-    wall_ms_t newest_wall_ms = member->records_seq >> 16; /* a clock value, as versions are */
+    wall_ms_t newest_wall_ms = member->records_seq >> 16; /* An HLC value, like a version. */
     if (newest_wall_ms > 0)
         add_ago(json, "newestRecordMsAgo",
                 now_wall_ms > newest_wall_ms ? now_wall_ms : newest_wall_ms, newest_wall_ms);
@@ -73,7 +73,7 @@ static void add_counter(void *user, const struct api_counter *counter)
     (void)json_object_set_new(user, counter->name, json_integer((json_int_t)counter->value));
 }
 
-/* "datagrams_replayed", "streams_bad_version" */
+/* Adds a counter with a name such as "datagrams_replayed" or "streams_bad_version". */
 static void add_reason(json_t *refused, const char *what, const char *reason, uint64_t count)
 {
     char name[96];

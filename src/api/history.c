@@ -1,4 +1,5 @@
-/* .../{plural}/{name}/history: the versions of an object, who wrote each and when. Shoal's own. */
+/* The history subresource, a Shoal extension: the versions of an object, with their writers and
+ * times. */
 #include <inttypes.h>
 #include <stdio.h>
 

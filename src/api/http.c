@@ -1,4 +1,4 @@
-/* Connections: HTTP/1.1 in, responses out. */
+/* The HTTP/1.1 server: connection lifecycle, request parsing and timeouts. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,18 +11,18 @@
 
 _Static_assert(API_HEADERS_BYTES_MAX == HTTP_HEAD_BYTES_MAX, "the parser enforces the limit");
 
-/* ---- the head of a request */
+/* ---- Request headers */
 
-/* What happens when a header is repeated. */
+/* How a repeated header is handled. */
 enum repeat {
     REPEAT_REPLACES,
-    REPEAT_LISTS,  /* the values form one list (RFC 9110 5.3) */
-    REPEAT_SPOILS, /* the values are concatenated, so that neither matches anything */
+    REPEAT_LISTS,  /* The values form one list (RFC 9110 5.3). */
+    REPEAT_SPOILS, /* The values are concatenated, so the result matches nothing. */
 };
 
 static const struct {
     const char *name;
-    size_t offset; /* of a struct buf in struct request */
+    size_t offset; /* Offset of a `struct buf` in `struct request`. */
     enum repeat repeat;
 } headers[] = {
     {"accept", offsetof(struct request, accept), REPEAT_LISTS},
@@ -65,7 +65,7 @@ static void take_head(struct request *request, const struct http_head *head)
         take_header(request, &head->fields[i]);
 }
 
-/* ---- life */
+/* ---- Connection lifecycle */
 
 struct api_connection *api_connection_new(struct api *api, const struct api_transport *transport,
                                           bool from_peer)
@@ -85,7 +85,7 @@ struct api_connection *api_connection_new(struct api *api, const struct api_tran
     api->connections_count++;
     buf_init(&connection->waiting, PIPELINE_BYTES_MAX);
     request_clear(&connection->request);
-    /* Whoever connects has something to ask. */
+    /* A new connection is expected to send a request promptly. */
     limits_enter(connection, TURN_HEAD);
     return connection;
 }
@@ -121,17 +121,17 @@ void connection_close(struct api_connection *connection)
     connection->transport.close(connection->transport.context);
 }
 
-/* Breaks off the request: what the client sends from now on is not looked at. */
+/* Fails the request and ignores all further input from the client. */
 static void refuse(struct api_connection *connection, int status, const char *reason,
                    const char *message)
 {
-    drop_ongoing(connection); /* an upload that breaks off */
+    drop_ongoing(connection); /* Cancel any upload in progress. */
     connection->busy = true;
     connection->request.keep_alive = false;
     respond_failure(connection, status, reason, NULL, "%s", message);
 }
 
-/* What came behind the request that upgraded the connection. */
+/* Passes on input that arrived after the request that upgraded the connection. */
 static void pass_input(struct api_connection *connection)
 {
     struct buf waiting = connection->waiting;
@@ -145,7 +145,7 @@ static void pass_input(struct api_connection *connection)
 
 static void end_request(struct api_connection *connection)
 {
-    connection->busy = true; /* the next request waits until this one is answered */
+    connection->busy = true; /* The next request waits for this response. */
     limits_enter(connection, TURN_ANSWER);
     if (connection->ongoing.body_end != NULL)
         connection->ongoing.body_end(connection->ongoing.state);
@@ -153,7 +153,7 @@ static void end_request(struct api_connection *connection)
         route(connection);
 }
 
-/* The body of an unauthenticated request is never read: the response goes out at once and closes
+/* The body of an unauthenticated request is never read: the response is sent immediately and closes
  * the connection. Only an authenticated request gets "100 Continue", and the API proxy relies on
  * that (docs/adr/0055). */
 static void begin_request(struct api_connection *connection, bool expects_continue)
@@ -214,7 +214,7 @@ static void read_body(struct api_connection *connection)
 {
     struct request *request = &connection->request;
     struct buf *input = &connection->waiting;
-    struct buf piece = BUF_INIT; /* for a handler that takes the body as a stream */
+    struct buf piece = BUF_INIT; /* For a handler that streams the body. */
     size_t used_bytes = 0;
     if (!http_framing_decode(&connection->body, (struct bytes){input->data, input->size_bytes},
                              connection->ongoing.body != NULL ? &piece : &request->body, NULL,
@@ -233,7 +233,7 @@ static void read_body(struct api_connection *connection)
         end_request(connection);
 }
 
-/* Feeds what waits, one request at a time; a handler may answer at once or later. */
+/* Processes buffered requests one at a time. A handler may respond immediately or later. */
 void connection_feed(struct api_connection *connection)
 {
     if (connection->in_parser)
@@ -249,7 +249,8 @@ void connection_feed(struct api_connection *connection)
     pass_input(connection);
 }
 
-/* Whoever holds most is cut off, so that small requests go on. False: that was this one. */
+/* Aborts the connections that use the most memory until the total is within the limit. Returns
+ * false if this connection was aborted. */
 static bool keep_memory(struct api_connection *connection)
 {
     struct api_connection *heaviest = NULL;
@@ -292,7 +293,7 @@ void api_connection_writable(struct api_connection *connection)
         connection->ongoing.writable(connection->ongoing.state);
 }
 
-/* ---- the whole */
+/* ---- The server */
 
 struct api *api_new(const struct api_host *host)
 {
@@ -355,7 +356,7 @@ boot_ms_t api_deadline(const struct api *api)
     return deadline_boot_ms;
 }
 
-/* A request that began and does not end is told so; others are let go. */
+/* Responds with 408 to a partially received request, and aborts any other connection. */
 static void time_out(struct api_connection *connection)
 {
     bool half_sent = connection->turn == TURN_HEAD || connection->turn == TURN_BODY;
@@ -375,7 +376,7 @@ void api_tick(struct api *api)
         if (connection->ongoing.times_out &&
             now_boot_ms > connection->busy_since_boot_ms + REQUEST_TIMEOUT_MS) {
             drop_ongoing(connection);
-            respond_failure(connection, 504, "Timeout", NULL, "no answer within %d s",
+            respond_failure(connection, 504, "Timeout", NULL, "the request timed out after %d s",
                             REQUEST_TIMEOUT_MS / 1000);
         }
         if (connection->ongoing.due != NULL && now_boot_ms >= connection->ongoing.due_boot_ms)

@@ -1,9 +1,7 @@
-/*
- * Who asks. Accesses are replicated objects under ACCESS_PREFIX, one a name, which hold the hashes
- * of their tokens; tokens of service accounts are signed (api/token.h). This peer can check both
- * and needs nobody for it. Root on this node and holders of a join token, who could add a node, are
- * owners. A tunnel from another node has the user that its only request names, or none.
- */
+/* Authenticates requests. Credentials are replicated objects under ACCESS_PREFIX that hold token
+ * hashes, and service account tokens are signed (api/token.h), so each node verifies both locally.
+ * Root on this node is an owner, as are holders of a join token, who could add a node anyway. A
+ * tunnel from a peer carries one request, which names its user or is anonymous. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +18,7 @@
 #include "spec/field.h"
 #include "spec/owner.h"
 
-/* ---- the accesses that there are */
+/* ---- The credential table */
 
 static bool read_hash(const char *text, uint8_t hash[static ACCESS_HASH_BYTES])
 {
@@ -36,7 +34,7 @@ static bool read_hash(const char *text, uint8_t hash[static ACCESS_HASH_BYTES])
     return true;
 }
 
-/* One user for each of its tokens. */
+/* Adds one user entry for each token of the credential. */
 static bool add_users(void *context, const struct brain_object *object)
 {
     struct accesses *accesses = context;
@@ -88,7 +86,7 @@ static const struct accesses *all_of(struct api *api)
     return accesses;
 }
 
-/* False: there is none with that hash that has not ended. */
+/* Returns false if no unexpired token has this hash. */
 static bool find_hash(struct api *api, const uint8_t hash[static ACCESS_HASH_BYTES],
                       struct access_user *user)
 {
@@ -128,9 +126,10 @@ void accesses_note(struct api *api, struct bytes key)
             api->accesses.changed = true;
 }
 
-/* ---- service accounts */
+/* ---- Service accounts */
 
-/* The account's uid, "" for "default" that nobody has written. False: there is no such account. */
+/* Gets the account's UID, which is "" for the implicit "default" account. Returns false if the
+ * account does not exist. */
 static bool account_uid(struct api *api, const char *namespace_name, const char *name,
                         char uid[static SPEC_UID_TEXT_BYTES])
 {
@@ -146,7 +145,7 @@ static bool account_uid(struct api *api, const char *namespace_name, const char 
     return true;
 }
 
-/* An account that was deleted, or made again since, is another one. */
+/* Returns false if the token's account has been deleted or recreated. */
 static bool is_current(struct api *api, const json_t *about)
 {
     char uid[SPEC_UID_TEXT_BYTES];
@@ -201,7 +200,8 @@ bool access_has_audience(const json_t *claims, const char *audience)
     return false;
 }
 
-/* Clocks of members differ: an end that is a moment away here may be behind us there. */
+/* Authenticates a service account token. Clocks differ, so it may already have expired on other
+ * nodes. */
 static bool find_account(struct api *api, const char *token, struct access_user *user)
 {
     json_t *claims = access_token_claims(api, token);
@@ -221,7 +221,7 @@ static bool find_account(struct api *api, const char *token, struct access_user 
     return found;
 }
 
-/* ---- who asks */
+/* ---- Authentication */
 
 static void set_owner(struct access_user *user, const char *name)
 {
@@ -229,7 +229,8 @@ static void set_owner(struct access_user *user, const char *name)
     memcpy(user->name, name, strlen(name) + 1);
 }
 
-/* "view default alice"; the namespace "*" stands for all. False: this is nobody. */
+/* Parses a user such as "view default alice". The namespace "*" means all. Returns false if
+ * invalid. */
 static bool parse_user(const char *text, struct access_user *user)
 {
     char role[8], namespace_name[SPEC_NAMESPACE_CHARS_MAX + 1];
@@ -253,7 +254,7 @@ void access_format(const struct access_user *user, struct buf *text)
 bool access_find_token(struct api *api, const char *token, struct access_user *user)
 {
     uint8_t hash[SEAL_DIGEST_BYTES];
-    _Static_assert(SEAL_DIGEST_BYTES == ACCESS_HASH_BYTES, "one hash");
+    _Static_assert(SEAL_DIGEST_BYTES == ACCESS_HASH_BYTES, "token hashes must be digests");
     if (strchr(token, '.') != NULL)
         return find_account(api, token, user);
     seal_digest((struct bytes){(const uint8_t *)token, strlen(token)}, hash);
@@ -280,7 +281,6 @@ bool access_has_tenants(struct api *api, const char *namespace_name)
     return false;
 }
 
-/* Whom a binding makes administrator of the cluster is one in all that follows. */
 void access_promote(struct api *api, struct access_user *user)
 {
     static const struct access_wish everything = {.verb = "*",
@@ -304,7 +304,7 @@ static bool find_bearer(struct api *api, const char *authorization, struct acces
     return access_find_token(api, token + strspn(token, " "), user);
 }
 
-/* `kubectl --as`. Who may not is refused by access_allows(). */
+/* Implements `kubectl --as`. `access_allows` rejects users who may not impersonate. */
 static void impersonate(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
@@ -348,7 +348,7 @@ void access_take(struct api_connection *connection)
         impersonate(connection);
 }
 
-/* ---- accesses that are revoked or end while they are used */
+/* ---- Credentials that are revoked or expire during a request */
 
 boot_ms_t access_due(const struct api_connection *connection)
 {
@@ -362,7 +362,7 @@ boot_ms_t access_due(const struct api_connection *connection)
     return ends_wall_ms != 0 ? now.boot_ms + (ends_wall_ms - now.wall_ms) : BOOT_MS_NEVER;
 }
 
-/* Also ends a watch: its client comes again, and is refused then. */
+/* This also terminates watches. The client reconnects and is then rejected. */
 bool access_lost(struct api_connection *connection)
 {
     wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;

@@ -1,4 +1,4 @@
-/* Images of this node: list, and load from an archive in the request's body. */
+/* Lists, loads, pulls and removes this node's images. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,8 +27,8 @@ void images_list(struct api_connection *connection)
 }
 
 struct load {
-    struct api_connection *connection; /* NULL: the client is gone */
-    void *handle;                      /* NULL: refused or being finished */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
+    void *handle;                      /* NULL after an error. */
     struct error error;
     bool finishing;
 };
@@ -38,7 +38,7 @@ static void load_abandon(void *state)
     struct load *load = state;
     struct api *api = load->connection->api;
     if (load->finishing) {
-        load->connection = NULL; /* the worker's answer frees it */
+        load->connection = NULL; /* `load_done` frees the load. */
         return;
     }
     if (load->handle != NULL)
@@ -58,7 +58,7 @@ static void load_body(void *state, struct bytes data)
     }
 }
 
-/* An array of what stands in lines. */
+/* Returns the lines of `text` as a JSON array. */
 static json_t *lines_of(const char *text)
 {
     json_t *list = json_array();
@@ -116,10 +116,10 @@ void images_load_begin(struct api_connection *connection)
         .state = load, .abandon = load_abandon, .body = load_body, .body_end = load_end};
 }
 
-/* ---- remove */
+/* ---- Remove */
 
 struct removal {
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
 static void removal_abandon(void *state)
@@ -150,7 +150,7 @@ static void remove_images(struct api_connection *connection, bool unused)
     struct api *api = connection->api;
     const char *name = request_query(&connection->request, "image");
     if (!unused && name == NULL) {
-        respond_failure(connection, 400, "BadRequest", NULL, "?image= says which");
+        respond_failure(connection, 400, "BadRequest", NULL, "the image parameter is required");
         return;
     }
     struct removal *removal = MEM_NEW(struct removal);
@@ -169,7 +169,7 @@ void images_remove_unused(struct api_connection *connection)
     remove_images(connection, true);
 }
 
-/* ---- pull: lines of JSON, the last one with "node" or "error" */
+/* ---- Pull. The response is JSON lines, and the last line has "node" or "error". */
 
 struct pulling {
     struct api_connection *connection;

@@ -1,4 +1,4 @@
-/* Status of Ingresses: where they are served, and what keeps requests from their pods. */
+/* Computes the status of an Ingress: the nodes that serve it, and the problems that affect it. */
 #include "api/ingress.h"
 
 #include <stdio.h>
@@ -15,10 +15,11 @@
 #include "spec/ingress.h"
 #include "spec/stored.h"
 
-/* A chain has three certificates of 2 KiB or so. Each takes the proxy a millisecond to parse. */
+/* A typical chain has three certificates of about 2 KiB. The proxy needs about 1 ms to parse
+ * each. */
 #define PEM_BYTES_MAX    ((size_t)32 << 10)
 #define CHAIN_LENGTH_MAX 10
-/* The Secrets of one Ingress are decrypted and parsed in one turn of the loop. */
+/* The Secrets of one Ingress are decrypted and parsed in a single event loop iteration. */
 #define SECRETS_BYTES_MAX ((size_t)4 << 20)
 /* A status lists this many problems, and verifies the keys of this many Secrets. */
 #define PROBLEMS_MAX 32
@@ -61,7 +62,7 @@ static bool add_machine(void *context, const struct brain_member *member)
     return true;
 }
 
-/* ---- what is wrong */
+/* ---- Problems */
 
 static void add_problem(json_t *problems, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -111,29 +112,29 @@ static void check_backend(const struct services *services, const char *namespace
     const struct service *service = services_find(services, namespace_name, route->service);
     size_t port = 0, ready_count = 0;
     if (service == NULL || service->spec == NULL) {
-        add_problem(problems, "there is no Service %s", route->service);
+        add_problem(problems, "Service %s does not exist", route->service);
         return;
     }
     if (service->spec->type == SPEC_SERVICE_EXTERNAL_NAME) {
         add_problem(problems,
-                    "the Service %s is an external name, to which no Ingress leads: "
-                    "use a Service without a selector, and an EndpointSlice",
+                    "Service %s has type ExternalName, which an Ingress cannot route to: use a "
+                    "Service without a selector and an EndpointSlice",
                     route->service);
         return;
     }
     while (port < service->spec->ports_count && !is_port(&service->spec->ports[port], route->port))
         port++;
     if (port == service->spec->ports_count) {
-        add_problem(problems, "the Service %s has no TCP port %s", route->service, route->port);
+        add_problem(problems, "Service %s has no TCP port %s", route->service, route->port);
         return;
     }
     for (size_t i = 0; i < service->endpoints_count; i++)
         ready_count += service->endpoints[i].ready && service->endpoints[i].ports[port] != 0;
     if (ready_count == 0)
-        add_problem(problems, "no pod of the Service %s is ready", route->service);
+        add_problem(problems, "Service %s has no ready pods", route->service);
 }
 
-/* Appends the text of a value of the Secret. */
+/* Appends the decoded value of a Secret key. */
 static void take_value(const json_t *secret, const char *name, struct buf *text)
 {
     const json_t *data = json_object_get(secret, "data");
@@ -167,7 +168,7 @@ static int check_pem(const struct ingress_certificate *certificate, struct error
         length++;
     if (chain->size_bytes + key->size_bytes > PEM_BYTES_MAX || length > CHAIN_LENGTH_MAX)
         return error_set(error, ERROR_LIMIT,
-                         "tls.crt and tls.key can have %zu KiB and %d certificates",
+                         "tls.crt and tls.key are limited to %zu KiB and %d certificates",
                          PEM_BYTES_MAX >> 10, CHAIN_LENGTH_MAX);
     return 0;
 }
@@ -182,9 +183,10 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
     clear_pem(certificate);
     if (!spec_key_set(&key, SPEC_KIND_SECRET, namespace_name, name) ||
         !brain_object(host->brain(host->context), spec_key_format(&key, text), &object))
-        return error_set(error, ERROR_NOT_FOUND, "there is no Secret %s", name);
+        return error_set(error, ERROR_NOT_FOUND, "Secret %s does not exist", name);
     if (certificate->read_bytes + object.body.size_bytes > SECRETS_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "the Secrets of one Ingress can have %zu MiB in total",
+        return error_set(error, ERROR_LIMIT,
+                         "the Secrets of one Ingress are limited to %zu MiB in total",
                          SECRETS_BYTES_MAX >> 20);
     certificate->read_bytes += object.body.size_bytes;
     json_t *secret = spec_stored_parse(object.body.data, object.body.size_bytes);
@@ -216,7 +218,7 @@ static void check_secrets(struct api *api, const struct spec_ingress *ingress, j
         if (error.code == ERROR_NOT_FOUND)
             add_problem(problems, "%s: its hosts have no certificate", error.message);
         else if (error.code != 0)
-            add_problem(problems, "the certificate of the Secret %s is not served: %s", name,
+            add_problem(problems, "cannot serve the certificate in Secret %s: %s", name,
                         error.message);
     }
     ingress_certificate_fini(&certificate);
@@ -231,14 +233,13 @@ static void check_tls_hosts(const struct services *services, const struct spec_i
             const char *host = ingress->certificates[i].hosts[j];
             const char *owner = host[0] != '*' ? services_host_owner(services, host) : NULL;
             if (owner != NULL && strcmp(owner, ingress->namespace_name) != 0)
-                add_problem(
-                    problems,
-                    "its certificate is not served for %s, which belongs to the namespace %s", host,
-                    owner);
+                add_problem(problems,
+                            "the certificate is not served for %s, which belongs to namespace %s",
+                            host, owner);
         }
 }
 
-/* ---- requests that this machine has taken */
+/* ---- Requests received by this node */
 
 struct count {
     char ingress[SPEC_KEY_TEXT_BYTES_MAX];
@@ -271,9 +272,9 @@ static json_t *count_requests(struct api *api, const char *key)
                      (json_int_t)(total > 0 ? count.duration_ms / total : 0));
 }
 
-/* ---- the status */
+/* ---- Status */
 
-/* Returns NULL for an Ingress that is no canary. */
+/* Returns NULL if the Ingress is not a canary. */
 static json_t *canary_status(const struct brain *brain, const struct brain_object *object,
                              struct spec_ingress *ingress, json_t *problems)
 {
@@ -282,13 +283,13 @@ static json_t *canary_status(const struct brain *brain, const struct brain_objec
         return NULL;
     size_t step = ingress_join_progress(brain, object->uid, ingress);
     if (canary->stopped[0] != '\0')
-        add_problem(problems,
-                    "this canary is stopped: %s. It goes on when its "
-                    "annotation " SPEC_ANNOTATION_CANARY_STOPPED " is taken off",
-                    canary->stopped);
+        add_problem(
+            problems,
+            "this canary is stopped: %s. Remove its annotation " SPEC_ANNOTATION_CANARY_STOPPED " to resume it",
+            canary->stopped);
     else if (canary->steps.count > 0 && step == 0)
-        add_problem(problems,
-                    "its first step begins when its Services select pods, and all are Ready");
+        add_problem(problems, "the first step starts when the canary's Services select pods and "
+                              "all of them are Ready");
     return json_pack("{s:I, s:I}", "weight", (json_int_t)canary->weight, "step", (json_int_t)step);
 }
 
@@ -301,8 +302,7 @@ json_t *ingress_status(struct api *api, const struct brain_object *object)
     if (spec_ingress_decode(object->body, &ingress, &error) < 0) {
         add_problem(problems, "%s", error.message);
     } else if (!ingress_is_served(brain, ingress.class_name)) {
-        add_problem(problems, "its IngressClass %s belongs to another controller",
-                    ingress.class_name);
+        add_problem(problems, "IngressClass %s belongs to another controller", ingress.class_name);
     } else {
         const struct services *services = brain_services(brain);
         brain_each_member(brain, add_machine, machines);

@@ -8,10 +8,10 @@
 
 #define COUNTER_BITS 16
 #define ONE_MS       (UINT64_C(1) << COUNTER_BITS)
-/* In the counter of a revision: a position, of the peer whose mark the lower bits are. */
+/* Marks a revision as a journal position. The lower bits of the counter identify the node. */
 #define IS_POSITION UINT64_C(0x8000)
 #define MARK_MASK   UINT64_C(0x7fff)
-/* What was there before an agent started has reached the other members so long after. */
+/* After this long, the state that an agent had at startup has reached the other nodes. */
 #define START_MS 5000
 
 RB_HEAD(entries_by_key, journal_entry);
@@ -21,9 +21,9 @@ struct journal {
     struct entries_by_key by_key;
     struct entries_by_change by_change;
     size_t count, bytes;
-    uint64_t clock; /* the newest position */
+    uint64_t clock; /* The latest position. */
     uint64_t began, dropped;
-    uint64_t rejoined; /* 0: never */
+    uint64_t rejoined; /* Position of the last rejoin, or 0. */
 };
 
 static int compare(const struct journal_entry *a, const struct journal_entry *b)
@@ -171,7 +171,7 @@ struct journal_entry *journal_next(const struct journal_entry *entry)
     return TAILQ_NEXT(entry, by_change);
 }
 
-/* ---- revisions */
+/* ---- Revisions */
 
 static uint64_t mark_of(uint64_t peer)
 {
@@ -202,16 +202,16 @@ bool journal_resume(struct journal *journal, struct instant now, uint64_t revisi
     uint64_t position = seen > overlap ? seen - overlap : 0;
     bool own = journal_is_own(revision, peer) && seen <= end;
     if (own)
-        position = seen > 0 ? seen - 1 : 0; /* more may have come in its millisecond */
+        position = seen > 0 ? seen - 1 : 0; /* More changes may share that millisecond. */
     else if (seen < journal->began + at_ms(START_MS) || position <= journal->rejoined)
         return false;
     if (journal->dropped == journal->began && position < journal->began && seen >= journal->began)
-        position = journal->began; /* nothing is forgotten yet */
+        position = journal->began; /* Nothing has been dropped yet. */
     *ret_position = position;
     return position >= journal->dropped && position <= end;
 }
 
-/* ---- following */
+/* ---- Watch events */
 
 struct journal_news journal_news(const struct journal_entry *entry, bool there, uint64_t from,
                                  uint64_t seen)

@@ -1,4 +1,4 @@
-/* /shoal/v1/keys: the cluster's key ring, without the keys. */
+/* /shoal/v1/keys: shows and rotates the cluster's keyring. Key material is never returned. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "kinds.h"
 
-/* ---- reading */
+/* ---- Reading */
 
 struct ring_view {
     struct api *api;
@@ -15,7 +15,7 @@ struct ring_view {
     size_t keys_count;
     json_t *confirmed[BRAIN_KEYS_MAX], *missing[BRAIN_KEYS_MAX], *sealing[BRAIN_KEYS_MAX];
     json_t *away;
-    bool settled; /* every living member holds what we hold */
+    bool settled; /* Every live node has the same keys as this one. */
 };
 
 static bool add_key(void *context, const struct brain_key *key)
@@ -86,10 +86,10 @@ void keys_list(struct api_connection *connection)
     respond_json(connection, 200, present_ring(connection->api));
 }
 
-/* ---- steps */
+/* ---- Rotation steps */
 
 struct step {
-    struct api_connection *connection; /* NULL: it is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
     uint8_t key_id;
     bool renewed;
 };
@@ -143,7 +143,7 @@ static void submit(struct api_connection *connection, const struct brain_request
     api->host.submit(api->host.context, request, on_reply, step);
 }
 
-/* ---- the certificate authority */
+/* ---- The certificate authority */
 
 static bool note_ban(void *context, const struct brain_object *object)
 {
@@ -153,8 +153,8 @@ static bool note_ban(void *context, const struct brain_object *object)
     return true;
 }
 
-/* A node that was banned since then could pose as a member to Kubernetes' clients. Otherwise the
- * authority stays, since a new one makes all kubeconfig files void. */
+/* Replaces the CA only if a node was banned after it was created, because that node could
+ * impersonate the API server. Replacing the CA invalidates all kubeconfig files. */
 static void renew_authority(struct api_connection *connection)
 {
     struct api *api = connection->api;
@@ -175,7 +175,7 @@ static void renew_authority(struct api_connection *connection)
     memset(&key, 0, sizeof(key));
 }
 
-/* ---- the key for data */
+/* ---- The data key */
 
 static void reseal(struct api_connection *connection)
 {
@@ -193,7 +193,7 @@ static void reseal(struct api_connection *connection)
     }
 }
 
-/* ---- requests */
+/* ---- Handlers */
 
 void keys_step(struct api_connection *connection)
 {

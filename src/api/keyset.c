@@ -10,7 +10,7 @@ void keyset_fini(struct keyset *set)
     *set = (struct keyset){.places = NULL};
 }
 
-/* Where it is, or the empty place where it belongs. */
+/* Returns the bucket that holds the hash, or the empty bucket where it belongs. */
 static size_t find(const struct keyset *set, uint64_t hash)
 {
     size_t at = hash & (set->capacity - 1);
@@ -41,7 +41,7 @@ static void grow(struct keyset *set)
     *set = larger;
 }
 
-/* Those behind an emptied place that had to step aside for it move up. */
+/* Empties a bucket and reinserts the entries that follow it in the probe sequence. */
 static void take_out(struct keyset *set, size_t at)
 {
     set->places[at] = 0;

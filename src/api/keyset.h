@@ -1,4 +1,5 @@
-/* A set of hashes: what a client of a watch has. 16 to 32 bytes for each. */
+/* A set of hashes, used to track which objects a watch client has. Uses 16 to 32 bytes per
+ * entry. */
 #ifndef SHOAL_API_KEYSET_H
 #define SHOAL_API_KEYSET_H
 
@@ -6,15 +7,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Zeroed: empty. Open addressing; 0 marks an empty place. */
+/* An open-addressing table in which 0 marks an empty bucket. A zeroed struct is an empty set. */
 struct keyset {
     uint64_t *places;
-    size_t count, capacity; /* capacity: a power of two, or 0 */
+    size_t count, capacity; /* `capacity` is 0 or a power of two. */
 };
 
 void keyset_fini(struct keyset *set);
 bool keyset_has(const struct keyset *set, uint64_t hash);
-/* Puts it in, or takes it out. O(1) on average. */
+/* Adds the hash if `in` is true, and removes it otherwise. O(1) on average. */
 void keyset_set(struct keyset *set, uint64_t hash, bool in);
 
 #endif

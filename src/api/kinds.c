@@ -1,5 +1,4 @@
-/* Where the API takes the objects of each kind from, and what it adds to them. A kind without an
- * entry is a plain object of the store. */
+/* The table of per-kind API hooks. A kind without an entry is a plain stored object. */
 #include <stdio.h>
 
 #include "kinds.h"
@@ -7,7 +6,8 @@
 #include "spec/field.h"
 #include "spec/revision.h"
 
-/* Clients go back to a revision by replacing all annotations, so there must be some. */
+/* Adds the revision annotation. Clients roll back by replacing all annotations, so the map must
+ * exist. */
 static void complete_deployment(json_t *item)
 {
     json_t *metadata = json_object_get(item, "metadata");
@@ -24,7 +24,8 @@ static void complete_deployment(json_t *item)
     (void)json_object_set_new(annotations, SPEC_ANNOTATION_REVISION, json_string(text));
 }
 
-/* As many pods as run a version of a Deployment are wanted of it. */
+/* For a Deployment's ReplicaSet, the desired replica count is the number of pods running that
+ * version. */
 static void complete_replicaset(json_t *item)
 {
     if (field_at(item, "spec.replicas") != NULL)

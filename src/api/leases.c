@@ -1,9 +1,7 @@
-/*
- * Leases (coordination.k8s.io/v1), which are strong registers (proto/registers.md 5). Reading and
- * writing go to a majority of the voters. A client that elects leaders as Kubernetes' do creates,
- * reads and replaces; what it sends is checked against what time it is at the voters, so that a
- * client whose own clock is wrong cannot take what is held.
- */
+/* Serves Leases (coordination.k8s.io/v1), which are linearizable registers (proto/registers.md 5).
+ * Reads and writes go to a majority of the voters. Kubernetes leader election uses create, get and
+ * update. Expiration is checked with the voters' clocks, so a client with a wrong clock cannot take
+ * a lease that is still held. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,24 +18,24 @@
 #define API_VERSION   "coordination.k8s.io/v1"
 #define TOKEN         "shoal.dev/fencing-token"
 #define KEY_BYTES_MAX 512
-/* Lists are at most this large: 16,384 registers of at most a KiB and their keys. */
+/* Fits the largest list: 16,384 registers of at most 1 KiB, plus their keys. */
 #define ARENA_BYTES_MAX ((size_t)64 << 20)
 
 enum step { STEP_LIST, STEP_GET, STEP_CREATE, STEP_REPLACE, STEP_DELETE, STEP_DELETE_DRY };
 
 struct asked {
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
     enum step step;
     char key[KEY_BYTES_MAX];
     char name[256];
-    /* Of a write. */
+    /* These fields are set for writes. */
     char holder[256];
     uint32_t duration_ms;
     bool has_version;
     uint64_t version;
 };
 
-/* ---- presenting */
+/* ---- Formatting */
 
 static json_t *micro_time(wall_ms_t wall_ms)
 {
@@ -86,7 +84,7 @@ static json_t *names_of(struct api *api, const uint64_t *nodes, size_t count)
     return names;
 }
 
-/* A key as it came from voters: only what is a lease's is shown. */
+/* Copies a register key received from the voters. Returns false if it is not the key of a Lease. */
 static bool lease_key(struct bytes key, char text[static KEY_BYTES_MAX])
 {
     if (key.size_bytes >= KEY_BYTES_MAX)
@@ -119,7 +117,7 @@ static void respond_list(struct asked *asked, const struct wire_register_answer 
                            "roster", roster));
 }
 
-/* ---- asking */
+/* ---- Register operations */
 
 static void abandon(void *state)
 {
@@ -181,7 +179,8 @@ static void respond_answer(struct asked *asked, enum error_code code, const char
         respond_list(asked, answer);
     else if (asked->step == STEP_DELETE_DRY && !missing && asked->has_version &&
              asked->version != answer->records[0].value.sequence)
-        respond_error(asked->connection, ERROR_CONFLICT, "the Lease has another resourceVersion");
+        respond_error(asked->connection, ERROR_CONFLICT,
+                      "the Lease has a different resourceVersion");
     else if ((asked->step == STEP_DELETE && code == ERROR_NONE) ||
              (asked->step == STEP_DELETE_DRY && !missing))
         respond_deleted(asked);
@@ -199,7 +198,7 @@ static void on_answer(void *user, enum error_code code, const char *message, str
         asked->connection->ongoing = (struct ongoing){.state = NULL};
         if (encoded.size_bytes > 0 &&
             wire_register_answer_decode(encoded, &arena, &answer) != WIRE_OK)
-            respond_error(asked->connection, ERROR_INTERNAL, "the answer does not decode");
+            respond_error(asked->connection, ERROR_INTERNAL, "cannot decode the register response");
         else
             respond_answer(asked, code, message, &answer);
     }
@@ -207,7 +206,7 @@ static void on_answer(void *user, enum error_code code, const char *message, str
     mem_free(asked);
 }
 
-/* ---- what came */
+/* ---- Request parsing */
 
 static bool parse_version(const json_t *metadata, struct asked *asked)
 {
@@ -220,7 +219,7 @@ static bool parse_version(const json_t *metadata, struct asked *asked)
     return *end == '\0';
 }
 
-/* NULL, or what is wrong with it. */
+/* Returns a validation error, or NULL on success. */
 static const char *parse_lease(const json_t *lease, struct asked *asked)
 {
     const json_t *metadata = json_object_get(lease, "metadata");
@@ -231,13 +230,13 @@ static const char *parse_lease(const json_t *lease, struct asked *asked)
     if (!json_is_object(metadata) || name == NULL || name[0] == '\0' || strchr(name, '/') != NULL)
         return "metadata.name: required";
     if (asked->name[0] != '\0' && strcmp(asked->name, name) != 0)
-        return "metadata.name: must be the one in the path";
+        return "metadata.name: must match the name in the URL";
     if (!parse_version(metadata, asked))
-        return "metadata.resourceVersion: not one that was given out";
+        return "metadata.resourceVersion: invalid value";
     if (holder != NULL && !json_is_null(holder) && !json_is_string(holder))
-        return "spec.holderIdentity: text";
+        return "spec.holderIdentity: must be a string";
     if (holder != NULL && json_string_length(holder) > WIRE_LEASE_HOLDER_BYTES_MAX)
-        return "spec.holderIdentity: at most 128 bytes";
+        return "spec.holderIdentity: must be at most 128 bytes";
     bool holds = json_string_length(holder) > 0;
     if (holds && (!json_is_integer(seconds) || json_integer_value(seconds) < 1 ||
                   json_integer_value(seconds) > 600))
@@ -252,12 +251,12 @@ static void write_lease(struct asked *asked, const char *namespace_name, bool cr
 {
     struct api_connection *connection = asked->connection;
     json_t *lease = body_json(connection, &ERROR_INIT);
-    const char *wrong = !json_is_object(lease) ? "the body is not an object in JSON or protobuf"
+    const char *wrong = !json_is_object(lease) ? "the body must be an object in JSON or protobuf"
                                                : parse_lease(lease, asked);
     if (wrong == NULL && creates && asked->holder[0] == '\0')
-        wrong = "spec.holderIdentity: a lease is made by who takes it";
+        wrong = "spec.holderIdentity: required to create a lease";
     if (wrong == NULL && !asked->has_version && asked->holder[0] == '\0')
-        wrong = "metadata.resourceVersion: required of one who lets go";
+        wrong = "metadata.resourceVersion: required to release a lease";
     if (creates) {
         asked->has_version = false;
         asked->version = 0;
@@ -290,12 +289,13 @@ static void read_leases(struct asked *asked, const char *namespace_name)
     submit(asked, one ? &read : &list);
 }
 
-/* Like a release, it frees the Lease at once. A Lease has no UID that a precondition could name. */
+/* Deleting frees the Lease immediately, like a release. Leases have no UID to use in a
+ * precondition. */
 static void delete_lease(struct asked *asked, const char *namespace_name)
 {
     struct api_connection *connection = asked->connection;
     struct delete_options options;
-    /* A ConfigMap stands in for any kind that owns nothing. */
+    /* Pass ConfigMap as an arbitrary kind that has no dependents. */
     if (!delete_options_take(connection, spec_kind_info(SPEC_KIND_CONFIGMAP), &options)) {
         mem_free(asked);
         return;
@@ -327,7 +327,7 @@ void leases_handle(struct api_connection *connection)
         respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
     } else if (request_flag(request, "watch")) {
         respond_failure(connection, 405, "MethodNotAllowed", NULL,
-                        "leases cannot be watched; read them again");
+                        "leases cannot be watched; poll them instead");
     } else if (strlen(namespace_name) > SPEC_NAMESPACE_CHARS_MAX ||
                strlen(name) >= sizeof(((struct asked *)0)->name)) {
         respond_failure(connection, 422, "Invalid", NULL, "the name is too long");
@@ -372,7 +372,7 @@ void roster_reset_handle(struct api_connection *connection)
     const struct brain_request request = {.verb = BRAIN_REGISTER, .key = "", .strong = &strong};
     if (!request_flag(&connection->request, "voters-are-lost")) {
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "say voters-are-lost=true, if they are");
+                        "set voters-are-lost=true to confirm that the voters are permanently lost");
         return;
     }
     struct asked *asked = MEM_NEW(struct asked);

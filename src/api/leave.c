@@ -1,18 +1,18 @@
-/* /shoal/v1/leave. POST: this node leaves the cluster, and its agent exits. GET: which volumes that
- * would strand. */
+/* /shoal/v1/leave. POST makes this node leave the cluster and its agent exit. GET lists the volumes
+ * that leaving would strand. */
 #include <stdlib.h>
 
 #include "api_internal.h"
 #include "base/memory.h"
 #include "stranded.h"
 
-/* For its pods to start elsewhere: images may have to be pulled. */
+/* Time for the node's pods to start elsewhere, which may include pulling images. */
 #define MOVE_S_DEFAULT 120
 #define MOVE_S_MAX     3600
 
 struct leaving {
     struct api *api;
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
     uint32_t move_ms;
     bool force, keeps_volumes;
 };
@@ -48,7 +48,7 @@ static void on_left(void *user, enum error_code code, const char *message, struc
         host->stays(host->context);
 }
 
-/* Returns true, after calling `reply`, if leaving would strand volumes. Takes `disk`. */
+/* Calls `reply` and returns true if leaving would strand volumes. Takes ownership of `disk`. */
 static bool refuses(struct leaving *leaving, json_t *disk,
                     void (*reply)(void *user, enum error_code code, const char *message,
                                   struct bytes object))
@@ -69,7 +69,7 @@ static void on_last_request(void *user)
     const struct api_host *host = &leaving->api->host;
     const struct brain_request request = {
         .verb = BRAIN_LEAVE, .ack_timeout_ms = leaving->move_ms, .force = leaving->force};
-    if (!refuses(leaving, NULL, on_left)) /* a claim may have been bound here meanwhile */
+    if (!refuses(leaving, NULL, on_left)) /* A PVC may have been bound here during the drain. */
         host->submit(host->context, &request, on_left, leaving);
 }
 
@@ -82,7 +82,7 @@ static void on_measured(void *user, json_t *disk)
         mem_free(leaving);
     } else if (!refuses(leaving, disk, on_reply) &&
                !host->await_last_requests(host->context, on_last_request, leaving)) {
-        on_reply(leaving, ERROR_CONFLICT, "this node is leaving already", (struct bytes){0});
+        on_reply(leaving, ERROR_CONFLICT, "this node is already leaving", (struct bytes){0});
     }
 }
 
@@ -126,8 +126,8 @@ void leave_handle(struct api_connection *connection)
     const char *text = request_query(&connection->request, "timeoutSeconds");
     long seconds = text != NULL ? strtol(text, NULL, 10) : MOVE_S_DEFAULT;
     if (seconds < 0 || seconds > MOVE_S_MAX)
-        respond_failure(connection, 400, "BadRequest", NULL, "timeoutSeconds must be 0 to %d",
-                        MOVE_S_MAX);
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "timeoutSeconds must be between 0 and %d", MOVE_S_MAX);
     else
         begin(connection, (uint32_t)seconds * 1000, on_measured);
 }

@@ -1,4 +1,4 @@
-/* What the LimitRanges of a namespace do with objects that make pods (spec/limitrange.h). */
+/* Applies a namespace's LimitRanges to objects with a pod template (spec/limitrange.h). */
 #include "spec/limitrange.h"
 
 #include <string.h>
@@ -9,10 +9,10 @@
 
 struct visit {
     const struct spec_kind_info *info;
-    json_t *document; /* to complete; NULL: to check */
+    json_t *document; /* The document to apply defaults to; NULL when checking. */
     const struct spec_object *checked;
-    json_t *object;             /* parsed when the first LimitRange is found */
-    struct spec_issues *issues; /* of the check */
+    json_t *object;             /* Parsed when the first LimitRange is found. */
+    struct spec_issues *issues; /* Results of the check. */
 };
 
 static bool look(void *context, const struct brain_object *object)
@@ -45,7 +45,7 @@ void limitranges_complete(struct api *api, const struct resource_path *path, jso
                                      : field_text(json, "metadata.namespace");
     if (path->kind->pod_keys == NULL)
         return;
-    /* Pods that are there stay as they are. */
+    /* Keep the defaults of existing pods, so that they are not replaced. */
     if (!path->kind->rolled_out && !path->kind->pods_by_others &&
         spec_key_set(&key, path->kind->kind, namespace_name, field_text(json, "metadata.name"))) {
         json_t *before = object_stored(api, spec_key_format(&key, text));

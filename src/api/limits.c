@@ -1,9 +1,5 @@
-/*
- * What remote clients may hold of the agent: how long they may take for what is theirs to do, and
- * how much memory their requests and unread answers take together. None of it applies to root's
- * clients on this machine (transport.local), who also have some connections to themselves: they are
- * answered whatever others do.
- */
+/* Timeouts and memory limits for remote clients. They do not apply to root on this node
+ * (`transport.local`), which also has reserved connections and so is served regardless of load. */
 #include <string.h>
 
 #include "access.h"
@@ -11,20 +7,20 @@
 #include "api_internal.h"
 #include "base/assert.h"
 
-/* The whole head of a request, from its first byte. */
+/* Time to receive all request headers, measured from the first byte. */
 #define HEAD_MS_MAX 10000
-/* A body advances by so much in so long. An image may come from a pipe that has to be filled. */
+/* A body must advance by BODY_BYTES_MIN in this time. An image upload may come from a slow pipe. */
 #define BODY_MS_MAX    120000
 #define BODY_BYTES_MIN ((uint64_t)16 << 10)
-/* An answer of which nothing was read: a person may look at a page of logs for so long. */
+/* Time that a client may go without reading. A user may pause this long in a log pager. */
 #define UNREAD_MS_MAX 900000
-/* Between requests. */
+/* Idle time between requests. */
 #define IDLE_MS_MAX 300000
-/* Requests that are not answered and answers that are not read, of all clients together. */
+/* Total size of pending requests and unread responses, across all clients. */
 #define HELD_BYTES_MAX ((size_t)64 << 20)
 
-/* Open requests, such as watches, of one tenant and of all tenants. The rest of
- * API_CONNECTIONS_REMOTE_MAX is left for cluster administrators and peers. */
+/* Limits for open requests, such as watches, per tenant and for all tenants. The rest of
+ * API_CONNECTIONS_REMOTE_MAX is reserved for cluster administrators and peers. */
 #define TENANT_REQUESTS_MAX  384
 #define TENANTS_REQUESTS_MAX (API_CONNECTIONS_REMOTE_MAX - 128)
 
@@ -38,7 +34,7 @@ static size_t queued_bytes(const struct api_connection *connection)
     return connection->transport.queued_bytes(connection->transport.context);
 }
 
-/* Bytes that went through, in either direction; grows as long as the client does its part. */
+/* Returns the bytes transferred in both directions, which grow while the client makes progress. */
 static uint64_t moved_bytes(const struct api_connection *connection)
 {
     size_t queued = queued_bytes(connection);
@@ -66,7 +62,7 @@ void connection_send(struct api_connection *connection, struct bytes data)
     connection->transport.write(connection->transport.context, data);
 }
 
-/* 0: it may take as long as it likes. */
+/* Returns the current timeout, or 0 if there is none. */
 static uint64_t limit_ms(const struct api_connection *connection)
 {
     if (connection->transport.local)
@@ -74,7 +70,7 @@ static uint64_t limit_ms(const struct api_connection *connection)
     if (queued_bytes(connection) > 0)
         return UNREAD_MS_MAX;
     if (connection->closing)
-        return HEAD_MS_MAX; /* to hang up */
+        return HEAD_MS_MAX; /* Time for the client to disconnect. */
     switch (connection->turn) {
     case TURN_IDLE:
         return IDLE_MS_MAX;
@@ -108,7 +104,7 @@ bool limits_passed(struct api_connection *connection)
     return false;
 }
 
-/* ---- open requests */
+/* ---- Open requests */
 
 static bool is_tenant(const struct api_connection *connection)
 {
@@ -145,7 +141,7 @@ bool limits_admit(const struct api_connection *connection)
     return own_count <= TENANT_REQUESTS_MAX && all_count <= TENANTS_REQUESTS_MAX;
 }
 
-/* ---- memory */
+/* ---- Memory */
 
 static size_t held_bytes(const struct api_connection *connection)
 {
@@ -169,7 +165,7 @@ struct api_connection *limits_heaviest(struct api *api)
     return sum_bytes > HELD_BYTES_MAX ? heaviest : NULL;
 }
 
-/* ---- gauges */
+/* ---- Gauges */
 
 static bool count_object(void *context, const struct brain_object *object)
 {

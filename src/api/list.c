@@ -1,9 +1,7 @@
-/*
- * Lists. Of 12,000 pods one answer has 24 MB: items are made, written as text and let go one by
- * one, over many turns of the loop. What changes meanwhile is in the list or in a watch from its
- * resourceVersion, which is the position in the journal at its beginning. With `limit` a list ends
- * early, and its `continue` says where the next one begins, at any peer.
- */
+/* Serves lists. A list of 12,000 pods is 24 MB, so items are built, serialized and freed one at a
+ * time, over many event loop iterations. The list's resourceVersion is the journal position at its
+ * start, so a concurrent change appears in the list or in a watch from that version. With `limit`,
+ * the `continue` token lets any node serve the next page. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,10 +11,10 @@
 #include "kinds.h"
 #include "quarantine.h"
 
-/* An answer begins to go out when it is so long. */
+/* The response is flushed when this much is buffered. */
 #define CHUNK_BYTES ((size_t)64 << 10)
 
-/* ---- items */
+/* ---- Iterating over items */
 
 struct listing {
     struct api *api;
@@ -67,7 +65,7 @@ bool list_each(struct api *api, const struct resource_path *path, struct list_pl
     return objects_each(api, path->kind, path->namespace_name, place, add, context);
 }
 
-/* ---- as an answer */
+/* ---- The response */
 
 struct answer {
     struct work work;
@@ -77,9 +75,9 @@ struct answer {
     char *namespace_name, *name;
     struct list_place place;
     uint64_t revision;
-    uint64_t limit, count; /* limit 0: none */
-    bool more;             /* behind the limit */
-    bool taken;            /* something in this turn */
+    uint64_t limit, count; /* A `limit` of 0 means no limit. */
+    bool more;             /* More items follow the limit. */
+    bool taken;            /* An item was processed in this iteration. */
     struct buf text;
 };
 
@@ -158,7 +156,7 @@ static void begin(struct answer *answer)
     buf_append_text(&answer->text, view->table ? "\"rows\":[" : "\"items\":[");
 }
 
-/* Where the list goes on is known last; the order of JSON's members means nothing. */
+/* Writes the metadata last, because the continue token is only known at the end. */
 static void end(struct answer *answer)
 {
     struct api_connection *connection = answer->connection;
@@ -189,7 +187,7 @@ static void pump(void *state)
     struct answer *answer = state;
     answer->taken = false;
     if (is_full(answer))
-        return; /* the client reads on first */
+        return; /* Wait for the client to read. */
     bool whole =
         list_each(answer->connection->api, &answer->path, &answer->place, put_item, answer);
     if (whole || answer->more)
@@ -198,7 +196,7 @@ static void pump(void *state)
         work_later(answer->connection->api, &answer->work);
 }
 
-/* "REVISION.PART.AFTER", as end() writes it. False: it is not one of ours. */
+/* Parses a continue token, "REVISION.PART.AFTER". Returns false if it is malformed. */
 static bool take_continue(const char *text, struct answer *answer)
 {
     char *at = NULL;
@@ -220,12 +218,12 @@ static bool take_pages(struct answer *answer)
     answer->limit = limit != NULL ? strtoull(limit, &at, 10) : 0;
     if (limit != NULL && limit[0] != '\0' && (limit[0] < '0' || limit[0] > '9' || *at != '\0')) {
         respond_failure(answer->connection, 400, "BadRequest", NULL,
-                        "limit is a number of items, not \"%.40s\"", limit);
+                        "limit must be a number, not \"%.40s\"", limit);
         return false;
     }
     if (after != NULL && after[0] != '\0' && !take_continue(after, answer)) {
         respond_failure(answer->connection, 400, "BadRequest", NULL,
-                        "continue is not what a list has said: list again without it");
+                        "invalid continue token: list again without it");
         return false;
     }
     return true;
@@ -262,7 +260,7 @@ void list_handle(struct api_connection *connection, const struct resource_path *
         return;
     view_narrow(&view, &narrow);
     if (request_flag(&connection->request, "watch"))
-        watch_handle(connection, &narrow, &view); /* takes the view */
+        watch_handle(connection, &narrow, &view); /* Takes ownership of the view. */
     else
         put_list(connection, &narrow, &view);
 }

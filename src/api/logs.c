@@ -1,4 +1,4 @@
-/* Logs of a pod: read here, or fetched from the node that runs it. */
+/* Serves pod logs, either locally or by forwarding the request to the pod's node. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,12 +9,12 @@
 
 #define READ_BYTES ((size_t)32 << 10)
 
-/* ---- here */
+/* ---- Local logs */
 
 struct local_log {
     struct api_connection *connection;
     void *log;
-    struct buf why_none; /* what to answer if the log ends without a byte; empty: just that */
+    struct buf why_none; /* The error to return if the log is empty, if any. */
 };
 
 static void local_abandon(void *state)
@@ -61,7 +61,7 @@ static void pump(struct local_log *local)
         buf_clear(&text);
         if (api->host.log_read(api->host.context, local->log, &text, READ_BYTES, &state, &error) <
             0) {
-            buf_printf(&text, "shoal: the log ends here: %s\n", error.message);
+            buf_printf(&text, "shoal: cannot read the rest of the log: %s\n", error.message);
             state = API_LOG_END;
         }
         if (text.size_bytes > 0 || state == API_LOG_WAIT)
@@ -88,7 +88,7 @@ static int64_t number(const struct request *request, const char *name, int64_t o
     return text != NULL ? strtoll(text, NULL, 10) : otherwise;
 }
 
-/* ---- why there is none */
+/* ---- Explaining an empty log */
 
 static void append_reason(struct buf *why, struct bytes reason, struct bytes message)
 {
@@ -105,7 +105,7 @@ static bool is_text(struct bytes bytes, const char *text)
     return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
 
-/* The container that is asked for; NULL: nothing is known of it yet. */
+/* Returns the status of the requested container, or NULL if it has none yet. */
 static const struct wire_container_status *find_container(const struct wire_claim *claim,
                                                           const char *name)
 {
@@ -115,7 +115,7 @@ static const struct wire_container_status *find_container(const struct wire_clai
     return NULL;
 }
 
-/* Why a container that never ran has written nothing. `why` stays empty if it did run. */
+/* Explains why a container that never ran has no logs. Leaves `why` empty if it did run. */
 static void explain_none(const struct wire_claim *claim, const char *container, struct buf *why)
 {
     const struct wire_container_status *status = find_container(claim, container);
@@ -141,9 +141,9 @@ static void explain_none(const struct wire_claim *claim, const char *container, 
     append_reason(why, status->reason, status->message);
 }
 
-/* ---- which */
+/* ---- Log options */
 
-/* False: the client was told what is wrong with them. */
+/* Sends an error response and returns false if the options are invalid. */
 static bool read_options(struct api_connection *connection, struct api_log_options *ret_options)
 {
     struct api *api = connection->api;
@@ -152,7 +152,7 @@ static bool read_options(struct api_connection *connection, struct api_log_optio
     wall_ms_t since_wall_ms = 0;
     if (since != NULL && !when_parse(since, &since_wall_ms)) {
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "sinceTime is a time such as 2026-01-31T12:00:00Z, not %s", since);
+                        "sinceTime must be a time such as 2026-01-31T12:00:00Z, not %s", since);
         return false;
     }
     int64_t since_s = number(request, "sinceSeconds", 0);
@@ -221,9 +221,9 @@ void logs_serve_ended(struct api_connection *connection, const struct resource_p
     begin(local);
 }
 
-/* ---- where? */
+/* ---- Finding the pod's node */
 
-/* A Pod that no node has taken is there all the same. */
+/* Distinguishes a missing pod from a Pod object that has not been scheduled. */
 void pods_refuse_unplaced(struct api_connection *connection, const struct resource_path *path,
                           const char *so)
 {
@@ -233,9 +233,9 @@ void pods_refuse_unplaced(struct api_connection *connection, const struct resour
         respond_failure(connection, 404, "NotFound", NULL, "pods \"%s\" not found in namespace %s",
                         path->name, path->namespace_name);
     else
-        respond_failure(connection, 400, "BadRequest", NULL, "pod %s has no node yet, so %s%s%s",
-                        path->name, so, why != NULL && why[0] != '\0' ? ": " : "",
-                        why != NULL ? why : "");
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "pod %s is not scheduled yet, so %s%s%s", path->name, so,
+                        why != NULL && why[0] != '\0' ? ": " : "", why != NULL ? why : "");
     json_decref(pod);
 }
 
@@ -247,7 +247,8 @@ void logs_handle(struct api_connection *connection, const struct resource_path *
     else if (claim.node == relay_self(connection->api))
         serve_here(connection, &claim);
     else if (connection->from_peer)
-        respond_failure(connection, 404, "NotFound", NULL, "pod %s has moved on", path->name);
+        respond_failure(connection, 404, "NotFound", NULL, "pod %s is no longer on this node",
+                        path->name);
     else
-        relay(connection, claim.node, "the node of this pod");
+        relay(connection, claim.node, "the pod's node");
 }

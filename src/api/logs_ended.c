@@ -1,4 +1,5 @@
-/* Logs of pods that are gone: the nodes where they ran keep the last ones, and are asked. */
+/* Finds the logs of deleted pods by querying all nodes. Each node keeps the logs of its recent
+ * pods. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,10 +11,11 @@
 
 struct search {
     uint64_t node;
-    json_int_t ended; /* 0: nobody has it */
+    json_int_t ended; /* 0 if no node has the logs. */
 };
 
-/* {"node": "0123456789abcdef", "ended": MILLISECONDS}; 0: nothing of it is here. */
+/* Returns {"node": "0123456789abcdef", "ended": MILLISECONDS}. The time is 0 if the logs are not
+ * here. */
 static json_t *answer(struct api *api, const char *namespace_name, const char *name)
 {
     char node[20];
@@ -27,7 +29,8 @@ void logs_ended_handle(struct api_connection *connection)
     const char *namespace_name = request_query(&connection->request, "namespace");
     const char *name = request_query(&connection->request, "name");
     if (namespace_name == NULL || name == NULL)
-        respond_failure(connection, 400, "BadRequest", NULL, "name a pod and its namespace");
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "the name and namespace parameters are required");
     else
         respond_json(connection, 200, answer(connection->api, namespace_name, name));
 }
@@ -52,7 +55,7 @@ static void finish(void *state, struct api_connection *connection)
     else if (search->node == relay_self(connection->api))
         logs_serve_ended(connection, path);
     else
-        relay(connection, search->node, "the node of this pod");
+        relay(connection, search->node, "the pod's node");
 }
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = mem_free};

@@ -1,7 +1,5 @@
-/*
- * Writing nodes: of a Node clients may change labels, taints and whether it takes pods. The node
- * itself says so to the others in its member record, so that the request goes there.
- */
+/* Handles writes to Nodes. Clients can change labels, taints and the cordon state. A node publishes
+ * these in its own member record, so the request is forwarded to that node. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +8,7 @@
 #include "spec/field.h"
 #include "spec/node.h"
 
-/* `node` as it is shown, changed by the request; false: answered. */
+/* Applies the request to `*node`. Sends an error response and returns false on failure. */
 static bool take_change(struct api_connection *connection, json_t **node)
 {
     struct error error = ERROR_INIT;
@@ -24,7 +22,7 @@ static bool take_change(struct api_connection *connection, json_t **node)
             return false;
     }
     if (json_object_size(field_at(*node, "metadata.annotations")) > 0)
-        respond_warning(connection, "annotations of nodes are not kept");
+        respond_warning(connection, "node annotations are not stored");
     if (spec_node_check_marks(*node, &error) == 0)
         return true;
     respond_failure(connection, 422, "Invalid",
@@ -58,15 +56,14 @@ void nodes_write(struct api_connection *connection, const struct resource_path *
     json_t *node = path->name != NULL ? nodes_find(connection->api, "", path->name) : NULL;
     if (path->name == NULL || (method != HTTP_PATCH && method != HTTP_PUT)) {
         respond_failure(connection, 405, "MethodNotAllowed", NULL,
-                        "nodes are made by the cluster: a machine joins with `shoal agent --join` "
-                        "and leaves by itself");
+                        "nodes cannot be created or deleted through the API: use `shoal agent "
+                        "--join` and `shoal leave` on the node");
     } else if (node == NULL) {
         respond_not_found(connection, path->kind, path->name);
     } else if (field_true(node, "status.shoal.self")) {
         write_here(connection, path, json_incref(node));
     } else if (connection->from_peer) {
-        respond_failure(connection, 409, "Conflict", NULL, "node %s has another name now",
-                        path->name);
+        respond_failure(connection, 409, "Conflict", NULL, "node %s has been renamed", path->name);
     } else {
         uint64_t id = strtoull(field_text(node, "status.shoal.id"), NULL, 16);
         relay(connection, id, "the node");

@@ -1,5 +1,5 @@
-/* /metrics: the agent's accounts as Prometheus reads them (text format 0.0.4). Nothing for each
- * peer: what every node says of every other grows with the square of their number. */
+/* /metrics: agent statistics in Prometheus text format 0.0.4. There are no per-peer series, because
+ * their total number would grow quadratically with the cluster size. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "accounts.h"
 #include "metrics.h"
 
-/* HELP and TYPE stand before the samples of a metric, once. Counters end in _total. */
+/* Writes the HELP and TYPE lines that precede a metric's samples. Counter names end in _total. */
 static void heading(struct buf *out, const char *name, bool gauge, const char *help)
 {
     const char *suffix = gauge ? "" : "_total";
@@ -21,7 +21,7 @@ static void single(struct buf *out, const char *name, bool gauge, const char *he
     buf_printf(out, "shoal_%s%s %" PRIu64 "\n", name, gauge ? "" : "_total", value);
 }
 
-/* A label's value: backslash, quote and line feed are escaped. */
+/* Escapes backslashes, quotes and line feeds. */
 void metrics_quote(struct buf *out, const char *text)
 {
     buf_append_byte(out, '"');
@@ -38,7 +38,7 @@ void metrics_quote(struct buf *out, const char *text)
 
 static void put_build(struct buf *out, const struct api_host *host)
 {
-    heading(out, "build_info", true, "Which agent this is.");
+    heading(out, "build_info", true, "The agent's version, cluster and node name.");
     buf_append_text(out, "shoal_build_info{version=");
     metrics_quote(out, host->version);
     buf_append_text(out, ",cluster=");
@@ -57,14 +57,14 @@ static void put_members(struct buf *out, const struct brain_stats *stats)
         [BRAIN_MEMBER_DEAD] = stats->members_dead,
         [BRAIN_MEMBER_LEFT] = stats->members_left,
     };
-    heading(out, "members", true, "Members by what this node thinks of them, itself included.");
+    heading(out, "members", true, "Members by state as seen by this node, including itself.");
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
         buf_printf(out, "shoal_members{state=\"%s\"} %u\n",
                    brain_member_status_name((enum brain_member_status)i), counts[i]);
-    single(out, "local_health", true, "How ill this node finds itself: 0 (well) to 8.",
+    single(out, "local_health", true, "This node's Lifeguard health score, from 0 (healthy) to 8.",
            stats->local_health);
-    single(out, "healing_held", true, "1 while healing is held: many members vanished at once.",
-           stats->holding);
+    single(out, "healing_held", true,
+           "1 while rescheduling is paused because many nodes failed at once.", stats->holding);
 }
 
 static void put_accounts(struct buf *out, const struct brain_stats *stats)
@@ -91,7 +91,7 @@ static void put_refused(void *user, const struct api_refused *refused)
 
 static void put_verdicts(struct buf *out, const struct brain_stats *stats)
 {
-    heading(out, "messages_undecoded", false, "Messages that did not decode, by reason.");
+    heading(out, "messages_undecoded", false, "Messages that could not be decoded, by reason.");
     for (int verdict = WIRE_OK + 1; verdict < WIRE_VERDICTS_COUNT; verdict++)
         buf_printf(out, "shoal_messages_undecoded_total{reason=\"%s\"} %" PRIu64 "\n",
                    wire_verdict_name((enum wire_verdict)verdict),
@@ -102,11 +102,11 @@ static void put_limits(struct buf *out, const struct api_host *host)
 {
     struct limits limits;
     host->measure_limits(host->context, &limits);
-    heading(out, "limit_used", true, "How much of each limit in limits.md is in use.");
+    heading(out, "limit_used", true, "Current usage of each limit in limits.md.");
     for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
         buf_printf(out, "shoal_limit_used{limit=\"%s\"} %" PRIu64 "\n", limit_info(limit)->name,
                    limits.of[limit].used);
-    heading(out, "limit_max", true, "The value of each limit in limits.md.");
+    heading(out, "limit_max", true, "Maximum value of each limit in limits.md.");
     for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
         buf_printf(out, "shoal_limit_max{limit=\"%s\"} %" PRIu64 "\n", limit_info(limit)->name,
                    limits.of[limit].max);
@@ -124,7 +124,7 @@ static bool put_own_problems(void *context, const struct brain_member *member)
     return !member->self;
 }
 
-/* Names and units as all Prometheus clients have them. */
+/* Writes the standard process metrics of Prometheus client libraries. */
 static void put_process(struct buf *out, const struct api_host *host)
 {
     struct api_process process = {.cpu_us = 0};
@@ -132,10 +132,10 @@ static void put_process(struct buf *out, const struct api_host *host)
     host->process(host->context, &process);
     uint64_t started_ms = now.wall_ms - (now.boot_ms - process.started_boot_ms);
     buf_printf(out,
-               "# HELP process_cpu_seconds_total User and system processor time.\n"
+               "# HELP process_cpu_seconds_total Total user and system CPU time.\n"
                "# TYPE process_cpu_seconds_total counter\n"
                "process_cpu_seconds_total %" PRIu64 ".%06" PRIu64 "\n"
-               "# HELP process_start_time_seconds When the agent was started, since the epoch.\n"
+               "# HELP process_start_time_seconds Start time of the agent since the Unix epoch.\n"
                "# TYPE process_start_time_seconds gauge\n"
                "process_start_time_seconds %" PRIu64 ".%03" PRIu64 "\n",
                process.cpu_us / 1000000, process.cpu_us % 1000000, started_ms / 1000,
@@ -144,10 +144,10 @@ static void put_process(struct buf *out, const struct api_host *host)
         const char *name, *help;
         uint64_t value;
     } gauges[] = {
-        {"process_resident_memory_bytes", "Memory in use.", process.resident_bytes},
-        {"process_virtual_memory_bytes", "Address space in use.", process.virtual_bytes},
-        {"process_open_fds", "Open files.", process.files_count},
-        {"process_max_fds", "Open files allowed.", process.files_max},
+        {"process_resident_memory_bytes", "Resident memory size.", process.resident_bytes},
+        {"process_virtual_memory_bytes", "Virtual memory size.", process.virtual_bytes},
+        {"process_open_fds", "Number of open file descriptors.", process.files_count},
+        {"process_max_fds", "Maximum number of open file descriptors.", process.files_max},
     };
     for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++)
         buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n%s %" PRIu64 "\n", gauges[i].name,
@@ -164,11 +164,11 @@ void metrics_handle(struct api_connection *connection)
     put_members(&out, &stats);
     put_accounts(&out, &stats);
     put_limits(&out, host);
-    heading(&out, "problem", true, "1 for each problem that this node has now.");
+    heading(&out, "problem", true, "1 for each current problem of this node.");
     brain_each_member(host->brain(host->context), put_own_problems, &out);
     put_verdicts(&out, &stats);
     host->counter_each(host->context, put_counter, &out);
-    heading(&out, "net_refused", false, "What was refused at the door, by reason.");
+    heading(&out, "net_refused", false, "Inbound datagrams and streams rejected, by reason.");
     host->refused_each(host->context, put_refused, &out);
     metrics_put_requests(host, &out);
     put_process(&out, host);

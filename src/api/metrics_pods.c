@@ -1,11 +1,11 @@
-/* What this node's pods use, for Prometheus: the names that cAdvisor and the kubelet give them. */
+/* Pod and node usage metrics for Prometheus, with the same names as in cAdvisor and the kubelet. */
 #include <inttypes.h>
 
 #include "metrics.h"
 
 struct family {
     const char *name, *type, *help;
-    /* Appends the samples of a pod; `labels`: namespace="...",pod="..." */
+    /* Appends the samples of a pod. `labels` has the form namespace="...",pod="...". */
     void (*put)(struct buf *out, const char *name, const char *labels,
                 const struct pod_usage *usage);
 };
@@ -63,13 +63,14 @@ static void put_sent(struct buf *out, const char *name, const char *labels,
 }
 
 static const struct family families[] = {
-    {"container_cpu_usage_seconds_total", "counter", "Processor time since the container started.",
+    {"container_cpu_usage_seconds_total", "counter", "CPU time since the container started.",
      put_cpu},
-    {"container_memory_working_set_bytes", "gauge", "Memory in use without inactive file cache.",
+    {"container_memory_working_set_bytes", "gauge", "Memory usage, excluding inactive file cache.",
      put_memory},
-    {"container_processes", "gauge", "Processes and threads.", put_processes},
-    {"container_network_receive_bytes_total", "counter", "Received by the pod.", put_received},
-    {"container_network_transmit_bytes_total", "counter", "Sent by the pod.", put_sent},
+    {"container_processes", "gauge", "Number of processes and threads.", put_processes},
+    {"container_network_receive_bytes_total", "counter", "Bytes received by the pod.",
+     put_received},
+    {"container_network_transmit_bytes_total", "counter", "Bytes sent by the pod.", put_sent},
 };
 
 struct writer {
@@ -98,12 +99,12 @@ void metrics_put_pods(const struct api_host *host, struct buf *out)
                    families[i].name, families[i].type);
         host->usage_each(host->context, put_pod, &writer);
     }
-    buf_append_text(out, "# HELP node_cpu_usage_seconds_total Processor time since the machine "
-                         "started.\n# TYPE node_cpu_usage_seconds_total counter\n"
+    buf_append_text(out, "# HELP node_cpu_usage_seconds_total CPU time since the node booted.\n"
+                         "# TYPE node_cpu_usage_seconds_total counter\n"
                          "node_cpu_usage_seconds_total ");
     put_seconds(out, machine.cpu_ns);
     buf_printf(out,
-               "# HELP node_memory_working_set_bytes Memory that is not available.\n"
+               "# HELP node_memory_working_set_bytes Total memory minus available memory.\n"
                "# TYPE node_memory_working_set_bytes gauge\n"
                "node_memory_working_set_bytes %" PRIu64 "\n",
                machine.memory_bytes);

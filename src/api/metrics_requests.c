@@ -1,4 +1,4 @@
-/* The part of /metrics that tells what became of requests to Ingresses. */
+/* Ingress request metrics for /metrics. */
 #include <inttypes.h>
 
 #include "metrics.h"
@@ -46,11 +46,13 @@ static void put_durations(void *user, const struct api_requests *requests)
 
 void metrics_put_requests(const struct api_host *host, struct buf *out)
 {
-    buf_append_text(out,
-                    "# HELP shoal_ingress_requests_total Requests that this node took, by path "
-                    "of an Ingress.\n# TYPE shoal_ingress_requests_total counter\n");
+    buf_append_text(
+        out,
+        "# HELP shoal_ingress_requests_total Requests received by this node, by Ingress path.\n"
+        "# TYPE shoal_ingress_requests_total counter\n");
     host->requests_each(host->context, put_codes, out);
-    buf_append_text(out, "# HELP shoal_ingress_request_duration_seconds Until the answer's end.\n"
-                         "# TYPE shoal_ingress_request_duration_seconds histogram\n");
+    buf_append_text(out,
+                    "# HELP shoal_ingress_request_duration_seconds Time to complete a response.\n"
+                    "# TYPE shoal_ingress_request_duration_seconds histogram\n");
     host->requests_each(host->context, put_durations, out);
 }

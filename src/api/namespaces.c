@@ -1,4 +1,4 @@
-/* Namespaces: those that every cluster of Kubernetes has are there without having been made. */
+/* Serves Namespaces. The four standard Kubernetes namespaces exist implicitly. */
 #include <string.h>
 
 #include "api_internal.h"
@@ -41,7 +41,7 @@ json_t *namespaces_find(struct api *api, const char *namespace_name, const char 
     return namespace_is_given(name) ? present_given(name) : NULL;
 }
 
-/* The parts of the list: one for each of the given ones, then those that are stored. */
+/* The list has one part for each built-in namespace, followed by the stored ones. */
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_place *place,
                      list_item add, void *context)
 {

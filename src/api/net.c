@@ -1,4 +1,4 @@
-/* /shoal/v1/nodes/NAME/net: whom a node reaches. Answered by that node. */
+/* /shoal/v1/nodes/NAME/net: runs a network connectivity check on the named node. */
 #include <string.h>
 
 #include "api_internal.h"
@@ -6,7 +6,7 @@
 
 struct checking {
     struct api *api;
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
 static void abandon(void *state)
@@ -29,7 +29,7 @@ static void on_done(void *user, json_t *probes)
 
 struct search {
     const char *name;
-    uint64_t node; /* 0: not found */
+    uint64_t node; /* 0 if not found. */
     bool self;
 };
 
@@ -55,7 +55,7 @@ void net_handle(struct api_connection *connection)
         return;
     }
     if (!search.self) {
-        relay(connection, search.node, "this node");
+        relay(connection, search.node, "the node");
         return;
     }
     struct checking *checking = MEM_NEW(struct checking);

@@ -1,4 +1,4 @@
-/* Nodes, made from membership. */
+/* Builds Node objects from membership records. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,7 +69,7 @@ static const char *ready_status(const struct brain_member *member)
     return "Unknown";
 }
 
-/* One that is "True" when something is wrong, and then says what. */
+/* Returns a condition that is "True" if `reason` is not empty, with `reason` as its message. */
 static json_t *condition(const char *type, struct bytes reason, const char *wrong, const char *well,
                          const json_t *ready)
 {
@@ -81,7 +81,7 @@ static json_t *condition(const char *type, struct bytes reason, const char *wron
                      json_object_get(ready, "lastTransitionTime"));
 }
 
-/* A moment of this machine's uptime; 0, as of the node itself, is now. */
+/* Converts a boot clock time to a timestamp. 0 means now, which is used for this node itself. */
 static json_t *time_of(struct instant now, boot_ms_t boot_ms)
 {
     return present_time(boot_ms == 0 ? now.wall_ms : now.wall_ms - (now.boot_ms - boot_ms));
@@ -116,7 +116,7 @@ static json_t *conditions(const struct brain_member *member, struct instant now)
     return list;
 }
 
-/* It changes with what the node says of itself, and with what others see of it. */
+/* The revision changes with the node's own records and with its membership state. */
 static json_t *revision_of(struct api *api, const struct brain_member *member)
 {
     struct instant now = api->host.now(api->host.context);
@@ -124,7 +124,7 @@ static json_t *revision_of(struct api *api, const struct brain_member *member)
     return revision_json(member->records_seq > since ? member->records_seq : since);
 }
 
-/* Its users may have removed the label that names its processor. */
+/* The architecture comes from a label, which users may have removed. */
 static json_t *node_info(const struct wire_member *record, const json_t *labels, const char *id)
 {
     const char *architecture = json_string_value(json_object_get(labels, "kubernetes.io/arch"));
@@ -169,7 +169,7 @@ static json_t *present(struct api *api, const struct brain_member *member)
 
 struct node_listing {
     struct api *api;
-    const char *name; /* NULL: all behind `after`, to `add` */
+    const char *name; /* If NULL, passes all nodes after `after` to `add`. */
     uint64_t after;
     struct list_place *place;
     list_item add;
@@ -202,7 +202,7 @@ static bool visit(void *context, const struct brain_member *member)
     json_decref(listing->found);
     listing->found = present(listing->api, member);
     return member->status == BRAIN_MEMBER_DEAD ||
-           member->status == BRAIN_MEMBER_LEFT; /* prefer a live one */
+           member->status == BRAIN_MEMBER_LEFT; /* Keep looking for a live node. */
 }
 
 bool nodes_each(struct api *api, const char *namespace_name, struct list_place *place,
@@ -237,8 +237,8 @@ const char *nodes_name(struct api *api, uint64_t node, char text[static 256])
     return text;
 }
 
-/* GET /apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}: kubectl shows with a
- * node when it was last heard. */
+/* Serves GET /apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}, which kubectl
+ * reads to show a node's last heartbeat. */
 void nodes_lease_handle(struct api_connection *connection)
 {
     const char *name = connection->request.name;
@@ -246,7 +246,7 @@ void nodes_lease_handle(struct api_connection *connection)
     const char *heard = field_text(field_find(field_at(node, "status.conditions"), "type", "Ready"),
                                    "lastHeartbeatTime");
     struct buf time = BUF_INIT;
-    buf_printf(&time, "%.*s.000000Z", (int)strcspn(heard, "Z"), heard); /* as MicroTime has it */
+    buf_printf(&time, "%.*s.000000Z", (int)strcspn(heard, "Z"), heard); /* MicroTime format. */
     if (node != NULL)
         respond_json(connection, 200,
                      json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:i, s:s}}", "apiVersion",

@@ -1,4 +1,4 @@
-/* One object by its URL: reading it, and which handler writes. */
+/* Gets single objects, and dispatches resource requests to their handlers. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,19 +1,16 @@
-/*
- * /openapi/v2: the schema tables as an OpenAPI 2 document in protobuf (google/gnostic,
- * openapiv2/OpenAPIv2.proto, whose field numbers stand below). kubectl reads it before it creates,
- * applies or explains anything: which fields there are, and whether PATCH takes dryRun.
- */
+/* /openapi/v2: the schemas as an OpenAPI 2 document in protobuf. Field numbers in the comments
+ * below are from google/gnostic, openapiv2/OpenAPIv2.proto. kubectl reads this document before
+ * create, apply and explain, to learn the fields and whether PATCH supports dryRun. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "kinds.h"
 #include "openapi.h"
 
-/* Clients ask for "...v2@v1.0+protobuf", but '@' may not stand in a Content-Type (RFC 9110 8.3.1).
- */
+/* Clients accept "...v2@v1.0+protobuf", but '@' is invalid in a Content-Type (RFC 9110 8.3.1). */
 #define CONTENT_TYPE "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
-/* ---- protobuf: a field is its number and wire type, then the value; 2 is length and bytes */
+/* ---- Protobuf encoding. Each field is a tag and a value; wire type 2 is length-delimited. */
 
 static void put_varint(struct buf *buf, uint64_t value)
 {
@@ -34,7 +31,7 @@ static void put_text(struct buf *buf, uint32_t field, const char *text)
     put_bytes(buf, field, text, strlen(text));
 }
 
-/* Takes `message`, which is empty afterwards. */
+/* Appends `message` as a field, and frees its contents. */
 static void put_message(struct buf *buf, uint32_t field, struct buf *message)
 {
     put_bytes(buf, field, message->data, message->size_bytes);
@@ -51,7 +48,7 @@ static void put_extension(struct buf *buf, uint32_t field, const char *name, con
     put_message(buf, field, &named);
 }
 
-/* ---- what both documents share */
+/* ---- Helpers shared with OpenAPI v3 */
 
 const char *const openapi_patch_parameters[] = {"dryRun", "fieldManager", "fieldValidation",
                                                 "force", NULL};
@@ -93,9 +90,9 @@ const struct spec_kind_info *openapi_kind_of(const struct spec_schema_object *ob
     return NULL;
 }
 
-/* ---- definitions */
+/* ---- Definitions */
 
-/* Schema: 1 $ref, 2 format, 22 type. What the tables do not look into may be anything. */
+/* Schema: 1 $ref, 2 format, 22 type. Fields of SPEC_TYPE_ANY are left unconstrained. */
 static void put_single(struct openapi_types *types, const struct spec_schema_field *field,
                        struct buf *schema)
 {
@@ -118,7 +115,7 @@ static void put_single(struct openapi_types *types, const struct spec_schema_fie
     }
 }
 
-/* How kubectl makes strategic patches; 31 extensions. */
+/* Writes the extensions (field 31) that kubectl uses to build strategic merge patches. */
 static void put_merging(const struct spec_schema_field *field, struct buf *schema)
 {
     const char *strategy = openapi_patch_strategy(field);
@@ -159,7 +156,7 @@ static void put_object(struct openapi_types *types, const struct spec_schema_obj
         put_text(&named, 1, field->name);
         put_message(&named, 2, &value);
         put_message(&properties, 1, &named);
-        /* What the URL says may be missing: kind, apiVersion, the name. */
+        /* Scalars such as kind, apiVersion and name are optional, because the URL implies them. */
         if (field->required && field->object != NULL)
             put_text(schema, 19, field->name);
     }
@@ -175,7 +172,7 @@ static void put_object(struct openapi_types *types, const struct spec_schema_obj
     }
 }
 
-/* Definitions: 1 NamedSchema. The list grows while types name other types. */
+/* Definitions: 1 NamedSchema. The list grows as types reference other types. */
 static void put_definitions(struct buf *definitions)
 {
     struct openapi_types types = {.count = 0};
@@ -193,7 +190,7 @@ static void put_definitions(struct buf *definitions)
     }
 }
 
-/* ---- paths */
+/* ---- Paths */
 
 /* ParametersItem 1, Parameter 2, NonBodyParameter 3: a query parameter (2 in, 4 name, 6 type). */
 static void put_query_parameter(struct buf *operation, const char *name)
@@ -208,8 +205,8 @@ static void put_query_parameter(struct buf *operation, const char *name)
     put_message(operation, 8, &item);
 }
 
-/* Paths: 2 NamedPathItem (1 name, 2 PathItem: 8 patch). Of the operations clients look at PATCH
- * alone: whether it takes dryRun. */
+/* Paths: 2 NamedPathItem (1 name, 2 PathItem: 8 patch). Clients read only the PATCH operation, to
+ * see whether it supports dryRun. */
 static void put_path(struct buf *paths, const struct spec_kind_info *kind)
 {
     struct buf operation = BUF_INIT, item = BUF_INIT, named = BUF_INIT, text = BUF_INIT;

@@ -1,7 +1,5 @@
-/*
- * /openapi/v3: the schema tables as OpenAPI 3.0 documents, one for each group and version. kubectl
- * from 1.27 on reads them for `explain`, to make patches, and to see whether the server validates.
- */
+/* /openapi/v3: the schemas as OpenAPI 3.0 documents, one per group version. kubectl 1.27 and later
+ * reads them for `explain`, to build patches and to detect server-side validation. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,7 +7,7 @@
 #include "openapi.h"
 #include "spec/explain.h"
 
-/* ---- schemas */
+/* ---- Schemas */
 
 static void put_format(json_t *json, const char *key, enum spec_format format)
 {
@@ -47,7 +45,7 @@ static json_t *type_of(struct openapi_types *types, const struct spec_schema_fie
         struct buf name = BUF_INIT;
         buf_append_text(&name, "#/components/schemas/");
         openapi_type_name(types, field->object, &name);
-        /* Beside "$ref" nothing counts (OpenAPI 3.0.3, "Reference Object"), hence allOf. */
+        /* Use allOf, because siblings of "$ref" are ignored (OpenAPI 3.0.3, "Reference Object"). */
         json_t *json = json_pack("{s:[{s:s}]}", "allOf", "$ref", buf_text(&name));
         buf_fini(&name);
         return json;
@@ -104,7 +102,7 @@ static json_t *object_schema(struct openapi_types *types, const struct spec_sche
     for (size_t i = 0; i < object->fields_count; i++) {
         const struct spec_schema_field *field = &object->fields[i];
         (void)json_object_set_new(properties, field->name, field_schema(types, field));
-        /* What the URL says may be missing: kind, apiVersion, the name. */
+        /* Scalars such as kind, apiVersion and name are optional, because the URL implies them. */
         if (field->required && field->object != NULL)
             (void)json_array_append_new(required, json_string(field->name));
     }
@@ -117,7 +115,7 @@ static json_t *object_schema(struct openapi_types *types, const struct spec_sche
     return json;
 }
 
-/* ---- documents */
+/* ---- Documents */
 
 static json_t *operation(const struct spec_kind_info *kind)
 {
@@ -148,7 +146,7 @@ static bool is_of(const struct spec_kind_info *kind, const char *group, const ch
     return strcmp(kind->group, group) == 0 && strcmp(kind->version, version) == 0;
 }
 
-/* NULL: nothing of that group and version is served. */
+/* Returns NULL if the group version is not served. */
 static json_t *document(const char *group, const char *version, const char *software)
 {
     struct openapi_types types = {.count = 0};
@@ -167,7 +165,7 @@ static json_t *document(const char *group, const char *version, const char *soft
         if (kind->schema != NULL)
             (void)openapi_type_index(&types, kind->schema);
     }
-    for (size_t i = 0; i < types.count; i++) { /* grows while types name other types */
+    for (size_t i = 0; i < types.count; i++) { /* Grows as types reference other types. */
         buf_clear(&text);
         openapi_type_name(&types, types.items[i], &text);
         (void)json_object_set_new(schemas, buf_text(&text), object_schema(&types, types.items[i]));
@@ -197,7 +195,7 @@ void openapi_v3_list(struct api_connection *connection)
     respond_json(connection, 200, json_pack("{s:o}", "paths", paths));
 }
 
-/* /openapi/v3/api/v1, /openapi/v3/apis/GROUP/VERSION */
+/* Serves /openapi/v3/api/v1 and /openapi/v3/apis/GROUP/VERSION. */
 void openapi_v3_document(struct api_connection *connection)
 {
     const struct request *request = &connection->request;

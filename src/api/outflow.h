@@ -1,10 +1,10 @@
-/* A long answer that comes piece by piece from the host, no faster than the client takes it. */
+/* Streams a long response from the agent to the client, with backpressure. */
 #ifndef SHOAL_API_OUTFLOW_H
 #define SHOAL_API_OUTFLOW_H
 
 #include "api_internal.h"
 
-/* Of struct api_host: blob_read and the like. */
+/* Callbacks from `struct api_host`, such as `blob_read` and `blob_close`. */
 struct outflow_source {
     int (*read)(void *context, void *handle, struct buf *out, size_t size_bytes_max,
                 enum api_log_state *ret_state, struct error *error);
@@ -13,12 +13,12 @@ struct outflow_source {
 
 struct outflow;
 
-/* For the host's `open`, which gets outflow_on_more() and the outflow as its user. */
+/* Creates a stream. Pass it and `outflow_on_more` to the agent's open function. */
 struct outflow *outflow_new(struct api_connection *connection, const struct outflow_source *source);
 void outflow_on_more(void *outflow);
-/* It is open: answers with all of it. A stream that fails gets no proper end. */
+/* Starts streaming from the opened `handle`. After a read error, the final chunk is omitted. */
 void outflow_begin(struct outflow *outflow, void *handle);
-/* It could not be opened. */
+/* Frees a stream whose source could not be opened. */
 void outflow_free(struct outflow *outflow);
 
 #endif

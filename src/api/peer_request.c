@@ -24,7 +24,7 @@ bool peer_request_upgrades(const struct request *request)
 static void add_upgrade(struct head *head, const struct request *request)
 {
     const char *subprotocols = buf_text(&request->subprotocols);
-    /* "close" makes nodes of older versions end the tunnel, too, if they do not switch. */
+    /* "close" makes older nodes also close the tunnel if they do not switch protocols. */
     add_header(head, "Connection", "Upgrade, close");
     if (upgrade_kind(request) == UPGRADE_SPDY) {
         add_header(head, "Upgrade", "SPDY/3.1");
@@ -73,10 +73,10 @@ int peer_request_send(struct api *api, uint64_t node, const struct peer_request 
         buf_append(&head.text, client->request.body.data, client->request.body.size_bytes);
     int result = head.invalid || head.text.overflowed
                      ? error_set(error, ERROR_INVALID,
-                                 "the request cannot be forwarded: its path or a header has "
+                                 "cannot forward the request: its path or a header contains "
                                  "characters that HTTP does not allow")
                      : host->peer_open(host->context, node, callbacks, ret_peer, error);
-    /* A tunnel that cannot be written to reports that through on_closed. */
+    /* Write errors are reported through `on_closed`. */
     if (result == 0)
         (void)host->peer_write(host->context, *ret_peer,
                                (struct bytes){head.text.data, head.text.size_bytes}, error);

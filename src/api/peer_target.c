@@ -6,7 +6,7 @@
 
 #define UNRESERVED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~"
 
-/* The extra characters are common in digests, image names and keys, and delimit nothing. */
+/* The extra characters are common in digests, image names and keys, and are not delimiters here. */
 static void append_encoded(struct buf *text, const char *part)
 {
     for (; *part != '\0'; part++)

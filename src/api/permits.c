@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-/* What it takes: a role, or to be administrator of the whole cluster. */
+/* The level that an action requires: a role, or cluster administrator. */
 enum level {
-    LEVEL_NOBODY = ACCESS_NOBODY, /* no access at all */
+    LEVEL_NOBODY = ACCESS_NOBODY, /* No credential is required. */
     LEVEL_NONE = ACCESS_NONE,
     LEVEL_VIEW = ACCESS_VIEW,
     LEVEL_EDIT = ACCESS_EDIT,
@@ -19,9 +19,9 @@ static const char *const role_names[] = {[ACCESS_NONE] = "none",
 
 static const struct {
     enum level level;
-    bool whole;    /* not for users of one namespace */
-    bool nodes;    /* also for anonymous peer tunnels */
-    bool bindable; /* false for what reveals or grants as much as being an owner */
+    bool whole;    /* Denied to users confined to one namespace. */
+    bool nodes;    /* Allowed for anonymous peer tunnels. */
+    bool bindable; /* False for routes that are equivalent to owner access. */
 } rules[] = {
     [RULE_OWNER] = {LEVEL_OWNER, true, false, false},
     [RULE_OWNER_OR_NODE] = {LEVEL_OWNER, true, true, false},
@@ -32,32 +32,32 @@ static const struct {
     [RULE_AUTHENTICATED] = {LEVEL_NONE, false, false, true},
     [RULE_PUBLIC] = {LEVEL_NOBODY, false, false, true},
     [RULE_UNSERVED] = {LEVEL_OWNER, true, false, true},
-    /* These apply only if a route that is not below /api or /apis has such a rule by mistake. */
+    /* These apply only if a route outside /api and /apis uses such a rule by mistake. */
     [RULE_RESOURCE] = {LEVEL_OWNER, true, false, false},
     [RULE_RESOURCE_CREATE] = {LEVEL_OWNER, true, false, false},
 };
 
-/* Resources that differ from the rest, which `view` reads and `edit` writes. `resource` NULL: the
- * whole group. */
+/* Exceptions to the default, which is that `view` reads and `edit` writes. A NULL `resource`
+ * matches the whole group. */
 static const struct {
     const char *group, *resource;
     enum level read, write;
-    bool anywhere; /* concerns only the user itself: in no namespace */
+    bool anywhere; /* Concerns only the calling user, so no namespace applies. */
 } resources[] = {
     {"", "secrets", LEVEL_EDIT, LEVEL_EDIT, false},
-    /* Labels of a namespace allow privileged pods. */
+    /* Namespace labels can allow privileged pods. */
     {"", "namespaces", LEVEL_VIEW, LEVEL_OWNER, false},
     {"", "nodes", LEVEL_VIEW, LEVEL_OWNER, false},
-    /* They limit the users of a namespace. */
+    /* These objects restrict the users of a namespace. */
     {"", "resourcequotas", LEVEL_VIEW, LEVEL_OWNER, false},
     {"", "limitranges", LEVEL_VIEW, LEVEL_OWNER, false},
-    /* They name folders of machines, which pods then have as their own. */
+    /* These objects can give pods access to host directories. */
     {"", "persistentvolumes", LEVEL_VIEW, LEVEL_OWNER, false},
     {"storage.k8s.io", "storageclasses", LEVEL_VIEW, LEVEL_OWNER, false},
-    /* Machines connect to whatever address stands there (CVE-2021-25740). */
+    /* Nodes connect to any address in these objects (CVE-2021-25740). */
     {"", "endpoints", LEVEL_VIEW, LEVEL_OWNER, false},
     {"discovery.k8s.io", "endpointslices", LEVEL_VIEW, LEVEL_OWNER, false},
-    /* Whoever writes these gives out rights in the namespace. */
+    /* Writing these objects grants permissions in the namespace. */
     {"rbac.authorization.k8s.io", "roles", LEVEL_VIEW, LEVEL_ADMIN, false},
     {"rbac.authorization.k8s.io", "rolebindings", LEVEL_VIEW, LEVEL_ADMIN, false},
     {"rbac.authorization.k8s.io", NULL, LEVEL_VIEW, LEVEL_OWNER, false},
@@ -133,7 +133,7 @@ bool access_permits(const struct access_user *user, const struct access_wish *wi
     }
     if (user->namespace_name[0] != '\0')
         return strcmp(user->namespace_name, wish->namespace_name) == 0 && reaches(user, needed);
-    /* What is in no namespace belongs to the whole cluster. */
+    /* Only owners may write cluster-scoped objects. */
     if (!reading && wish->namespace_name[0] == '\0')
         needed = LEVEL_OWNER;
     return reaches(user, needed);

@@ -1,4 +1,5 @@
-/* Pipelines and their runs: what a run takes from its Pipeline when it is written. */
+/* Write hooks for Pipelines and PipelineRuns. A run copies its steps from its Pipeline when it is
+ * created. */
 #include "spec/pipeline.h"
 
 #include <string.h>
@@ -6,7 +7,7 @@
 #include "kinds.h"
 #include "spec/field.h"
 
-/* The same as for Jobs that users write. */
+/* Applies LimitRange defaults to each step, as for a Job. */
 static void complete_steps(struct api *api, const struct resource_path *path, const json_t *json)
 {
     const json_t *steps = field_at(json, "spec.steps");
@@ -26,7 +27,7 @@ bool pipeline_choose(struct api_connection *connection, const struct resource_pa
     return true;
 }
 
-/* ---- runs */
+/* ---- PipelineRuns */
 
 static bool find(struct api *api, enum spec_kind kind, const char *namespace_name, const char *name,
                  struct spec_key *ret_key, struct brain_object *ret_object)
@@ -47,7 +48,8 @@ static void put_owner(json_t *json, json_t *owners)
     json_decref(owners);
 }
 
-/* From `source`, a Pipeline or the run as it is already. False: answered. */
+/* Fills in the run from `source`, a Pipeline or the existing run. Sends an error response and
+ * returns false on failure. */
 static bool fill(struct api_connection *connection, const json_t *source, json_t *json)
 {
     struct error error = ERROR_INIT;
@@ -75,7 +77,7 @@ bool pipelinerun_choose(struct api_connection *connection, const struct resource
         put_owner(json, json_pack("[o]", spec_owner_reference(&key, object.uid)));
     } else if (pipeline[0] != '\0' && !steps) {
         respond_failure(connection, 422, "Invalid", NULL,
-                        "spec.pipeline: there is no pipeline '%.100s' in this namespace", pipeline);
+                        "spec.pipeline: pipeline '%.100s' not found in this namespace", pipeline);
         return false;
     } else {
         complete_steps(api, path, json);

@@ -1,5 +1,5 @@
-/* POST .../{plural}/{name}/plan: what the workload in the body would do to pods, if it were
- * written. Shoal's own. */
+/* The plan subresource, a Shoal extension: shows how writing the workload in the request body would
+ * affect its pods. */
 #include "api_internal.h"
 
 void plan_handle(struct api_connection *connection, const struct resource_path *path)

@@ -1,4 +1,4 @@
-/* The status of a pod, made from its claim. */
+/* Builds a pod's status from its assignment. */
 #include <string.h>
 
 #include "api_internal.h"
@@ -12,7 +12,7 @@ static bool is_text(struct bytes bytes, const char *text)
     return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
 
-/* ---- containers */
+/* ---- Containers */
 
 static json_t *whole_message(const struct wire_container_status *status)
 {
@@ -56,7 +56,7 @@ static const char *image_of(const json_t *spec, struct bytes name)
     return "";
 }
 
-/* An init container that keeps running. */
+/* Returns true for an init container that keeps running. */
 static bool is_sidecar(const json_t *spec, struct bytes name)
 {
     const json_t *list = json_object_get(spec, "initContainers");
@@ -69,7 +69,7 @@ static bool is_sidecar(const json_t *spec, struct bytes name)
     return false;
 }
 
-/* Init containers are done when they have succeeded, the others when they are Ready. */
+/* Returns true if an init container has succeeded, or if any other container is Ready. */
 static bool is_done(const struct wire_container_status *status, const json_t *spec)
 {
     return status->init && !is_sidecar(spec, status->name)
@@ -77,7 +77,7 @@ static bool is_done(const struct wire_container_status *status, const json_t *sp
                : status->ready;
 }
 
-/* "nvidia.com/gpu=GPU-1,nvidia.com/gpu=GPU-2" as Kubernetes shows who has which device. */
+/* Converts "nvidia.com/gpu=GPU-1,nvidia.com/gpu=GPU-2" to allocatedResourcesStatus. */
 static json_t *devices_status(struct bytes devices)
 {
     json_t *json = json_array();
@@ -120,8 +120,8 @@ static json_t *container_status(const struct wire_container_status *status, cons
     return json;
 }
 
-/* Those of `containers` or, with `init`, of `initContainers`. Containers that have not been heard
- * of yet wait, for the reason that the pod has. */
+/* Returns the statuses of `containers`, or of `initContainers` if `init` is set. Containers without
+ * a status yet are shown as waiting, with the pod's reason. */
 static json_t *container_statuses(const struct wire_claim *claim, const json_t *spec, bool init)
 {
     json_t *json = json_array();
@@ -150,14 +150,14 @@ static json_t *ephemeral_statuses(const struct wire_claim *claim, const json_t *
     return json;
 }
 
-/* ---- conditions */
+/* ---- Conditions */
 
 static bool is_initialized(const struct wire_claim *claim, const json_t *spec)
 {
     for (size_t i = 0; i < claim->containers_count; i++)
         if (!claim->containers[i].init && claim->containers[i].ephemeral.size_bytes == 0 &&
             claim->containers[i].started_wall_ms > 0)
-            return true; /* sidecars may have been stopped since */
+            return true; /* Sidecars may have stopped since. */
     for (size_t i = 0; i < claim->containers_count; i++)
         if (claim->containers[i].init && !is_done(&claim->containers[i], spec) &&
             !(is_sidecar(spec, claim->containers[i].name) &&
@@ -167,8 +167,8 @@ static bool is_initialized(const struct wire_claim *claim, const json_t *spec)
            json_array_size(json_object_get(spec, "initContainers")) == 0;
 }
 
-/* As the kubelet words it, "containers with unready status: [web log]", and then what the first of
- * them that says anything says: the answer of its probe, or why it waits. */
+/* Returns the kubelet's message, "containers with unready status: [web log]", followed by the first
+ * probe failure or waiting reason of those containers. */
 static json_t *unready_message(const struct wire_claim *claim, const json_t *spec, bool init)
 {
     struct buf text = BUF_INIT;
@@ -227,7 +227,7 @@ static json_t *conditions(const struct wire_claim *claim, const json_t *spec)
                      condition(claim, spec, "ContainersReady", claim->ready), ready);
 }
 
-/* ---- the whole */
+/* ---- Pod status */
 
 static const char *phase_of(const struct wire_claim *claim, const json_t *spec)
 {
@@ -249,7 +249,7 @@ static const char *phase_of(const struct wire_claim *claim, const json_t *spec)
     return "Unknown";
 }
 
-/* Kubernetes shows an address twice: alone, and in a list that has one of each family. */
+/* Sets an address both as a single field and in the per-family list, as Kubernetes does. */
 static void add_ip(json_t *status, const char *name, const char *list_name,
                    const uint8_t ip[static 16])
 {

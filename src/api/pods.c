@@ -1,4 +1,4 @@
-/* Pods, made from claims and the version of their workload that each of them runs. */
+/* Builds Pod objects from assignments and the workload version that each one runs. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,22 +18,21 @@ static bool is_text(struct bytes bytes, const char *text)
     return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
 
-/* ---- the pod */
+/* ---- Building a pod */
 
 struct pod_listing {
     struct api *api;
-    const char *namespace_name; /* "" : all */
+    const char *namespace_name; /* "" for all namespaces. */
     struct list_place *place;
     list_item add;
     void *context;
     bool stopped;
-    /* Versions of the last claim's workload by their template's hash; claims come grouped by
+    /* Cache of the current workload's versions by template hash. Assignments arrive grouped by
      * workload. */
     json_t *versions;
     uint8_t workload_uid[16];
 };
 
-/* "deployments.apps/default/web" -> kind, namespace, name. */
 bool pods_workload_key(const struct wire_claim *claim, struct spec_key *key)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -44,7 +43,7 @@ bool pods_workload_key(const struct wire_claim *claim, struct spec_key *key)
     return spec_key_parse(text, key);
 }
 
-/* What the claim itself says of its containers: of a pod whose version is no longer held. */
+/* Builds a minimal spec from the assignment, for a pod whose version is no longer stored. */
 static json_t *spec_of_claim(const struct wire_claim *claim)
 {
     json_t *containers = json_array();
@@ -64,7 +63,7 @@ static json_t *spec_of_claim(const struct wire_claim *claim)
     return spec;
 }
 
-/* The version of its workload that the claim's pod runs; null: it is no longer held. */
+/* Returns the workload version that the pod runs, or JSON null if it is no longer stored. */
 static const json_t *version_of(struct pod_listing *listing, const struct wire_claim *claim)
 {
     const struct api_host *host = &listing->api->host;
@@ -95,7 +94,7 @@ json_t *pods_spec(struct api *api, const struct wire_claim *claim)
     return spec;
 }
 
-/* What the pod does not share with the others of its template. */
+/* Adds the fields that differ between pods of the same template. */
 static void individualize(const json_t *version, const struct wire_claim *claim,
                           const struct spec_kind_info *kind, json_t *pod)
 {
@@ -114,7 +113,7 @@ static void individualize(const json_t *version, const struct wire_claim *claim,
     buf_fini(&name);
 }
 
-/* A Pod that was applied by itself changes with that object, too. */
+/* A standalone Pod also changes when its object does. */
 static json_t *revision_of(struct api *api, const struct wire_claim *claim,
                            const struct spec_key *key)
 {
@@ -126,9 +125,8 @@ static json_t *revision_of(struct api *api, const struct wire_claim *claim,
     return revision_json(claim->seq);
 }
 
-/* With the one that names its version, by which a ReplicaSet selects it. A new reference; NULL:
- * none.
- */
+/* Returns the pod's labels, plus the revision label that a ReplicaSet selects on, as a new
+ * reference. Returns NULL if there are none. */
 static json_t *labels_of(const struct wire_claim *claim, const struct spec_kind_info *kind,
                          const json_t *template_metadata)
 {
@@ -179,8 +177,8 @@ static json_t *metadata_of(struct api *api, const struct wire_claim *claim,
     return metadata;
 }
 
-/* Adds what the claim does not say: what the pod waits for while its node is unreachable, and that
- * a run-once Pod has failed. */
+/* Adds status that the assignment lacks: what the pod is waiting for while its node is unreachable,
+ * and the failure of a run-once Pod. */
 static void complete_status(struct api *api, const struct wire_claim *claim, enum spec_kind kind,
                             json_t *status)
 {
@@ -210,12 +208,13 @@ static json_t *present(struct pod_listing *listing, const struct wire_claim *cla
     char node[256];
     const json_t *version = version_of(listing, claim);
     const json_t *template = template_of(version);
-    json_t *spec = json_copy(json_object_get(template, "spec")); /* what is in it, all pods share */
+    /* A shallow copy; all pods share the contents. */
+    json_t *spec = json_copy(json_object_get(template, "spec"));
     if (spec == NULL)
         spec = spec_of_claim(claim);
     (void)json_object_set_new(spec, "nodeName",
                               json_string(nodes_name(listing->api, claim->node, node)));
-    if (json_object_get(spec, "securityContext") == NULL) /* kubectl debug relies on it */
+    if (json_object_get(spec, "securityContext") == NULL) /* kubectl debug requires this field. */
         (void)json_object_set_new(spec, "securityContext", json_object());
     ephemeral_show(claim, spec);
     json_t *status = pod_status(listing->api, claim, spec);
@@ -239,9 +238,9 @@ json_t *pods_present(struct api *api, const struct wire_claim *claim)
     return json;
 }
 
-/* ---- lists: first the claims, then the Pods that nobody has taken yet */
+/* ---- Lists: assigned pods first, then unscheduled Pod objects */
 
-/* In hex digits, as it stands in `continue`. */
+/* Encodes the assignment's position in hex, for the continue token. */
 static void put_place(const struct wire_claim *claim, struct list_place *place)
 {
     struct brain_claim_place at = {.ordinal = claim->slot.ordinal, .node = claim->node};
@@ -254,7 +253,7 @@ static void put_place(const struct wire_claim *claim, struct list_place *place)
                    at.ordinal, at.node, uids[1]);
 }
 
-/* `digits_count` of them, at most 16. */
+/* Parses `digits_count` hex digits, at most 16. */
 static uint64_t take_number(const char **at, int digits_count)
 {
     char digits[17];
@@ -263,7 +262,7 @@ static uint64_t take_number(const char **at, int digits_count)
     return strtoull(digits, NULL, 16);
 }
 
-/* What is no place is a place all the same: somewhere among the claims. */
+/* Decodes a cursor. A malformed one is harmless, because it yields an arbitrary position. */
 static struct brain_claim_place take_place(const struct list_place *place)
 {
     struct brain_claim_place at = {.node = 0};
@@ -284,7 +283,7 @@ static bool add_pod(void *context, const struct wire_claim *claim)
     bool here = pods_workload_key(claim, &key) &&
                 (listing->namespace_name[0] == '\0' ||
                  strcmp(key.namespace_name, listing->namespace_name) == 0);
-    struct wire_claim taken = *claim; /* whose bytes end with the next look at the store */
+    struct wire_claim taken = *claim; /* Its data is valid until the next access to the store. */
     if (listing->add(listing->context, here ? present(listing, &taken, &key) : NULL))
         put_place(&taken, listing->place);
     else
@@ -299,8 +298,7 @@ static bool note_claim(void *context, const struct wire_claim *claim)
     return false;
 }
 
-/* Returns a run-once Pod whose claim went with its node, as it was recorded; NULL for other Pods.
- */
+/* Returns the recorded state of a run-once Pod whose node is gone, or NULL for other Pods. */
 static json_t *present_recorded(struct api *api, const struct brain_object *object)
 {
     json_t *status = brain_workload_status(api->host.brain(api->host.context), object->uid);
@@ -317,7 +315,7 @@ static json_t *present_recorded(struct api *api, const struct brain_object *obje
     return json;
 }
 
-/* A Pod that nobody has taken yet is there all the same, with the reason why it waits. */
+/* Presents a Pod that has no assignment, with the reason why it is pending. */
 static json_t *present_pending(struct api *api, const struct brain_object *object)
 {
     char why[512];
@@ -326,10 +324,10 @@ static json_t *present_pending(struct api *api, const struct brain_object *objec
         return recorded;
     if (spec_deletion_of(object->body).marked) {
         json_t *ended = present_object(api, object, &spec_kind_pod);
-        (void)json_object_set_new(
-            ended, "status",
-            json_pack("{s:s, s:s}", "phase", "Unknown", "message",
-                      "its containers have ended; it stays until its finalizers are gone"));
+        (void)json_object_set_new(ended, "status",
+                                  json_pack("{s:s, s:s}", "phase", "Unknown", "message",
+                                            "the containers have terminated; the pod remains until "
+                                            "its finalizers are removed"));
         return ended;
     }
     (void)brain_why_pending(api->host.brain(api->host.context), object->uid, 0, why, sizeof(why));
@@ -383,7 +381,7 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_place *p
     return !listing.stopped;
 }
 
-/* ---- one pod by its name */
+/* ---- Lookup by name */
 
 struct claim_search {
     const char *name;
@@ -455,7 +453,7 @@ bool pods_exists(struct api *api, const char *namespace_name, const char *name, 
     /* Two pods share a name while one replaces the other. */
     if (pods_claim(api, namespace_name, name, &claim) && match_uid(&search, &claim))
         brain_each_claim_like(brain, namespace_name, name, match_uid, &search);
-    /* Clients know a Pod that was applied by itself by the UID of its object. */
+    /* Clients know a standalone Pod by the UID of its object. */
     return search.found ||
            (spec_key_set(&key, SPEC_KIND_POD, namespace_name, name) &&
             brain_object(brain, spec_key_format(&key, text), &object) &&

@@ -1,7 +1,5 @@
-/*
- * Connections of clients to ports of pods. For each the client opens two SPDY streams with one
- * "requestid": "error", on which a text says what went wrong, and "data".
- */
+/* Port forwarding over SPDY. For each connection, the client opens two streams with the same
+ * "requestid": "data", and "error", which carries an error message. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,8 +17,8 @@ struct forwarded {
     LIST_ENTRY(forwarded) link;
     struct forwarding *forwarding;
     char id[ID_CHARS_MAX + 1];
-    uint32_t error_stream, data_stream; /* 0: not there */
-    void *dial;                         /* the host's; NULL: ended, or not begun */
+    uint32_t error_stream, data_stream; /* 0 if not open. */
+    void *dial;                         /* The agent's handle; NULL unless connected. */
 };
 
 struct forwarding {
@@ -29,7 +27,7 @@ struct forwarding {
     uint8_t pod_uid[16];
     struct forwarded_list all;
     size_t count;
-    bool paused; /* the client, until a pod has read */
+    bool paused; /* Client input is paused until a pod reads. */
 };
 
 static const struct api_host *host_of(const struct forwarding *forwarding)
@@ -56,7 +54,7 @@ static void abandon(void *state)
     mem_free(forwarding);
 }
 
-/* ---- from the pod */
+/* ---- Data from the pod */
 
 static void pause_pods(struct forwarding *forwarding, bool paused)
 {
@@ -108,7 +106,7 @@ static void on_ended(void *user, const struct error *error)
     free_forwarded(one);
 }
 
-/* ---- from the client */
+/* ---- Data from the client */
 
 static struct forwarded *find(struct forwarding *forwarding, const char *id)
 {
@@ -134,7 +132,7 @@ static void connect_to(struct forwarded *one, const char *port)
     struct error error = ERROR_INIT;
     long number = strtol(port, NULL, 10);
     if (number < 1 || number > UINT16_MAX)
-        (void)error_set(&error, ERROR_INVALID, "there is no port %.20s", port);
+        (void)error_set(&error, ERROR_INVALID, "invalid port %.20s", port);
     else if (host->dial_open(host->context, one->forwarding->pod_uid, (uint16_t)number, &callbacks,
                              &one->dial, &error) == 0)
         return;
@@ -147,7 +145,7 @@ static void open_stream(struct forwarding *forwarding, const struct spdy_event *
     const char *id = spdy_header(event, "requestid");
     struct forwarded *one =
         type != NULL && port != NULL ? find(forwarding, id != NULL ? id : port) : NULL;
-    /* A further stream would open a second connection, whose callbacks would outlive `one`. */
+    /* Another stream would open a second connection, whose callbacks would outlive `one`. */
     if (one == NULL || one->dial != NULL) {
         spdy_link_reset(&forwarding->spdy, event->stream);
         return;
@@ -207,7 +205,7 @@ static void take_input(void *state, struct bytes data)
     respond_raw_end(connection);
 }
 
-/* ---- the beginning */
+/* ---- Starting a session */
 
 static void serve_here(struct api_connection *connection, const struct wire_claim *claim)
 {
@@ -216,8 +214,8 @@ static void serve_here(struct api_connection *connection, const struct wire_clai
     const char *protocol = upgrade_choose(&connection->request, protocols, 3);
     if (protocol == NULL) {
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "this needs SPDY/3.1 with portforward.k8s.io, which `kubectl port-forward` "
-                        "asks for");
+                        "this request requires SPDY/3.1 with portforward.k8s.io, as used by "
+                        "`kubectl port-forward`");
         return;
     }
     if (protocol == protocols[2]) {
@@ -237,5 +235,5 @@ static void serve_here(struct api_connection *connection, const struct wire_clai
 
 void portforward_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    upgrade_lead(connection, path, "portforward", "none of its ports can be reached", serve_here);
+    upgrade_lead(connection, path, "portforward", "its ports cannot be forwarded", serve_here);
 }

@@ -3,7 +3,7 @@
 
 #include "upgrade.h"
 
-/* Connections to the ports that the URL names (portforward_ports.c). Answers. */
+/* Forwards connections to the ports in the URL (portforward_ports.c), and sends the response. */
 void portforward_ports(struct api_connection *connection, const struct wire_claim *claim,
                        const char *protocol);
 

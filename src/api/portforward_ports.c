@@ -1,8 +1,7 @@
-/*
- * One connection to each port that the URL names, in a WebSocket: what `shoal port-forward` and
- * Kubernetes' Python client speak. Of port number i, channel 2i has the data and 2i+1 says what
- * went wrong; the first message of each is the port, its low byte first.
- */
+/* Port forwarding over WebSocket, as used by `shoal port-forward` and the Kubernetes Python client.
+ * It opens one connection to each port in the URL. For the port at index i, channel 2i carries data
+ * and channel 2i+1 carries errors. The first message on each channel is the port number,
+ * little-endian. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +10,7 @@
 #include "websocket/websocket.h"
 
 #define PORTS_MAX 64
-/* The client writes no more to the channel whose number follows. */
+/* Closes the client's side of the channel whose number follows. */
 #define CHANNEL_CLOSE 255
 
 static const uint8_t close_normal[2] = {1000 >> 8, 1000 & 0xff};
@@ -21,14 +20,14 @@ struct ports;
 struct port {
     struct ports *ports;
     uint16_t number;
-    void *dial; /* the host's; NULL: ended */
+    void *dial; /* The agent's handle; NULL once closed. */
 };
 
 struct ports {
     struct api_connection *connection;
     struct websocket_reader reader;
-    uint8_t channel; /* of the message that is coming in */
-    bool paused;     /* the client, until a pod has read */
+    uint8_t channel; /* Channel of the message being received. */
+    bool paused;     /* Client input is paused until a pod reads. */
     struct port items[PORTS_MAX];
     size_t count, open_count;
 };
@@ -53,7 +52,7 @@ static void send_channel(const struct port *port, bool is_error, struct bytes da
     send_frame(port->ports, WEBSOCKET_BINARY, (struct bytes){&channel, 1}, data);
 }
 
-/* ---- the end */
+/* ---- Closing */
 
 static void abandon(void *state)
 {
@@ -75,7 +74,7 @@ static void finish(struct ports *ports)
     respond_raw_end(connection);
 }
 
-/* ---- from the pod */
+/* ---- Data from the pod */
 
 static void pause_pods(struct ports *ports, bool paused)
 {
@@ -124,7 +123,7 @@ static void on_ended(void *user, const struct error *error)
         finish(port->ports);
 }
 
-/* ---- from the client */
+/* ---- Data from the client */
 
 static void take_message(struct ports *ports, const struct websocket_part *part)
 {
@@ -165,9 +164,10 @@ static void take_input(void *state, struct bytes data)
         finish(ports);
 }
 
-/* ---- the beginning */
+/* ---- Starting a session */
 
-/* "80,443", or the parameter several times. -1: one is no port, or there are none or too many. */
+/* Parses "ports=80,443" or repeated parameters. Returns -1 for an invalid port, or too few or too
+ * many. */
 static int parse(const struct request *request, struct ports *ports)
 {
     for (size_t i = 0; i < request->queries_count; i++) {
@@ -207,7 +207,7 @@ static void begin(struct ports *ports, const uint8_t pod_uid[static 16])
             0) {
             on_ended(port, &error);
             if (last)
-                return; /* and `ports` is gone */
+                return; /* `ports` has been freed. */
         }
     }
 }
@@ -221,7 +221,7 @@ void portforward_ports(struct api_connection *connection, const struct wire_clai
     if (parse(&connection->request, ports) < 0) {
         mem_free(ports);
         respond_failure(connection, 400, "BadRequest", NULL,
-                        "say which ports, from 1 to 65535: ?ports=80,443");
+                        "specify ports from 1 to 65535, for example ?ports=80,443");
         return;
     }
     connection->ongoing = (struct ongoing){

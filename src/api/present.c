@@ -1,4 +1,4 @@
-/* Stored objects as clients see them: the canonical body, the server's metadata, and status. */
+/* Presents stored objects to clients: the canonical body, server-set metadata and status. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -63,7 +63,7 @@ json_t *workload_status(struct api *api, const struct brain_object *object)
     return brain_workload_status(api->host.brain(api->host.context), object->uid);
 }
 
-/* ---- any object */
+/* ---- Generic objects */
 
 struct conflicts {
     struct api *api;
@@ -85,7 +85,7 @@ static bool add_conflict(void *context, const struct brain_object *object, bool 
     return true;
 }
 
-/* Writes of it that lost against concurrent ones: whoever made them should know. */
+/* Lists the writes that lost to a concurrent write, so that their authors can find out. */
 static void add_conflicts(struct api *api, const char *key, json_t *json)
 {
     struct conflicts conflicts = {.api = api, .items = json_array()};

@@ -1,4 +1,4 @@
-/* PriorityClasses: the two that are always there, and those that users write. */
+/* Serves PriorityClasses: the two built-in ones and those that users create. */
 #include <stdio.h>
 #include <string.h>
 
@@ -64,7 +64,7 @@ void priorityclasses_check(struct api_connection *connection, const char *name)
         return;
     buf_printf(
         &warning,
-        "there is no PriorityClass %s yet; until there is, the pods have the default priority",
+        "PriorityClass %s does not exist; the pods use the default priority until it is created",
         name);
     respond_warning(connection, buf_text(&warning));
     buf_fini(&warning);

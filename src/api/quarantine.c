@@ -15,7 +15,7 @@ static struct brain *brain_of(struct api *api)
     return api->host.brain(api->host.context);
 }
 
-/* ---- objects */
+/* ---- Objects */
 
 bool quarantine_shows_raw(struct api *api, const struct brain_object *object)
 {
@@ -41,11 +41,11 @@ void quarantine_warn(struct api_connection *connection, const json_t *json)
                                     "has no effect until you edit or delete it");
 }
 
-/* ---- admission */
+/* ---- Admission */
 
 struct restriction {
     const struct spec_key *written;
-    const char *found; /* the key of a quarantined object that restricts its namespace */
+    const char *found; /* Key of a quarantined object that restricts the namespace. */
 };
 
 static bool find_restriction(void *context, const struct brain_quarantine *quarantine,
@@ -105,7 +105,7 @@ void quarantine_guard(struct api_connection *connection, const struct resource_p
     }
 }
 
-/* ---- safe mode */
+/* ---- Safe mode */
 
 bool safe_mode_excludes(struct api_connection *connection)
 {
@@ -122,10 +122,11 @@ bool safe_mode_excludes(struct api_connection *connection)
     for (size_t i = 0; i < sizeof(served) / sizeof(served[0]); i++)
         if (strncmp(route->path, served[i], strlen(served[i])) == 0)
             return false;
-    return route->rule != RULE_PUBLIC && route->rule != RULE_AUTHENTICATED; /* health, discovery */
+    /* Health checks and discovery. */
+    return route->rule != RULE_PUBLIC && route->rule != RULE_AUTHENTICATED;
 }
 
-/* ---- the records */
+/* ---- Quarantine records */
 
 struct listing {
     struct api *api;
@@ -163,7 +164,7 @@ void quarantines_list(struct api_connection *connection)
 }
 
 struct release {
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
 static void release_abandon(void *state)

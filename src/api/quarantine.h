@@ -1,4 +1,4 @@
-/* What clients see of quarantined objects, and which writes a quarantine forbids
+/* Shows quarantined objects to clients, and rejects the writes that a quarantine forbids
  * (shoal/quarantine.h). */
 #ifndef SHOAL_API_QUARANTINE_H
 #define SHOAL_API_QUARANTINE_H
@@ -6,14 +6,14 @@
 #include "api_internal.h"
 #include "shoal/quarantine.h"
 
-/* GET /shoal/v1/quarantines, and DELETE /shoal/v1/quarantines/{name}. */
+/* Serve GET /shoal/v1/quarantines and DELETE /shoal/v1/quarantines/{name}. */
 void quarantines_list(struct api_connection *connection);
 void quarantines_release(struct api_connection *connection);
 
-/* Returns true if the object must be shown as it is stored, without computed fields: it is
- * quarantined, or this agent runs in safe mode. */
+/* Returns true if the object must be shown as stored, without computed fields, because it is
+ * quarantined or the agent is in safe mode. */
 bool quarantine_shows_raw(struct api *api, const struct brain_object *object);
-/* Marks the presented object if it is quarantined; quarantine_is_marked reads that mark. */
+/* Marks the presented object if it is quarantined. `quarantine_is_marked` reads the mark. */
 void quarantine_mark(struct api *api, const struct brain_object *object, json_t *json);
 bool quarantine_is_marked(const json_t *json);
 /* Adds a warning to the response if the presented object is marked. */
@@ -28,8 +28,8 @@ void quarantine_guard(struct api_connection *connection, const struct resource_p
  * object that restricts its namespace is quarantined. */
 bool quarantine_admits(struct api_connection *connection, const struct spec_key *key);
 
-/* Returns true if this agent runs in safe mode and the resolved request may need a part of the
- * agent that does not run then. New routes and subresources are excluded unless they are listed. */
+/* Returns true if the agent is in safe mode and the resolved request may need a component that is
+ * disabled. New routes and subresources are excluded unless they are listed. */
 bool safe_mode_excludes(struct api_connection *connection);
 
 #endif

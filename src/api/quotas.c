@@ -1,9 +1,7 @@
-/*
- * ResourceQuotas. The peer that takes a write adds up what all objects of the namespace want, as it
- * knows them, and refuses what would pass a quota. There is no coordinator: two writes at different
- * peers within the time that gossip needs may pass it together. Then `status.used` is above
- * `spec.hard`, and nothing that asks for more is taken until it is below again.
- */
+/* Enforces ResourceQuotas. The node that receives a write sums the usage of the namespace from its
+ * local state and rejects the write if it would exceed a quota. There is no coordinator, so
+ * concurrent writes on different nodes can exceed a quota together. In that case `status.used` is
+ * above `spec.hard`, and writes that increase usage are rejected until it drops. */
 #include "spec/quota.h"
 
 #include <stdio.h>
@@ -14,28 +12,27 @@
 #include "spec/field.h"
 #include "spec/stored.h"
 
-/* Limits the claims that are counted for one workload; the store holds no more objects than this.
- */
+/* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */
 #define CLAIMS_FORESEEN_MAX 20000
 
-/* The objects that are parsed to add up all quotas of a namespace, each of which takes one pass.
- * Ten times as much would keep the event loop busy until the watchdog aborts the agent. */
+/* Limit for the data parsed to sum all quotas of a namespace, at one pass per quota. Ten times as
+ * much would block the event loop until the watchdog aborts the agent. */
 #define PARSED_MIB_MAX 32
 
-/* What a namespace uses of one quota. */
+/* A namespace's usage of one quota. */
 struct tally {
     struct api *api;
     const char *namespace_name;
     const json_t *quota;
-    json_t *used;   /* thousandths by resource */
-    json_t *scaled; /* "Deployment/web" -> how many replicas its autoscaler may want */
+    json_t *used;   /* Milli-units by resource. */
+    json_t *scaled; /* Maps "Deployment/web" to its autoscaler's maxReplicas. */
     uint32_t nodes_count;
-    const struct spec_kind_info *info; /* whose objects are looked at */
-    /* This one is left out, for another version of it counts. NULL: none. */
+    const struct spec_kind_info *info; /* The kind being scanned. */
+    /* Key of an object to skip because its new version is counted instead, or NULL. */
     const char *except;
 };
 
-/* ---- how many pods */
+/* ---- Counting pods */
 
 static bool count_node(void *context, const struct brain_member *member)
 {
@@ -53,8 +50,8 @@ static void note_autoscaler(struct tally *tally, const json_t *autoscaler)
     buf_fini(&target);
 }
 
-/* Its pods are those of the object that made it, which counts. Users may name any owner, so the uid
- * has to agree. `stored` NULL: it is new. */
+/* Returns true if a controller created the object, in which case its pods count toward its owner.
+ * Users can name any owner, so the UID must also match. `stored` is NULL for a new object. */
 static bool is_made(const json_t *object, const struct brain_object *stored)
 {
     const json_t *owners = field_at(object, "metadata.ownerReferences");
@@ -70,7 +67,7 @@ static bool is_made(const json_t *object, const struct brain_object *stored)
     return false;
 }
 
-/* Pods and Jobs that have ended take nothing any more. */
+/* Returns true for a finished Pod or Job, which no longer uses quota. */
 static bool is_over(const struct tally *tally, const char *name)
 {
     const struct spec_kind_info *info = tally->info;
@@ -100,7 +97,7 @@ static uint32_t pods_count(const struct tally *tally, const json_t *object,
     return scaled > count ? (uint32_t)scaled : count;
 }
 
-/* ---- adding up */
+/* ---- Summing usage */
 
 static void add_copies(struct tally *tally, const struct spec_quota_object *object, uint64_t count)
 {
@@ -127,7 +124,7 @@ static bool claim_exists(const struct tally *tally, const char *name)
            brain_object(tally->api->host.brain(tally->api->host.context), text, &claim);
 }
 
-/* Adds the object, and the claims that are still to be made from its templates. */
+/* Adds the object, and the PVCs that have yet to be created from its templates. */
 static void add(struct tally *tally, const struct spec_quota_object *object)
 {
     const json_t *templates = field_at(object->json, "spec.volumeClaimTemplates");
@@ -179,8 +176,8 @@ static bool add_autoscaler(void *context, const struct brain_object *stored)
     return true;
 }
 
-/* What is used of `quota` if the object `key` becomes `json` (NULL: as things are). By resource, in
- * thousandths; new reference. */
+/* Returns the usage of `quota` if the object `key` were replaced by `json`, or the current usage if
+ * `json` is NULL. The result is a new reference that maps resources to milli-units. */
 static json_t *used_of(struct api *api, const char *namespace_name, const json_t *quota,
                        const struct spec_kind_info *info, const char *key, json_t *json)
 {
@@ -228,7 +225,7 @@ static bool count_quota(void *context, const struct brain_object *stored)
     return true;
 }
 
-/* Returns true if used_of would parse more than PARSED_MIB_MAX for all quotas together. */
+/* Returns true if `used_of` would parse more than PARSED_MIB_MAX for all quotas together. */
 static bool is_too_large(struct api *api, const char *namespace_name)
 {
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
@@ -245,7 +242,7 @@ static bool is_too_large(struct api *api, const char *namespace_name)
     return size_bytes * quotas_count > (size_t)PARSED_MIB_MAX << 20;
 }
 
-/* ---- a write */
+/* ---- Checking a write */
 
 struct asking {
     struct api *api;
@@ -255,7 +252,8 @@ struct asking {
     struct buf refusal;
 };
 
-/* "must specify limits.cpu for: web": what is not said cannot be counted. */
+/* Rejects containers that omit a resource that the quota limits: "must specify limits.cpu for:
+ * web". */
 static void refuse_silent(struct asking *asking, const json_t *quota)
 {
     const struct spec_kind_info *info = spec_kind_info(asking->object->key.kind);
@@ -315,8 +313,8 @@ static bool ask_quota(void *context, const struct brain_object *stored)
     refuse_silent(asking, quota);
     if (asking->refusal.size_bytes == 0 && is_too_large(asking->api, key->namespace_name))
         buf_printf(&asking->refusal,
-                   "the namespace's workloads, Services and claims exceed %d MiB divided by the "
-                   "number of its quotas; delete some",
+                   "the namespace's workloads, Services and PVCs exceed %d MiB divided by its "
+                   "number of quotas; delete some",
                    PARSED_MIB_MAX);
     bool silent = asking->refusal.size_bytes > 0;
     if (!silent) {
@@ -362,7 +360,7 @@ bool quotas_allow(struct api_connection *connection, const char *key,
     return allowed;
 }
 
-/* ---- status */
+/* ---- Status */
 
 json_t *quota_status(struct api *api, const struct brain_object *object)
 {

@@ -15,7 +15,7 @@
 #define CLUSTER_ROLE_BINDINGS "clusterrolebindings." GROUP "/"
 #define EVERYONE              "system:authenticated"
 
-/* ---- objects, parsed when they are needed and kept until they change */
+/* ---- Cache of parsed roles and bindings */
 
 static const char *const prefixes[] = {ROLES, CLUSTER_ROLES, ROLE_BINDINGS, CLUSTER_ROLE_BINDINGS};
 
@@ -47,7 +47,7 @@ static const json_t *parsed(struct api *api, const struct brain_object *object)
     return json_object_get(api->rights, object->key);
 }
 
-/* ---- rules */
+/* ---- Rules */
 
 static bool lists(const json_t *rule, const char *field, const char *text)
 {
@@ -72,7 +72,7 @@ static bool lists_name(const json_t *rule, const char *name)
     return json_array_size(list) == 0;
 }
 
-/* "/healthz", "/logs/ *" and "*" (without the space). */
+/* Matches patterns such as "/healthz", "/logs/ *" (without the space) and "*". */
 static bool lists_path(const json_t *rule, const char *path)
 {
     const json_t *list = json_object_get(rule, "nonResourceURLs");
@@ -86,7 +86,7 @@ static bool lists_path(const json_t *rule, const char *path)
     return false;
 }
 
-/* "pods", "pods/log", "* /scale" (without the space). */
+/* Matches patterns such as "pods", "pods/log" and "* /scale" (without the space). */
 static bool lists_resource(const json_t *rule, const struct access_wish *wish)
 {
     struct buf name = BUF_INIT, any = BUF_INIT;
@@ -118,11 +118,11 @@ static bool rules_permit(const json_t *rules, const struct access_wish *wish)
     return false;
 }
 
-/* ---- roles that are built in */
+/* ---- Built-in roles */
 
 static const struct {
     const char *name;
-    enum access_role role; /* ACCESS_NONE: `rules` say it */
+    enum access_role role; /* With ACCESS_NONE, only `rules` apply. */
     const char *rules;
 } builtins[] = {
     {"cluster-admin", ACCESS_ADMIN,
@@ -152,8 +152,8 @@ bool clusterroles_is_builtin(const char *name)
     return builtin_find(name) < BUILTINS_COUNT;
 }
 
-/* Bound to the whole cluster, all but cluster-admin hold in each namespace by itself: only
- * cluster-admin is root on machines and gives out rights everywhere. */
+/* When bound cluster-wide, the roles other than cluster-admin apply to each namespace separately.
+ * Only cluster-admin has root on the nodes and can grant permissions everywhere. */
 static bool builtin_permits(size_t index, const char *namespace_name,
                             const struct access_wish *wish)
 {
@@ -172,7 +172,7 @@ static bool builtin_permits(size_t index, const char *namespace_name,
     return access_permits(&user, wish);
 }
 
-/* ---- bindings */
+/* ---- Bindings */
 
 static bool is_in_group(const struct access_user *user, const char *group)
 {
@@ -203,7 +203,7 @@ static bool is_subject(const json_t *subject, const char *namespace_name,
     return same;
 }
 
-/* Which subjects of a binding count. */
+/* Selects which subjects of a binding are considered. */
 enum subjects { SUBJECTS_ALL, SUBJECTS_EVERYONE, SUBJECTS_NO_GROUPS };
 
 static bool names(const json_t *binding, const struct access_user *user, enum subjects which)
@@ -258,7 +258,8 @@ static bool ask_binding(void *context, const struct brain_object *object)
     return !question->permitted;
 }
 
-/* The administrator of a namespace writes its Roles, so these give no more than that role has. */
+/* A namespace administrator writes its Roles, so they cannot grant more than that administrator
+ * has. */
 static bool is_within_namespace(const struct access_wish *wish)
 {
     struct access_user admin = {.role = ACCESS_ADMIN};
@@ -275,8 +276,8 @@ bool rbac_permits(struct api *api, const struct access_user *user, const struct 
     bool within = is_within_namespace(wish);
     if (user->role == ACCESS_NOBODY || (wish->path != NULL && !access_rule_is_bindable(wish->rule)))
         return false;
-    /* The administrator of a namespace chooses the names of its credentials. Beyond what that
-     * administrator has, they get only what every user gets. */
+    /* A namespace administrator chooses the names of its credentials. Beyond that administrator's
+     * own permissions, those credentials get only what every user gets. */
     if (user->namespace_name[0] != '\0' &&
         (!within || strcmp(user->namespace_name, wish->namespace_name) != 0))
         question.subjects = SUBJECTS_EVERYONE;
@@ -320,9 +321,9 @@ bool rbac_find_outside(struct api *api, const struct access_user *account,
     return key->size_bytes > 0;
 }
 
-/* ---- ClusterRoles, as clients see them */
+/* ---- Presenting ClusterRoles */
 
-/* What the role permits in a namespace, kind by kind. */
+/* Returns the RBAC rules that correspond to the role within a namespace. */
 static json_t *rules_of(enum access_role role)
 {
     static const char *const verbs[] = {"get",    "list",  "watch",  "create",

@@ -1,24 +1,22 @@
-/*
- * Roles and bindings (rbac.authorization.k8s.io): what they permit beyond a user's own role. They
- * are read from the store whenever a user asks who has not the right by itself, so a change counts
- * at once. The ClusterRoles cluster-admin, admin, edit and view are built in: they are the roles of
- * permits.h, and nobody changes them.
- */
+/* RBAC (rbac.authorization.k8s.io): the permissions that bindings add to a user's own role. Roles
+ * and bindings are consulted whenever the user's role is not enough, so changes apply immediately.
+ * The ClusterRoles cluster-admin, admin, edit and view are built in and read-only. They correspond
+ * to the roles in permits.h. */
 #ifndef SHOAL_API_RBAC_H
 #define SHOAL_API_RBAC_H
 
 #include "api_internal.h"
 
-/* Whether a binding permits it. O(bindings). */
+/* Returns true if a binding permits the action. O(bindings). */
 bool rbac_permits(struct api *api, const struct access_user *user, const struct access_wish *wish);
-/* Looks for a binding outside of `namespace_name` that names `account` directly and does not apply
- * to `user`. Returns true and appends its key to the empty `key` if there is one. O(bindings). */
+/* Searches for a binding outside `namespace_name` that names `account` directly and does not apply
+ * to `user`. If one exists, appends its key to the empty `key` and returns true. O(bindings). */
 bool rbac_find_outside(struct api *api, const struct access_user *account,
                        const char *namespace_name, const struct access_user *user, struct buf *key);
-/* An object has changed; false: it says nothing about rights. */
+/* Invalidates the cache for a changed object. Returns false if it is not an RBAC object. */
 bool rbac_note(struct api *api, struct bytes key);
 
-/* For struct api_kind: ClusterRoles with those that are built in. */
+/* Hooks for `struct api_kind` that include the built-in ClusterRoles. */
 bool clusterroles_each(struct api *api, const char *namespace_name, struct list_place *place,
                        list_item add, void *context);
 json_t *clusterroles_find(struct api *api, const char *namespace_name, const char *name);

@@ -16,13 +16,13 @@
 #include "spec/slice.h"
 #include "spec/stored.h"
 
-/* The death of a member is told by those who come after it in the order of ids, so that one of them
- * will live on, and not by everybody. */
+/* A member's death is reported only by its next few successors in ID order. There are several, so
+ * that one is likely to survive. */
 #define WITNESSES_COUNT 3
 #define SWEEP_COUNT_MIN 64
 
-/* A workload written here is looked at after so long, and ever more seldom, until all its pods have
- * nodes: they need some 100 ms to find them. */
+/* A workload written through this node is checked with exponential backoff until all its pods are
+ * scheduled, which normally takes about 100 ms. */
 #define PENDING_MS_MIN 3000
 #define PENDING_MS_MAX 300000
 #define FOLLOWED_MAX   100
@@ -41,11 +41,11 @@ struct observed {
 RB_HEAD(observed_pods, observed);
 
 struct recorder {
-    struct observed_pods pods; /* of this node; also some that are gone */
+    struct observed_pods pods; /* Local pods, including some deleted ones. */
     size_t count, sweep_at;
-    uint64_t *dead; /* members whose death was told here */
+    uint64_t *dead; /* Members whose death this node reported. */
     size_t dead_count, dead_capacity;
-    struct followed followed[FOLLOWED_MAX]; /* oldest first */
+    struct followed followed[FOLLOWED_MAX]; /* Oldest first. */
     size_t followed_count;
 };
 
@@ -91,7 +91,7 @@ void recorder_free(struct recorder *recorder)
     mem_free(recorder);
 }
 
-/* ---- pods */
+/* ---- Pods */
 
 static const struct wire_claim *own_claim(struct api *api, const uint8_t uid[static 16])
 {
@@ -99,7 +99,8 @@ static const struct wire_claim *own_claim(struct api *api, const uint8_t uid[sta
     return claim != NULL && claim->node == relay_self(api) ? claim : NULL;
 }
 
-/* Nobody says which pods are gone, so that they are looked for when their number has doubled. */
+/* There is no notification for deleted pods, so this removes them whenever the count has
+ * doubled. */
 static void sweep(struct api *api)
 {
     struct recorder *recorder = api->recorder;
@@ -132,7 +133,7 @@ static void tell(void *context, const struct api_object_event *event)
     api_object_event(context, event);
 }
 
-/* What a pod was before this agent started was told by the agent before. */
+/* Discards the Events of an adopted pod, which the previous run of the agent already reported. */
 static void keep_quiet(void *context, const struct api_object_event *event)
 {
     (void)context;
@@ -152,11 +153,12 @@ void record_claim(struct api *api, struct bytes pod_uid)
     json_decref(spec);
 }
 
-/* ---- members */
+/* ---- Members */
 
 struct succession {
     uint64_t subject, self;
-    size_t between_count; /* living members from the subject's id up to ours, round the circle */
+    /* Live members between the subject's ID and this node's, wrapping around. */
+    size_t between_count;
 };
 
 static bool count_between(void *context, const struct brain_member *member)
@@ -192,7 +194,7 @@ static void tell_member(struct api *api, const struct brain_member *member, bool
                                                      .message = text});
 }
 
-/* Returns whether its death was told here, and forgets that. */
+/* Returns true if this node reported the member's death, and clears that record. */
 static bool was_dead(struct recorder *recorder, uint64_t node)
 {
     for (size_t i = 0; i < recorder->dead_count; i++)
@@ -211,19 +213,19 @@ void record_member(struct api *api, uint64_t node)
         return;
     bool dead = was_dead(recorder, node);
     if (member.status == BRAIN_MEMBER_ALIVE && dead) {
-        tell_member(api, &member, false, "NodeReady", "answers again");
+        tell_member(api, &member, false, "NodeReady", "is responding again");
     } else if (member.status == BRAIN_MEMBER_LEFT && !dead && is_witness(api, node)) {
         tell_member(api, &member, false, "RemovingNode", "has left the cluster");
     } else if (member.status == BRAIN_MEMBER_DEAD && (dead || is_witness(api, node))) {
         if (!dead)
             tell_member(api, &member, true, "NodeNotReady",
-                        "does not answer: it is taken for dead");
+                        "is not responding and is considered dead");
         MEM_GROW(recorder->dead, recorder->dead_count, recorder->dead_capacity);
         recorder->dead[recorder->dead_count++] = node;
     }
 }
 
-/* ---- workloads */
+/* ---- Workloads */
 
 int64_t recorder_replicas(const struct spec_kind_info *kind, struct bytes body)
 {
@@ -280,7 +282,7 @@ void record_made(struct api *api, const struct brain_object *owner,
     tell_workload(api, owner, false, "SuccessfulCreate", text);
 }
 
-/* The oldest is no longer looked at when there are too many. */
+/* Starts checking the workload's scheduling. If the table is full, drops the oldest entry. */
 static void follow(struct api *api, const char *key)
 {
     struct recorder *recorder = api->recorder;
@@ -296,7 +298,7 @@ static void follow(struct api *api, const char *key)
     };
 }
 
-/* Who wants a port of the machines that another one has. */
+/* Records an Event if the object needs a port on the nodes that another object holds. */
 static void tell_port_taken(struct api *api, const struct spec_kind_info *kind,
                             const struct brain_object *object)
 {
@@ -321,7 +323,7 @@ struct ingress_problems {
     const char *last_reason;
 };
 
-/* One Event for each reason: an Ingress can lose hundreds of hosts. */
+/* Records one Event per reason, because an Ingress can lose hundreds of hosts. */
 static void record_ingress_problem(void *context, const char *reason, const char *message)
 {
     struct ingress_problems *problems = context;
@@ -371,8 +373,8 @@ static bool note_claim(void *context, const struct wire_claim *claim)
     return false;
 }
 
-/* Why a pod of the workload has no node; "": all have. A Pod is its only one, and has no status of
- * this kind. */
+/* Explains why a pod of the workload is unscheduled, or sets "" if none is. A standalone Pod has no
+ * workload status, so its assignment is checked instead. */
 static void why_unplaced(struct brain *brain, const uint8_t uid[static 16], char text[static 512])
 {
     json_t *status = brain_workload_status(brain, uid);
@@ -386,7 +388,7 @@ static void why_unplaced(struct brain *brain, const uint8_t uid[static 16], char
     json_decref(status);
 }
 
-/* False: all its pods have nodes, or it is gone. */
+/* Records FailedScheduling. Returns false if all pods are scheduled or the workload is gone. */
 static bool tell_pending(struct api *api, const char *key)
 {
     struct brain *brain = api->host.brain(api->host.context);

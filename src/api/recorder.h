@@ -1,5 +1,4 @@
-/* Makes Events of what happens: to the pods of this node, to its neighbours, to objects written
- * here. */
+/* Records Events about local pods, neighboring nodes and objects written through this node. */
 #ifndef SHOAL_API_RECORDER_H
 #define SHOAL_API_RECORDER_H
 
@@ -13,21 +12,21 @@ void recorder_free(struct recorder *recorder);
 void recorder_tick(struct api *api);
 boot_ms_t recorder_deadline(const struct api *api);
 
-/* The claim of the pod, or the status of the member, has changed. */
+/* Record Events for a changed pod assignment or member status. */
 void record_claim(struct api *api, struct bytes pod_uid);
 void record_member(struct api *api, uint64_t node);
-/* The number of replicas in the spec of a stored workload; -1: it has none. */
+/* Returns spec.replicas of a stored workload, or -1 if it has none. */
 int64_t recorder_replicas(const struct spec_kind_info *kind, struct bytes body);
-/* A user has written it here; `before` -1: there was no such workload. From now on it is looked
- * whether all its pods find a node. */
+/* Records Events for a user's write, and starts checking that the workload's pods get scheduled.
+ * `before` is the previous replica count, or -1 for a new workload. */
 void record_written(struct api *api, const struct spec_kind_info *kind,
                     const struct brain_object *object, int64_t before);
 
-/* `object`, which `owner` owns, is new: a CronJob tells which Jobs are made for it. */
+/* Records an Event on `owner` for its new dependent `object`, such as a CronJob's Job. */
 void record_made(struct api *api, const struct brain_object *owner,
                  const struct brain_object *object);
 
-/* The object has changed: tells if this node wrote it as a stopped canary. */
+/* Records an Event if this node wrote the changed object and it is a stopped canary. */
 void record_stopped(struct api *api, const char *key);
 
 #endif

@@ -1,5 +1,5 @@
-/* Forwards a request that only another node can answer, and returns its response unchanged. What
- * the client sends after the request reaches that node only once it has switched protocols. */
+/* Forwards a request that only another node can serve, and relays its response unchanged. Further
+ * client input is forwarded only after that node has switched protocols. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -7,17 +7,17 @@
 
 #define SWITCHING       "HTTP/1.1 101 "
 #define SWITCHING_BYTES (sizeof(SWITCHING) - 1)
-/* Clients wait for the 101, or send at most their first frames before it. */
+/* Clients wait for the 101 response, or send at most their first frames before it. */
 #define EARLY_BYTES_MAX ((size_t)64 << 10)
 
 struct relay {
     struct api_connection *connection;
     const char *who;
     void *peer;
-    char status[SWITCHING_BYTES]; /* the beginning of the response */
+    char status[SWITCHING_BYTES]; /* The first bytes of the response. */
     size_t status_bytes;
-    struct buf early; /* from the client, before the status was known */
-    bool paused;      /* the client, until the node has taken what is on its way */
+    struct buf early; /* Client input received before the status. */
+    bool paused;      /* Client input is paused until the peer catches up. */
 };
 
 static void relay_free(struct relay *relay)
@@ -54,7 +54,8 @@ static void relay_on_writable(void *context)
     pause_client(context, false);
 }
 
-/* What the tunnel cannot take any more would be a hole in the stream. May free `relay`. */
+/* Forwards client input. A failed write would corrupt the stream, so it aborts the connection. May
+ * free `relay`. */
 static void relay_input(void *state, struct bytes data)
 {
     struct relay *relay = state;
@@ -68,7 +69,7 @@ static void relay_input(void *state, struct bytes data)
         return;
     }
     if (memcmp(relay->status, SWITCHING, SWITCHING_BYTES) != 0)
-        return; /* the connection closes after the response */
+        return; /* The connection closes after the response. */
     if (host->peer_write(host->context, relay->peer, data, &error) < 0)
         connection->transport.abort(connection->transport.context);
     else if (!host->peer_is_writable(host->context, relay->peer))
@@ -101,12 +102,12 @@ static void relay_on_closed(void *context, const struct error *error)
     if (relay->status_bytes > 0)
         respond_raw_end(connection);
     else
-        respond_failure(connection, 502, "BadGateway", NULL, "%s does not answer: %s", relay->who,
-                        error != NULL ? error->message : "it closed the connection");
+        respond_failure(connection, 502, "BadGateway", NULL, "%s is not responding: %s", relay->who,
+                        error != NULL ? error->message : "connection closed");
     relay_free(relay);
 }
 
-/* The other node gets the path that was authorized here, not the client's spelling of it. */
+/* Forwards the decoded path that was authorized here, not the client's raw URL. */
 static struct peer_target target_of(const struct request *request)
 {
     struct peer_target target = PEER_TARGET("");
@@ -122,7 +123,7 @@ void relay(struct api_connection *connection, uint64_t node, const char *who)
     struct error error = ERROR_INIT;
     if (connection->from_peer) {
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
-                        "nodes disagree on which of them answers this request: try again");
+                        "nodes disagree on which one handles this request: try again");
         return;
     }
     struct relay *relay = MEM_NEW(struct relay);

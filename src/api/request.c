@@ -1,4 +1,4 @@
-/* Requests: their URLs taken apart. */
+/* Parses the path and query string of a request. */
 #include <string.h>
 #include <strings.h>
 
@@ -40,8 +40,8 @@ static int hex_digit(char c)
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* RFC 3986 2.1; '+' is a space in queries. What comes out must be text: it is looked up, sent to
- * peers and said in answers. */
+/* Percent-decodes text (RFC 3986 2.1); in queries, '+' is a space. The result must be valid UTF-8,
+ * because it is used in lookups, sent to peers and quoted in responses. */
 static char *decode(struct request *request, const char *text, size_t size_bytes, bool query)
 {
     char *decoded = mem_alloc(size_bytes + 1, 1);
@@ -58,12 +58,12 @@ static char *decode(struct request *request, const char *text, size_t size_bytes
         decoded[length++] = c;
     }
     if (!wire_is_text((struct bytes){(const uint8_t *)decoded, length}))
-        request->malformed = "is not UTF-8 where it is %-encoded, or holds a NUL";
+        request->malformed = "contains %-encoded bytes that are NUL or not valid UTF-8";
     return decoded;
 }
 
-/* Returns what is wrong with a decoded segment, or NULL. Nothing is normalized: a path has one
- * meaning, or none. */
+/* Returns an error for an invalid segment, or NULL. Paths are never normalized, to avoid
+ * ambiguity. */
 static const char *segment_fault(const char *segment)
 {
     if (segment[0] == '\0')
@@ -82,7 +82,7 @@ void request_take_path(struct request *request, const char *path, size_t size_by
     struct buf joined = BUF_INIT;
     if (size_bytes == 0 || path[0] != '/')
         request->malformed = "has a path that does not begin with a slash";
-    /* One slash at the end is ignored: the Python client requests "/version/" and "/apis/". */
+    /* Ignore one trailing slash, because the Python client requests "/version/" and "/apis/". */
     while (request->malformed == NULL && end - path > 1) {
         const char *begin = path + 1, *slash = memchr(begin, '/', (size_t)(end - begin));
         path = slash != NULL ? slash : end;

@@ -1,9 +1,9 @@
-/* /shoal/v1/requests: what became of requests to Ingresses at each machine, since its agent
- * started. /shoal/v1/requests/here is what one machine has taken. */
+/* /shoal/v1/requests: Ingress request statistics of each node since its agent started.
+ * /shoal/v1/requests/here returns those of one node. */
 #include "api_internal.h"
 #include "gather.h"
 
-/* ---- of this one */
+/* ---- This node */
 
 static void add_route(void *user, const struct api_requests *requests)
 {
@@ -30,7 +30,7 @@ void requests_here(struct api_connection *connection)
     respond_json(connection, 200, own_requests(&connection->api->host));
 }
 
-/* ---- of all machines */
+/* ---- All nodes */
 
 static void take(void *state, const json_t *answer)
 {

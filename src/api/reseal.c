@@ -1,8 +1,6 @@
-/*
- * The key for data changes along with the cluster's key (proto/keys.md 8): a new one is brought in,
- * the Secrets are sealed with it, and the old one is removed. The client asks for one step after
- * the other until there is nothing left to do; a rotation that was broken off goes on by itself.
- */
+/* Rotates the data key together with the cluster key (proto/keys.md 8): installs a new key, reseals
+ * the Secrets and removes the old key. The client requests one step at a time until done. Each step
+ * is derived from the current state, so an interrupted rotation resumes where it stopped. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,15 +9,15 @@
 #include "base/memory.h"
 #include "spec/stored.h"
 
-/* Secrets in one step: none takes long. */
+/* Secrets resealed per step, to keep each step short. */
 #define OBJECTS_MAX 32
 
-/* ---- who has which keys */
+/* ---- Key state of the other nodes */
 
 struct others {
-    uint64_t digest; /* what this member has; 0: not known yet */
-    bool settled;    /* all living members have the same */
-    bool complete;   /* and nobody is away */
+    uint64_t digest; /* Digest of this node's keys; 0 until known. */
+    bool settled;    /* All live nodes have the same keys. */
+    bool complete;   /* No node is unreachable. */
 };
 
 static bool find_self(void *context, const struct brain_member *member)
@@ -53,15 +51,16 @@ static struct others look(const struct brain *brain)
 static bool take_sealing(void *context, const struct brain_key *key)
 {
     *(wall_ms_t *)context = key->created_wall_ms;
-    return false; /* the first one seals */
+    return false; /* The first key is the primary one. */
 }
 
-/* ---- the objects */
+/* ---- Resealing objects */
 
-/* Secrets under an older key, sealed anew; collected first, because writing steps the brain. */
+/* Secrets resealed with the new key. They are collected before writing, because a write steps the
+ * core. */
 struct stale {
     struct api *api;
-    uint64_t fingerprint; /* of the key that counts */
+    uint64_t fingerprint; /* Fingerprint of the current key. */
     struct {
         char *key;
         struct buf sealed;
@@ -70,7 +69,7 @@ struct stale {
     size_t count;
 };
 
-/* False: it cannot be opened any more. */
+/* Returns false if the object can no longer be decrypted. */
 static bool seal_again(const struct api *api, const struct brain_object *object, struct buf *sealed)
 {
     struct error error = ERROR_INIT;
@@ -103,13 +102,14 @@ static bool collect(void *context, const struct brain_object *object)
     return stale->count < OBJECTS_MAX;
 }
 
-/* Whoever wrote the object meanwhile has sealed it with the new key; what failed comes again. */
+/* Errors are ignored. A concurrent write used the new key, and the next step retries other
+ * failures. */
 static void on_written(void *user, enum error_code code, const char *message, struct bytes object)
 {
     (void)user, (void)code, (void)message, (void)object;
 }
 
-/* Returns how many were left to do. */
+/* Reseals a batch of objects and returns its size. */
 static size_t seal_some(struct api *api, const struct wire_ring_key *key)
 {
     struct stale *stale = MEM_NEW(struct stale);
@@ -137,7 +137,7 @@ static size_t seal_some(struct api *api, const struct wire_ring_key *key)
     return count;
 }
 
-/* ---- one step */
+/* ---- Rotation steps */
 
 enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
 {
@@ -156,7 +156,7 @@ enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
         step = RESEAL_WAIT;
     } else if (others.complete &&
                api->host.key_old(api->host.context, WIRE_KEY_PURPOSE_DATA, ret_key)) {
-        step = RESEAL_REMOVE; /* a member that is away may still seal with it */
+        step = RESEAL_REMOVE; /* Requires all nodes, since an absent one may still use the key. */
     }
     memset(&key, 0, sizeof(key));
     return step;

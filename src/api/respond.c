@@ -1,5 +1,5 @@
-/* Responses: whole ones, chunked ones, failures as Kubernetes words them, and those that another
- * node made. */
+/* Writes responses: complete, chunked or relayed from a peer, and errors as Kubernetes Status
+ * objects. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "kinds.h"
 
-/* Keep the head of a response within what the parser of the API proxy and the CLI accepts. */
+/* These limits keep the response headers within what the API proxy and the CLI can parse. */
 #define EXTRA_HEADERS_BYTES_MAX (HTTP_HEAD_BYTES_MAX / 2)
 #define EXTRA_HEADERS_MAX       80
 
@@ -54,7 +54,7 @@ static void put_head(struct api_connection *connection, int status, const char *
     buf_fini(&head);
 }
 
-/* The response is complete: the next request, or the end. */
+/* Completes the request, then starts the next one or closes the connection. */
 static void finish(struct api_connection *connection)
 {
     /* After an early response, the rest of the body must not be read as the next request. */
@@ -93,8 +93,9 @@ void respond_json(struct api_connection *connection, int status, json_t *json)
     buf_fini(&body);
 }
 
-/* What went wrong with: clients name it in their own messages. An invalid object goes by its kind,
- * anything else by its resource, as in Kubernetes. Takes `causes`; NULL: nothing is known. */
+/* Builds Status.details, which clients use in their own messages. As in Kubernetes, an invalid
+ * object is named by kind and any other by resource. Takes ownership of `causes`. Returns NULL if
+ * there are no details. */
 static json_t *details_of(const struct request *request, const char *reason, json_t *causes)
 {
     const struct resource_path *subject = &request->subject;
@@ -123,12 +124,12 @@ void respond_failure(struct api_connection *connection, int status, const char *
     va_start(arguments, format);
     buf_vprintf(&message, format, arguments);
     va_end(arguments);
-    json_t *text =
-        present_text((struct bytes){message.data, message.size_bytes}); /* quotes input */
+    /* May quote invalid UTF-8. */
+    json_t *text = present_text((struct bytes){message.data, message.size_bytes});
     json_t *json = json_pack("{s:s, s:s, s:{}, s:s, s:o, s:s, s:i}", "kind", "Status", "apiVersion",
                              "v1", "metadata", "status", "Failure", "message", text, "reason",
                              reason, "code", status);
-    /* Of an invalid object, kubectl prints the causes and not the message. */
+    /* For an invalid object, kubectl prints the causes instead of the message. */
     if (causes == NULL && strcmp(reason, "Invalid") == 0)
         causes = json_pack("[{s:s, s:s, s:O}]", "reason", "FieldValueInvalid", "field", "request",
                            "message", text);

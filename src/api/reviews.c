@@ -1,5 +1,5 @@
-/* What clients ask about rights: `kubectl auth can-i` and `kubectl auth whoami`, and what programs
- * ask about those who come to them. */
+/* The review APIs: `kubectl auth can-i`, `kubectl auth whoami`, and the TokenReview and
+ * SubjectAccessReview that services use to check their own clients. */
 #include <string.h>
 
 #include "access.h"
@@ -7,7 +7,7 @@
 #include "route.h"
 #include "spec/field.h"
 
-/* "authorization.k8s.io/v1" of the path, with the `spec` that was sent; new reference. */
+/* Returns a new review object with the URL's API version and the given `spec`. */
 static json_t *begin(const struct api_connection *connection, const char *kind, json_t *spec)
 {
     const struct request *request = &connection->request;
@@ -29,7 +29,7 @@ static const struct spec_kind_info *kind_of(const char *group, const char *plura
     return NULL;
 }
 
-/* ---- may I, or somebody else? */
+/* ---- Access reviews */
 
 static bool is_allowed(struct api *api, const struct access_user *user, const json_t *spec)
 {
@@ -50,7 +50,8 @@ static bool is_allowed(struct api *api, const struct access_user *user, const js
         wish.verb = field_text(other, "verb");
         wish.path = field_text(other, "path");
         wish.rule = route_rule_of(wish.verb, wish.path);
-    } else if (kind != NULL && !kind->namespaced) { /* kubectl names its namespace all the same */
+        /* kubectl sends its namespace even for these. */
+    } else if (kind != NULL && !kind->namespaced) {
         wish.namespace_name = kind->kind == SPEC_KIND_NAMESPACE ? wish.name : "";
     }
     return access_may(api, user, &wish);
@@ -60,7 +61,7 @@ static json_t *verdict_of(struct api *api, const struct access_user *user, const
 {
     bool allowed = is_allowed(api, user, spec);
     return json_pack("{s:b, s:o}", "allowed", (int)allowed, "reason",
-                     json_sprintf("%s has the role %s%s%s, and what bindings give", user->name,
+                     json_sprintf("%s has the role %s%s%s, plus any role bindings", user->name,
                                   access_role_name(user->role),
                                   user->namespace_name[0] != '\0' ? " in the namespace " : "",
                                   user->namespace_name));
@@ -79,7 +80,7 @@ void access_review_handle(struct api_connection *connection)
     respond_json(connection, 201, review);
 }
 
-/* SubjectAccessReview, and LocalSubjectAccessReview in a namespace. */
+/* Serves SubjectAccessReview and LocalSubjectAccessReview. */
 void subject_review_handle(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
@@ -102,7 +103,7 @@ void subject_review_handle(struct api_connection *connection)
             begin(connection, local ? "LocalSubjectAccessReview" : "SubjectAccessReview", spec);
         access_find_name(connection->api, name, &user);
         json_t *verdict = verdict_of(connection->api, &user, spec);
-        if (local) /* the reason names the user's own namespace, which may be another tenant's */
+        if (local) /* The reason would reveal the user's namespace to another tenant. */
             (void)json_object_del(verdict, "reason");
         (void)json_object_set_new(review, "status", verdict);
         respond_json(connection, 201, review);
@@ -110,7 +111,7 @@ void subject_review_handle(struct api_connection *connection)
     json_decref(document);
 }
 
-/* ---- everything */
+/* ---- Rules reviews */
 
 static json_t *verbs_of(struct api *api, const struct access_user *user,
                         const struct spec_kind_info *kind, const char *namespace_name)
@@ -157,9 +158,9 @@ void rules_review_handle(struct api_connection *connection)
     respond_json(connection, 201, review);
 }
 
-/* ---- who */
+/* ---- Identity reviews */
 
-/* UserInfo; new reference. */
+/* Returns a UserInfo as a new reference. */
 static json_t *present_user(const char *name)
 {
     json_t *groups = json_array();
@@ -181,7 +182,7 @@ void self_review_handle(struct api_connection *connection)
     respond_json(connection, 201, review);
 }
 
-/* The first of the audiences that were asked for which the token has; without any, the API. */
+/* Returns the first requested audience that the token has. The default audience is the API. */
 static const char *audience_of(const json_t *claims, const json_t *wanted)
 {
     if (json_array_size(wanted) == 0)
@@ -219,8 +220,9 @@ static json_t *review_token(struct api *api, const json_t *spec)
                access_find_token(api, token, &user)) {
         status = json_pack("{s:b, s:o}", "authenticated", 1, "user", present_user(user.name));
     } else {
-        status = json_pack("{s:b, s:s}", "authenticated", 0, "error",
-                           "this token has ended, was not given out here, or is for others");
+        status = json_pack(
+            "{s:b, s:s}", "authenticated", 0, "error",
+            "the token has expired, was not issued by this cluster, or has another audience");
     }
     json_decref(claims);
     return status;

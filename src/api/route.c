@@ -1,4 +1,4 @@
-/* Paths to handlers. */
+/* Routes requests to their handlers. */
 #include <string.h>
 
 #include "access.h"
@@ -99,7 +99,7 @@ const struct route *route_at(size_t index)
     return index < ROUTES_COUNT ? &routes[index] : NULL;
 }
 
-/* ---- subresources */
+/* ---- Subresources */
 
 static bool is_pod(const struct spec_kind_info *kind)
 {
@@ -121,7 +121,7 @@ static bool is_account(const struct spec_kind_info *kind)
     return kind->kind == SPEC_KIND_SERVICEACCOUNT;
 }
 
-/* With the object around it, as in Kubernetes. Nobody writes it: it is made from what runs. */
+/* Returns the whole object, as Kubernetes does. Status is computed, so it is read-only. */
 static void status_handle(struct api_connection *connection, const struct resource_path *path)
 {
     struct resource_path whole = *path;
@@ -227,14 +227,13 @@ static void serve_subresource(struct api_connection *connection, const struct re
         }
     if (found->handle == status_handle)
         respond_failure(connection, 405, "MethodNotAllowed", NULL,
-                        "the status of %s is made from what runs: nobody writes it",
-                        path->kind->plural);
+                        "the status of %s is computed and cannot be written", path->kind->plural);
     else
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
                         http_method_str(connection->request.method));
 }
 
-/* ---- objects: /api/v1/..., /apis/GROUP/VERSION/... */
+/* ---- Resources: /api/v1/... and /apis/GROUP/VERSION/... */
 
 static bool is(const struct request *request, size_t index, const char *text)
 {
@@ -256,7 +255,7 @@ static void parse_url(struct request *request)
     struct resource_url url = {.group = core ? "" : request->parts[1],
                                .version = request->parts[at - 1],
                                .namespace_name = ""};
-    /* A namespace has subresources, too; there are no kinds of their names. */
+    /* A Namespace has subresources too. Their names never collide with resource names. */
     if (is(request, at, "namespaces") && request->parts_count >= at + 3 &&
         subresource_find(&spec_kind_namespace, request->parts[at + 2]) == NULL) {
         url.namespace_name = request->parts[at + 1];
@@ -267,18 +266,18 @@ static void parse_url(struct request *request)
     url.subresource = part_at(request, at + 2);
     request->url = url;
     if (request->parts_count > at + 3)
-        request->malformed = "continues after a subresource";
+        request->malformed = "has extra segments after the subresource";
     else if (url.namespace_name[0] != '\0' && !spec_is_namespace_name(url.namespace_name))
-        request->malformed = "has a namespace that is not a valid name";
+        request->malformed = "has an invalid namespace name";
 }
 
-/* Returns NULL if the URL names no kind that is served. */
+/* Returns NULL if the URL does not name a served kind. */
 static const struct spec_kind_info *kind_of(const struct resource_url *url)
 {
     const struct spec_kind_info *kind =
         url->resource != NULL ? spec_kind_find_resource(url->group, url->version, url->resource)
                               : NULL;
-    /* Rights in a namespace must not reach what belongs to the whole cluster. */
+    /* Namespace permissions must not reach cluster-scoped objects. */
     return kind != NULL && (kind->namespaced || url->namespace_name[0] == '\0') ? kind : NULL;
 }
 
@@ -300,7 +299,8 @@ static void serve_resource(struct api_connection *connection, const struct spec_
         respond_not_found(connection, kind, path.name);
 }
 
-/* A kind that Kubernetes has is not unknown, but not offered yet. */
+/* Responds with 404, and explains if the path is a Kubernetes resource that Shoal does not
+ * support. */
 static void refuse_path(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
@@ -310,18 +310,18 @@ static void refuse_path(struct api_connection *connection)
                               : NULL;
     const char *instead = absent != NULL ? spec_absent_instead(absent->name) : NULL;
     if (instead != NULL)
-        respond_failure(connection, 404, "NotFound", NULL, "Shoal does not offer %s: %s",
+        respond_failure(connection, 404, "NotFound", NULL, "Shoal does not support %s: %s",
                         absent->plural, instead);
     else if (absent != NULL)
-        respond_failure(connection, 404, "NotFound", NULL, "Shoal does not offer %s yet",
+        respond_failure(connection, 404, "NotFound", NULL, "Shoal does not support %s yet",
                         absent->plural);
     else
         respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
 }
 
-/* ---- paths */
+/* ---- Fixed paths */
 
-/* Sets request->name to what stands for "{name}". */
+/* Matches a route pattern, and stores the "{name}" segment in `request->name`. */
 static bool matches(struct request *request, const char *path)
 {
     const char *name = NULL;
@@ -371,7 +371,8 @@ static enum access_rule rule_of(const struct request *request)
     return discovers ? RULE_AUTHENTICATED : RULE_UNSERVED;
 }
 
-/* Sets the request's url, route and rule. A malformed URL has no route: users get a 400. */
+/* Sets the request's `url`, `route` and `rule`. A malformed URL has no route and results in a
+ * 400. */
 static void resolve(struct request *request)
 {
     if (request->resolved)
@@ -391,7 +392,7 @@ enum access_rule route_rule_of(const char *verb, const char *path)
         enum http_method method;
     } verbs[] = {{"get", HTTP_GET}, {"post", HTTP_POST},  {"create", HTTP_POST},
                  {"put", HTTP_PUT}, {"update", HTTP_PUT}, {"delete", HTTP_DELETE}};
-    struct request request = {.method = HTTP_PATCH}; /* no non-resource path has this method */
+    struct request request = {.method = HTTP_PATCH}; /* No non-resource path uses this method. */
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
         if (strcmp(verbs[i].verb, verb) == 0)
             request.method = verbs[i].method;
@@ -417,7 +418,8 @@ void route(struct api_connection *connection)
     struct request *request = &connection->request;
     resolve(request);
     const struct spec_kind_info *kind = kind_of(&request->url);
-    if (bootstrap_excludes(connection)) { /* first: credentials and roles are objects, too */
+    /* Checked first, because authorization needs stored objects. */
+    if (bootstrap_excludes(connection)) {
         bootstrap_reject(connection);
         return;
     }
@@ -425,12 +427,12 @@ void route(struct api_connection *connection)
         return;
     if (request->too_large)
         respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
-                        "a request body is at most %zu bytes", API_BODY_BYTES_MAX);
+                        "the request body exceeds the limit of %zu bytes", API_BODY_BYTES_MAX);
     else if (request->malformed != NULL)
         respond_failure(connection, 400, "BadRequest", NULL, "the URL %s", request->malformed);
     else if (safe_mode_excludes(connection))
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
-                        "node %s runs in safe mode and serves only objects; use another node",
+                        "node %s is in safe mode and serves only objects; use another node",
                         connection->api->host.node_name);
     else if (request->route != NULL && request->route->handle != NULL)
         request->route->handle(connection);

@@ -1,11 +1,10 @@
-/* The subresource "scale" (autoscaling/v1): how many replicas a workload has, apart from the rest.
- */
+/* The scale subresource (autoscaling/v1), which reads and sets a workload's replica count. */
 #include <string.h>
 
 #include "api_internal.h"
 #include "spec/field.h"
 
-/* "app=web,tier in (a)": the selector as clients of Scale read it. */
+/* Formats the selector as a string, such as "app=web,tier=a". */
 static void put_selector(const json_t *workload, struct buf *text)
 {
     const char *key = NULL;
@@ -18,7 +17,7 @@ static void put_selector(const json_t *workload, struct buf *text)
     }
 }
 
-/* Takes `workload`. */
+/* Takes ownership of `workload`. */
 static json_t *scale_of(json_t *workload)
 {
     static const char *const metadata_keys[] = {"name", "namespace", "uid", "resourceVersion",
@@ -41,7 +40,7 @@ static json_t *scale_of(json_t *workload)
     return scale;
 }
 
-/* The workload with the replicas and preconditions of `scale`. */
+/* Copies the replica count and resourceVersion from `scale` to the workload. */
 static bool take_scale(struct api_connection *connection, json_t *workload, const json_t *scale)
 {
     const json_t *replicas = field_at(scale, "spec.replicas");

@@ -1,5 +1,5 @@
-/* Secrets of the type kubernetes.io/service-account-token: the peer that takes the write puts a
- * token of the account that they name into them, for programs outside of the cluster. */
+/* Secrets of type kubernetes.io/service-account-token. The node that receives the write adds a
+ * token for the named account, for use outside the cluster. */
 #include <string.h>
 
 #include "access.h"
@@ -10,7 +10,7 @@
 
 #define TYPE       "kubernetes.io/service-account-token"
 #define ANNOTATION "kubernetes.io/service-account.name"
-/* In Kubernetes such a token has no end but that of its Secret. It ends with that here, too. */
+/* In Kubernetes, this token is valid until its Secret is deleted. Ten years approximates that. */
 #define TTL_S (10u * 366 * 86400)
 
 static const char *account_of(const json_t *secret)
@@ -28,7 +28,8 @@ static void put(json_t *data, const char *key, const char *text)
     buf_fini(&encoded);
 }
 
-/* False: answered. */
+/* Adds the token, namespace and CA to `data`. Sends an error response and returns false on
+ * failure. */
 static bool make_token(struct api_connection *connection, const char *namespace_name,
                        const json_t *secret, const json_t *account, json_t *data)
 {
@@ -43,7 +44,7 @@ static bool make_token(struct api_connection *connection, const char *namespace_
         !host->key_secret(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key)) {
         buf_fini(&authority);
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
-                        "the cluster has no key for tokens yet; it is made within seconds");
+                        "the cluster has no token signing key yet; try again in a few seconds");
         return false;
     }
     token_format(&key,
@@ -64,7 +65,7 @@ static bool make_token(struct api_connection *connection, const char *namespace_
     return true;
 }
 
-/* What an earlier write of the same Secret put there stays. */
+/* Keeps the token from an earlier write of the same Secret. */
 static bool keep_token(struct api *api, const char *namespace_name, const json_t *secret,
                        json_t *data)
 {
@@ -103,20 +104,19 @@ bool secret_choose(struct api_connection *connection, const struct resource_path
     if (good)
         good = make_token(connection, namespace_name, json, account, data);
     else if (dry_run != NULL && dry_run[0] != '\0')
-        good = true; /* the account may stand before it in the same file */
+        good = true; /* The same manifest may create the account earlier. */
     else
         respond_failure(connection, 422, "Invalid", NULL,
                         "metadata.annotations[" ANNOTATION
-                        "]: there is no ServiceAccount \"%s\" in "
-                        "the namespace %s; apply it first",
+                        "]: ServiceAccount \"%s\" not found in namespace %s; create it first",
                         account_of(json), namespace_name);
     json_decref(account);
     return good;
 }
 
-/* ---- whether the Secret is still the one that the token was made for */
+/* ---- Checking that a token's Secret has not been recreated */
 
-/* Between the making of the token and the write of its Secret. */
+/* Maximum time between creating the token and storing its Secret. */
 #define WRITE_S_MAX 60
 
 bool secret_holds_token(struct api *api, const json_t *claims)

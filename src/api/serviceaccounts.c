@@ -1,5 +1,5 @@
-/* ServiceAccounts: each namespace has one named "default" without anybody having made it; and
- * tokens for them (`kubectl create token`). */
+/* Serves ServiceAccounts, including the implicit "default" account of each namespace, and issues
+ * their tokens (`kubectl create token`). */
 #include <string.h>
 
 #include "access.h"
@@ -10,7 +10,7 @@
 #define DEFAULT_NAME "default"
 #define TTL_S_MAX    (366 * 24 * 3600)
 
-/* ---- the accounts */
+/* ---- Accounts */
 
 static bool is_stored(struct api *api, const char *namespace_name, const char *name,
                       struct brain_object *ret_object)
@@ -56,7 +56,7 @@ static bool add_default(void *context, json_t *namespace)
     return goes_on;
 }
 
-/* First the accounts that nobody made, in the parts of the list of namespaces. */
+/* The implicit accounts come first, and use the same list parts as the namespaces. */
 #define PART_MADE (NAMESPACES_GIVEN_COUNT + 1)
 
 bool serviceaccounts_each(struct api *api, const char *namespace_name, struct list_place *place,
@@ -75,7 +75,8 @@ bool serviceaccounts_each(struct api *api, const char *namespace_name, struct li
 
 /* ---- TokenRequest */
 
-/* Of the object that the request binds the token to; NULL: none, "": one that cannot be. */
+/* Returns the name of the pod to bind the token to, NULL if there is none, or "" if it is
+ * invalid. */
 static const char *pod_of(const json_t *spec)
 {
     const json_t *reference = json_object_get(spec, "boundObjectRef");
@@ -84,24 +85,25 @@ static const char *pod_of(const json_t *spec)
     return strcmp(field_text(reference, "kind"), "Pod") == 0 ? field_text(reference, "name") : "";
 }
 
-/* False: answered. */
+/* Validates the TokenRequest. Sends an error response and returns false if it is invalid. */
 static bool is_well_asked(struct api_connection *connection, const json_t *spec, int64_t ttl_s)
 {
     const json_t *audiences = json_object_get(spec, "audiences");
     const char *pod = pod_of(spec), *problem = NULL;
     for (size_t i = 0; i < json_array_size(audiences); i++)
         if (!json_is_string(json_array_get(audiences, i)))
-            problem = "spec.audiences: must be a list of texts";
+            problem = "spec.audiences: must be a list of strings";
     if (ttl_s < TOKEN_MIN_S || ttl_s > TTL_S_MAX)
-        problem = "spec.expirationSeconds: 600 seconds to 366 days";
+        problem = "spec.expirationSeconds: must be between 600 seconds and 366 days";
     else if (pod != NULL && pod[0] == '\0')
-        problem = "spec.boundObjectRef: must be a Pod with its name";
+        problem = "spec.boundObjectRef: must name a Pod";
     if (problem != NULL)
         respond_failure(connection, 422, "Invalid", NULL, "%s", problem);
     return problem == NULL;
 }
 
-/* Fills in the UID of the pod that the token is bound to, if any. False: answered. */
+/* Fills in the UID of the bound pod, if any. Sends an error response and returns false on
+ * failure. */
 static bool bind_pod(struct api_connection *connection, const struct resource_path *path,
                      json_t *spec)
 {
@@ -117,7 +119,7 @@ static bool bind_pod(struct api_connection *connection, const struct resource_pa
         respond_not_found(connection, &spec_kind_pod, name);
     else
         respond_failure(connection, 409, "Conflict", NULL,
-                        "spec.boundObjectRef.uid: the pod \"%s\" has the UID %s", name, own);
+                        "spec.boundObjectRef.uid: pod \"%s\" has UID %s", name, own);
     json_decref(pod);
     return same;
 }
@@ -138,7 +140,7 @@ static void give_token(struct api_connection *connection, const struct resource_
         return;
     if (!host->key_secret(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
-                        "the cluster has no key for tokens yet; it is made within seconds");
+                        "the cluster has no token signing key yet; try again in a few seconds");
         return;
     }
     const struct token_claims claims = {

@@ -1,8 +1,6 @@
-/*
- * Services: what the peer that takes a write chooses for them (virtual address and node ports), and
- * what they have now. After a partition that can be another address than the stored one (module
- * service); it is shown in its place, and taken for it when a client sends it back.
- */
+/* API hooks for Services. The node that receives a write allocates the cluster IP and node ports.
+ * After a partition, the effective values can differ from the stored ones (see the service module).
+ * Clients see the effective values, and a write that sends them back keeps the stored ones. */
 #include <stdio.h>
 #include <string.h>
 
@@ -32,7 +30,7 @@ static json_t *address_text(uint32_t ip)
     return json_string(address_format_ip(address.ip, text));
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 void service_enrich(struct api *api, const struct brain_object *object, json_t *json)
 {
@@ -41,7 +39,7 @@ void service_enrich(struct api *api, const struct brain_object *object, json_t *
     const struct service *service = services_find(table_of(api), field_text(metadata, "namespace"),
                                                   field_text(metadata, "name"));
     if (service == NULL || memcmp(service->uid, object->uid, sizeof(service->uid)) != 0)
-        return; /* a dry run */
+        return; /* This happens in a dry run. */
     if (service->cluster_ip != 0)
         (void)json_object_set_new(spec, "clusterIP", address_text(service->cluster_ip));
     if (service->spec->type != SPEC_SERVICE_EXTERNAL_NAME) {
@@ -99,7 +97,7 @@ static void add_condition(json_t *status, const char *type, const char *reason, 
                                           "reason", reason, "message", message));
 }
 
-/* What is wrong with it. */
+/* Adds a condition for each problem of the Service. */
 static void add_conditions(const struct services *services, const struct service *service,
                            json_t *status)
 {
@@ -114,7 +112,7 @@ static void add_conditions(const struct services *services, const struct service
     buf_fini(&why);
 }
 
-/* The machines themselves are the load balancer: all that live, if all its ports are theirs. */
+/* The nodes act as the load balancer, so the status lists all live nodes unless a port is taken. */
 json_t *service_status(struct api *api, const struct brain_object *object)
 {
     struct spec_key key;
@@ -131,7 +129,7 @@ json_t *service_status(struct api *api, const struct brain_object *object)
     json_decref(machines.ingress);
     if (machines.service != NULL)
         add_conditions(services, machines.service, status);
-    /* Nobody keeps since when a condition holds; clients want a time, and one that stays. */
+    /* Transition times are not tracked, but clients need a stable value. */
     json_t *conditions = json_object_get(status, "conditions");
     for (size_t i = 0; i < json_array_size(conditions); i++)
         (void)json_object_set_new(json_array_get(conditions, i), "lastTransitionTime",
@@ -139,14 +137,14 @@ json_t *service_status(struct api *api, const struct brain_object *object)
     return status;
 }
 
-/* ---- writing */
+/* ---- Writing */
 
 struct writing {
     const struct services *services;
-    const struct service *current; /* NULL: none of this name is in the table, as in safe mode */
+    const struct service *current; /* NULL if not in the table, as in safe mode. */
     const char *namespace_name, *name;
-    json_t *spec;         /* as it will be written */
-    const json_t *stored; /* NULL: there is none of this name */
+    json_t *spec;         /* The spec to be written. */
+    const json_t *stored; /* The stored spec; NULL for a new Service. */
 };
 
 static enum spec_protocol protocol_of(const json_t *port)
@@ -158,7 +156,7 @@ static enum spec_protocol protocol_of(const json_t *port)
     return SPEC_PROTOCOL_TCP;
 }
 
-/* Where the stored Service has the same port; -1: nowhere. */
+/* Returns the index of the same port in the stored Service, or -1. */
 static int find_port(const struct writing *writing, const json_t *port)
 {
     const json_t *ports = field_at(writing->stored, "ports");
@@ -171,7 +169,7 @@ static int find_port(const struct writing *writing, const json_t *port)
     return -1;
 }
 
-/* A number that a port of this very document has already. */
+/* Returns true if another port in this document uses the node port. */
 static bool is_used_here(const struct writing *writing, const json_t *port, uint16_t number)
 {
     const json_t *ports = json_object_get(writing->spec, "ports");
@@ -184,7 +182,7 @@ static bool is_used_here(const struct writing *writing, const json_t *port, uint
     return false;
 }
 
-/* Avoids the numbers that other ports of the same document have. */
+/* Allocates a node port that no other port in this document uses. */
 static void choose_node_port(const struct writing *writing, json_t *port, size_t index)
 {
     const json_t *ports = json_object_get(writing->spec, "ports");
@@ -202,8 +200,8 @@ static void choose_node_port(const struct writing *writing, json_t *port, size_t
         (void)json_object_set_new(port, "nodePort", json_integer(number));
 }
 
-/* The one that it is shown with stands for the stored one; without any it keeps that. What a client
- * sent back after it changed the type goes. */
+/* Keeps the stored node port if the client omitted it or sent back the effective one. Removes it if
+ * the Service's type no longer uses node ports. */
 static void complete_port(const struct writing *writing, json_t *port, size_t index, bool on_nodes)
 {
     int place = find_port(writing, port);
@@ -226,7 +224,7 @@ static void complete_port(const struct writing *writing, json_t *port, size_t in
         choose_node_port(writing, port, index);
 }
 
-/* Returns the address that the spec asks for in either of its two fields; "": none. */
+/* Returns the address requested in clusterIP or clusterIPs, or "" if there is none. */
 static const char *wanted_address(const json_t *spec)
 {
     const char *single = field_text(spec, "clusterIP");
@@ -256,7 +254,7 @@ static void complete_address(const struct writing *writing, bool external)
         (void)json_object_set_new(writing->spec, "clusterIP", address_text(ip));
 }
 
-/* What depends on the type and came back from a client that changed only that. */
+/* Removes type-specific fields that a client sent back unchanged when it changed the type. */
 static void drop_leftovers(const struct writing *writing, bool external, bool on_nodes)
 {
     static const char traffic[] = "externalTrafficPolicy", name[] = "externalName";
@@ -268,7 +266,7 @@ static void drop_leftovers(const struct writing *writing, bool external, bool on
         (void)json_object_del(writing->spec, name);
 }
 
-/* ---- what others have already */
+/* ---- Conflicts with other Services */
 
 static bool is_another(const struct writing *writing, const struct service *other)
 {
@@ -279,10 +277,10 @@ static bool refuse(struct api_connection *connection, const char *field, const c
                    const char *owner_namespace, const char *owner_name)
 {
     json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
-                               "another Service has it", "field", field);
+                               "already used by another Service", "field", field);
     respond_failure(connection, 422, "Invalid", causes,
-                    "%s: %s belongs to Service %s/%s; leave it out and a free one is chosen", field,
-                    value, owner_namespace, owner_name);
+                    "%s: %s is used by Service %s/%s; omit it to allocate a free one", field, value,
+                    owner_namespace, owner_name);
     return false;
 }
 
@@ -292,7 +290,7 @@ static bool check_address(struct api_connection *connection, const struct writin
     struct address address;
     struct error ignored = ERROR_INIT;
     if (address_parse(text, 0, &address, &ignored) < 0 || !address_is_ipv4(&address))
-        return true; /* None, or wrong, which is told by others */
+        return true; /* Missing or invalid; validation handles it. */
     /* A Service that has lost its stored address to another one can still be changed. */
     if (strcmp(text, field_text(writing->stored, "clusterIP")) == 0)
         return true;
@@ -312,10 +310,10 @@ static bool check_name(struct api_connection *connection, const struct writing *
     if (!spec_service_is_api(writing->namespace_name, writing->name))
         return true;
     json_t *causes = json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
-                               "a built-in Service has it", "field", "metadata.name");
+                               "already used by a built-in Service", "field", "metadata.name");
     respond_failure(connection, 422, "Invalid", causes,
-                    "metadata.name: Service %s/%s is built in and leads to the API; leave it out "
-                    "or choose another name",
+                    "metadata.name: Service %s/%s is built in and points to the API; remove it or "
+                    "choose another name",
                     writing->namespace_name, writing->name);
     return false;
 }
@@ -350,11 +348,10 @@ static bool check_ports(struct api_connection *connection, const struct writing 
             if (!is_another(writing, other))
                 continue;
             struct buf warning = BUF_INIT;
-            buf_printf(
-                &warning,
-                "port %s of the machines leads to Service %s/%s already; this one is reached "
-                "by its node port",
-                value, other->namespace_name, other->name);
+            buf_printf(&warning,
+                       "port %s on the nodes is already used by Service %s/%s; use this Service's "
+                       "node port instead",
+                       value, other->namespace_name, other->name);
             respond_warning(connection, buf_text(&warning));
             buf_fini(&warning);
         }
@@ -362,11 +359,12 @@ static bool check_ports(struct api_connection *connection, const struct writing 
     return true;
 }
 
-/* ---- the budget of node ports */
+/* ---- Node port budget */
 
 struct tally {
     const struct writing *writing;
-    int64_t current_count, own_count, all_count; /* the last two without the written Service */
+    /* The last two exclude the Service being written. */
+    int64_t current_count, own_count, all_count;
 };
 
 static bool tally_service(void *context, const struct service *service)
@@ -404,7 +402,7 @@ static bool check_budget(struct api_connection *connection, const struct writing
     return false;
 }
 
-/* ---- the whole */
+/* ---- The write hook */
 
 static json_t *stored_spec(struct api *api, const struct resource_path *path, const char *name)
 {
@@ -429,7 +427,7 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
                               .name = name,
                               .spec = json_object_get(json, "spec")};
     if (!json_is_object(writing.spec) || name[0] == '\0')
-        return true; /* which is told by others */
+        return true; /* Validation rejects it. */
     if (!check_name(connection, &writing))
         return false;
     json_t *stored = stored_spec(connection->api, path, name);
@@ -440,7 +438,7 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
     bool external = strcmp(type, "ExternalName") == 0;
     bool on_nodes = strcmp(type, "NodePort") == 0 || strcmp(type, "LoadBalancer") == 0;
     json_t *ports = json_object_get(writing.spec, "ports");
-    if (json_array_size(ports) > SPEC_SERVICE_PORTS_MAX) { /* validation rejects it */
+    if (json_array_size(ports) > SPEC_SERVICE_PORTS_MAX) { /* Validation rejects it. */
         json_decref(stored);
         return true;
     }

@@ -12,7 +12,7 @@ static struct brain *brain_of(struct api *api)
     return api->host.brain(api->host.context);
 }
 
-/* Objects that only controllers write come back with the object that they belong to. */
+/* Controller-managed objects are recreated when their owner is restored. */
 static bool is_restorable(const struct spec_key *key)
 {
     return spec_kind_info(key->kind)->writable;
@@ -36,7 +36,7 @@ void set_aside_list(struct api_connection *connection)
 }
 
 struct pending {
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
 static void abandon(void *state)
@@ -74,11 +74,11 @@ void set_aside_restore(struct api_connection *connection)
     const char *text = request_query(&connection->request, "key");
     struct spec_key key;
     if (text == NULL || !spec_key_parse(text, &key)) {
-        respond_error(connection, ERROR_INVALID, "name a key from `shoal set-aside list`");
+        respond_error(connection, ERROR_INVALID, "specify a key from `shoal set-aside list`");
     } else if (!is_restorable(&key)) {
         respond_error(connection, ERROR_INVALID,
-                      "only controllers write objects of this kind; restore the object that it "
-                      "belongs to, and discard this one");
+                      "objects of this kind are managed by controllers; restore the owner and "
+                      "discard this object");
     } else if (key.namespace_name[0] != '\0' &&
                !namespace_exists(connection->api, key.namespace_name)) {
         respond_failure(connection, 404, "NotFound", NULL,
@@ -94,7 +94,7 @@ void set_aside_discard(struct api_connection *connection)
 {
     const char *key = request_query(&connection->request, "key");
     if (key != NULL && key[0] == '\0')
-        respond_error(connection, ERROR_INVALID, "name a key from `shoal set-aside list`");
+        respond_error(connection, ERROR_INVALID, "specify a key from `shoal set-aside list`");
     else
         submit(connection, BRAIN_SET_ASIDE_DISCARD, key != NULL ? key : "");
 }

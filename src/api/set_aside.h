@@ -1,4 +1,4 @@
-/* Handlers for the objects that this node set aside. The query parameter `key` names one. */
+/* Handlers for the objects that this node set aside. The `key` query parameter selects one. */
 #ifndef SHOAL_API_SET_ASIDE_H
 #define SHOAL_API_SET_ASIDE_H
 
@@ -6,7 +6,7 @@
 
 void set_aside_list(struct api_connection *connection);
 void set_aside_restore(struct api_connection *connection);
-/* Without `key`, discards all of them. */
+/* Discards all objects if `key` is not given. */
 void set_aside_discard(struct api_connection *connection);
 
 #endif

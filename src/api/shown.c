@@ -1,17 +1,18 @@
-/* The difference between an object as it is stored and as clients read it. */
+/* Adds and removes the server-computed fields that distinguish a presented object from the stored
+ * one. */
 #include "api_internal.h"
 #include "kinds.h"
 #include "spec/field.h"
 
-/* Maps in which the cluster adds members of its own. */
+/* Maps to which the server adds its own keys. */
 static const char *const maps[] = {"spec", "metadata.annotations"};
 static const char *const identity[] = {"uid", "resourceVersion", "creationTimestamp"};
 
 struct two {
-    json_t *shown, *stored; /* NULL: there is none */
+    json_t *shown, *stored; /* NULL if the object does not exist. */
 };
 
-/* Both NULL where there is no difference. */
+/* Returns the presented and stored object, or two NULLs if they never differ for this kind. */
 static struct two read_two(struct api *api, const struct resource_path *path)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -29,7 +30,7 @@ static void release(const struct two *two)
     json_decref(two->stored);
 }
 
-/* `json` has that member as it was shown: what is stored counts instead, or nothing. */
+/* If `json` has the field's presented value, replaces it with the stored value or removes it. */
 static void translate(json_t *json, const json_t *shown, const json_t *stored, const char *name)
 {
     const json_t *given = json_object_get(json, name);

@@ -50,7 +50,7 @@ void spdy_link_send(struct spdy_link *link, uint32_t stream, struct bytes data, 
     send_bytes(link, &out);
 }
 
-/* 1: go on; 0: the link is gone; -1: it should go. */
+/* Returns 1 to continue, 0 if the link has been freed, or -1 if it must be closed. */
 static int take_frames(struct spdy_link *link, struct bytes data, spdy_link_event take,
                        void *context)
 {

@@ -1,5 +1,5 @@
-/* SPDY with a client: on its connection as it is, or in the messages of a WebSocket, as kubectl has
- * it for port-forward from 1.31 on (KEP 4006). */
+/* SPDY over a client connection, either directly or tunneled in WebSocket messages, as kubectl 1.31
+ * and later does for port-forward (KEP 4006). */
 #ifndef SHOAL_API_SPDY_LINK_H
 #define SHOAL_API_SPDY_LINK_H
 
@@ -10,7 +10,7 @@
 struct spdy_link {
     struct api_connection *connection;
     struct spdy *spdy;
-    struct websocket_reader *websocket; /* NULL: as it is */
+    struct websocket_reader *websocket; /* NULL for plain SPDY. */
 };
 
 void spdy_link_init(struct spdy_link *link, struct api_connection *connection, bool in_websocket);
@@ -20,9 +20,9 @@ void spdy_link_accept(struct spdy_link *link, uint32_t stream);
 void spdy_link_reset(struct spdy_link *link, uint32_t stream);
 void spdy_link_send(struct spdy_link *link, uint32_t stream, struct bytes data, bool last);
 
-/* Returns false when the link is gone. */
+/* Returns false if the link has been freed. */
 typedef bool (*spdy_link_event)(void *context, const struct spdy_event *event);
-/* Pings are answered here. False: the client has left, or talks nonsense. */
+/* Handles input and responds to pings. Returns false after a disconnect or protocol error. */
 bool spdy_link_take(struct spdy_link *link, struct bytes data, spdy_link_event take, void *context);
 
 #endif

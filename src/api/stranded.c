@@ -7,13 +7,13 @@
 #include "kinds.h"
 #include "spec/field.h"
 
-/* Leaves room for the advice in an error message. */
+/* Leaves space for the advice in the error message. */
 #define NAMES_BYTES_MAX 400
 
 struct search {
     struct api *api;
     uint64_t self;
-    json_t *found; /* the name of a volume -> its description */
+    json_t *found; /* Maps a volume name to its description. */
     size_t bound_count;
 };
 
@@ -33,7 +33,7 @@ static bool note_claim(void *context, const struct brain_object *claim)
     return true;
 }
 
-/* Whatever the node would not delete by itself counts, also if nothing is known about it. */
+/* Counts every volume that the node would not delete automatically, including unknown ones. */
 static void note_volume(struct search *search, const json_t *volume)
 {
     const char *name = field_text(volume, "name"), *state = field_text(volume, "state");
@@ -51,14 +51,15 @@ static void note_volume(struct search *search, const json_t *volume)
 static void explain(const struct search *search, const json_t *volumes, struct buf *why)
 {
     size_t count = json_array_size(volumes), i = 0;
-    buf_printf(why, "node %s stays, because it has the only copy of ", search->api->host.node_name);
+    buf_printf(why, "node %s cannot leave, because it has the only copy of ",
+               search->api->host.node_name);
     for (; i < count && why->size_bytes < NAMES_BYTES_MAX; i++)
         buf_printf(why, "%s%.320s", i > 0 ? ", " : "", json_text(json_array_get(volumes, i)));
     if (i < count)
         buf_printf(why, " and %zu more (see `shoal volume list -A`)", count - i);
     buf_append_text(why, ".");
     if (search->bound_count > 0)
-        buf_append_text(why, " `shoal leave --move-volumes` moves claims to other nodes first.");
+        buf_append_text(why, " `shoal leave --move-volumes` moves PVCs to other nodes first.");
     if (search->bound_count < count)
         buf_append_text(why, " To move an unbound volume, bind it with `shoal volume adopt`.");
     buf_append_text(why, " `shoal leave --keep-volumes` leaves the data on the node's disk.");

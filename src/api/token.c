@@ -7,10 +7,10 @@
 #include "seal/digest.h"
 
 #define HEADER "{\"alg\":\"HS256\",\"typ\":\"JWT\"}"
-/* Longer ones are not ours: names of Kubernetes have at most 253 characters. */
+/* Our tokens are always shorter, because Kubernetes names have at most 253 characters. */
 #define TOKEN_BYTES_MAX 8192
 
-/* ---- base64 for URLs, without padding (RFC 7515, section 2) */
+/* ---- base64url without padding (RFC 7515, section 2) */
 
 static void append_encoded(struct bytes data, struct buf *text)
 {
@@ -37,7 +37,7 @@ static bool decode(const char *text, size_t length, struct buf *data)
     return valid;
 }
 
-/* ---- the signature */
+/* ---- Signature */
 
 static void sign(const struct wire_ring_key *authority, struct bytes text,
                  uint8_t ret_mac[static SEAL_DIGEST_BYTES])
@@ -49,7 +49,7 @@ static void sign(const struct wire_ring_key *authority, struct bytes text,
     explicit_bzero(key, sizeof(key));
 }
 
-/* ---- the token */
+/* ---- Token */
 
 static json_t *payload_of(const struct token_claims *claims)
 {

@@ -1,9 +1,6 @@
-/*
- * /shoal/v1/gossip/trace: the protocol's events as they happen, a JSON object a line. A reader that
- * does not keep up loses events, which are counted and told, and never slows the protocol down.
- * Queries: node = whose events (its name or id; another's are fetched from there), durationMs = the
- * end.
- */
+/* /shoal/v1/gossip/trace: streams protocol events as JSON lines. A slow reader never delays the
+ * protocol; it loses events and receives their count instead. The `node` parameter selects a node
+ * by name or ID, and `durationMs` limits the duration. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,13 +10,13 @@
 #include "base/memory.h"
 #include "kinds.h"
 
-/* Every one costs a line for each message; more are not needed to look at a node. */
+/* Each trace adds a line of output for every protocol message. */
 #define TRACES_MAX 16
 
 struct trace {
     struct trace *next, **link;
     struct api_connection *connection;
-    boot_ms_t end_boot_ms; /* BOOT_MS_NEVER: when the client hangs up */
+    boot_ms_t end_boot_ms; /* BOOT_MS_NEVER to run until the client disconnects. */
     uint64_t lost_count;
 };
 
@@ -35,7 +32,7 @@ static void trace_abandon(void *state)
     mem_free(trace);
 }
 
-/* Takes `json`. */
+/* Takes ownership of `json`. */
 static void send_line(struct trace *trace, json_t *json)
 {
     struct buf line = BUF_INIT;
@@ -115,7 +112,7 @@ static void serve_here(struct api_connection *connection, uint64_t duration_ms)
     struct api *api = connection->api;
     if (api->traces_count >= TRACES_MAX) {
         respond_failure(connection, 429, "TooManyRequests", NULL,
-                        "%d clients follow the protocol of this node already; end one", TRACES_MAX);
+                        "%d clients are already tracing this node; stop one first", TRACES_MAX);
         return;
     }
     struct trace *trace = MEM_NEW(struct trace);
@@ -134,7 +131,7 @@ static void serve_here(struct api_connection *connection, uint64_t duration_ms)
 }
 
 struct search {
-    const char *name; /* or id */
+    const char *name; /* A name or node ID. */
     uint64_t node;
 };
 
@@ -148,7 +145,7 @@ static bool find_node(void *context, const struct brain_member *member)
                  memcmp(member->record->name.data, search->name, strlen(search->name)) == 0;
     if (named || strcmp(id, search->name) == 0)
         search->node = member->node;
-    return search->node == 0 || member->status != BRAIN_MEMBER_ALIVE; /* rather one that lives */
+    return search->node == 0 || member->status != BRAIN_MEMBER_ALIVE; /* Prefer a live node. */
 }
 
 void trace_handle(struct api_connection *connection)
@@ -161,11 +158,11 @@ void trace_handle(struct api_connection *connection)
     if (name != NULL && name[0] != '\0')
         brain_each_member(api->host.brain(api->host.context), find_node, &search);
     if (name != NULL && name[0] != '\0' && search.node == 0)
-        respond_failure(connection, 404, "NotFound", NULL, "no member is called %s", name);
+        respond_failure(connection, 404, "NotFound", NULL, "node %s not found", name);
     else if (search.node == 0 || search.node == self)
         serve_here(connection, duration != NULL ? strtoull(duration, NULL, 10) : 0);
     else if (connection->from_peer)
-        respond_failure(connection, 404, "NotFound", NULL, "%s is another node", name);
+        respond_failure(connection, 404, "NotFound", NULL, "%s is a different node", name);
     else
-        relay(connection, search.node, "this node");
+        relay(connection, search.node, "the node");
 }

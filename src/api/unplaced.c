@@ -1,12 +1,12 @@
-/* A workload's pod is listed once a node has taken it. People who list pods are warned of those
- * that no node takes, which Kubernetes would show as Pending. */
+/* Adds warnings about unscheduled pods to pod listings. Kubernetes shows these pods as Pending, but
+ * Shoal lists a workload's pod only once it is assigned to a node. */
 #include <string.h>
 
 #include "kinds.h"
 #include "spec/field.h"
 
 #define WARNINGS_MAX 5
-/* A workload that was written just now is still being placed. */
+/* Grace period for scheduling after a write. */
 #define PLACING_MS 3000
 
 struct search {
@@ -18,7 +18,7 @@ struct search {
 static void warn(struct search *search, const char *key, const char *reason)
 {
     struct buf text = BUF_INIT;
-    buf_printf(&text, "%s %s has pods that wait for a node: %s", search->kind->singular,
+    buf_printf(&text, "%s %s has unscheduled pods: %s", search->kind->singular,
                strchr(key, '/') + 1, reason);
     respond_warning(search->connection, buf_text(&text));
     buf_fini(&text);
@@ -30,11 +30,10 @@ static bool visit(void *context, const struct brain_object *object)
     struct search *search = context;
     struct api *api = search->connection->api;
     char reason[UNPLACED_REASON_BYTES];
-    /* The list itself matters more: in a large namespace, only the first workloads are looked at.
-     */
+    /* The list has priority, so in a large namespace only the first workloads are checked. */
     if (search->warnings_count == WARNINGS_MAX || !work_goes_on(api))
         return false;
-    /* A version that is far in the future has no known age. */
+    /* The age of a version far in the future is unknown, so it gets no grace period. */
     wall_ms_t now_wall_ms = api->host.now(api->host.context).wall_ms;
     wall_ms_t written_wall_ms = object->version.hlc >> 16;
     if (now_wall_ms < written_wall_ms + PLACING_MS && written_wall_ms < now_wall_ms + PLACING_MS)

@@ -73,7 +73,8 @@ void upgrade_lead(struct api_connection *connection, const struct resource_path 
     if (claim.node == relay_self(connection->api))
         serve(connection, &claim);
     else if (connection->from_peer)
-        respond_failure(connection, 404, "NotFound", NULL, "pod %s has moved on", path->name);
+        respond_failure(connection, 404, "NotFound", NULL, "pod %s is no longer on this node",
+                        path->name);
     else
-        relay(connection, claim.node, "the node of this pod");
+        relay(connection, claim.node, "the pod's node");
 }

@@ -1,4 +1,4 @@
-/* Requests that turn their connection into a WebSocket (RFC 6455 4.2) or SPDY/3.1. */
+/* Upgrades a connection to WebSocket (RFC 6455 4.2) or SPDY/3.1. */
 #ifndef SHOAL_API_UPGRADE_H
 #define SHOAL_API_UPGRADE_H
 
@@ -7,14 +7,14 @@
 enum upgrade_kind { UPGRADE_NONE, UPGRADE_WEBSOCKET, UPGRADE_SPDY };
 
 enum upgrade_kind upgrade_kind(const struct request *request);
-/* The first of `protocols` that the client offers for what it speaks above that; NULL: none. */
+/* Returns the first subprotocol in `protocols` that the client offers, or NULL. */
 const char *upgrade_choose(const struct request *request, const char *const *protocols,
                            size_t count);
-/* 101; from now on connection->ongoing.input takes what comes. */
+/* Sends the 101 response. All further input goes to `connection->pending.input`. */
 void upgrade_accept(struct api_connection *connection, const char *protocol);
 
-/* Hands the request on to the node of the pod, and there to `serve`. `verb` is for the log; `so`
- * says what follows when there is no node. */
+/* Calls `serve` if the pod is local, and otherwise forwards the request to the pod's node. `verb`
+ * is for the audit log. `consequence` completes the error message for an unscheduled pod. */
 void upgrade_lead(struct api_connection *connection, const struct resource_path *path,
                   const char *verb, const char *so,
                   void (*serve)(struct api_connection *connection, const struct wire_claim *claim));

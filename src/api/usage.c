@@ -1,8 +1,6 @@
-/*
- * What pods and nodes use, as the API metrics.k8s.io/v1beta1, which `kubectl top` and autoscalers
- * read. Each member meters its own pods and tells them under /shoal/v1/usage; whoever is asked
- * gathers them.
- */
+/* The metrics.k8s.io/v1beta1 API, which `kubectl top` and autoscalers read. Each node measures its
+ * own pods and serves the results at /shoal/v1/usage. The node that receives a request gathers
+ * them. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +13,7 @@
 
 #define API_VERSION "metrics.k8s.io/v1beta1"
 
-/* ---- this node's own */
+/* ---- This node's usage */
 
 static json_t *amounts(const struct usage *usage)
 {
@@ -33,7 +31,7 @@ static json_t *peak(const struct usage *usage)
     return json_pack("{s:s, s:s}", "cpu", cpu, "memory", memory);
 }
 
-/* The rest of an item: {"metadata": ...} is there. */
+/* Adds the timestamp and window fields to an item. */
 static void add_window(json_t *item, const struct usage *usage)
 {
     char window[32];
@@ -43,10 +41,10 @@ static void add_window(json_t *item, const struct usage *usage)
     (void)json_object_set_new(item, "window", json_string(window));
 }
 
-/* Whose last hour is asked for, beside what all use now. */
+/* Selects the pod or node whose usage history is requested along with the current usage. */
 struct past {
-    uint64_t seconds;                 /* 0: nobody's */
-    const char *namespace_name, *pod; /* pod NULL: a node's */
+    uint64_t seconds;                 /* 0 for no history. */
+    const char *namespace_name, *pod; /* `pod` is NULL for a node's history. */
     const char *node;
 };
 
@@ -56,7 +54,7 @@ struct own {
     json_t *pods;
 };
 
-/* As [time, thousandths of a core, KiB, bytes received, bytes sent a second], oldest first. */
+/* Adds points of [time, millicores, KiB, bytes received/s, bytes sent/s], oldest first. */
 static void add_hour(const struct own *own, const char *pod, json_t *item)
 {
     const struct api_host *host = own->host;
@@ -98,7 +96,7 @@ static void add_pod(void *user, const struct pod_usage *usage)
     (void)json_array_append_new(own->pods, item);
 }
 
-/* {"node": NodeMetrics, "pods": [PodMetrics]}; new reference. */
+/* Returns {"node": NodeMetrics, "pods": [PodMetrics]} as a new reference. */
 static json_t *usage_own(const struct api *api, const struct past *past)
 {
     const struct api_host *host = &api->host;
@@ -134,11 +132,11 @@ void usage_handle(struct api_connection *connection)
     respond_json(connection, 200, usage_own(connection->api, &past));
 }
 
-/* ---- of all */
+/* ---- Usage of all nodes */
 
 struct wanted {
-    const struct spec_kind_info *kind; /* whose objects are metered: Pod or Node */
-    char *namespace_name, *name;       /* "": all */
+    const struct spec_kind_info *kind; /* Pod or Node. */
+    char *namespace_name, *name;       /* "" matches all. */
     struct spec_query query;
     json_t *items;
 };
@@ -172,7 +170,7 @@ static void take(void *state, const json_t *answer)
         take_item(wanted, json_array_get(pods, i));
 }
 
-/* Labels are the object's own, and so are fields. */
+/* Matches the selectors against the labels and fields of the Pod or Node itself. */
 static bool is_selected(struct api *api, const struct wanted *wanted, json_t *item)
 {
     const struct resource_path path = {.kind = wanted->kind,
@@ -216,10 +214,9 @@ static void finish(void *state, struct api_connection *connection)
     json_t *one = json_incref(json_array_get(items, 0));
     json_decref(items);
     if (one == NULL) {
-        respond_failure(
-            connection, 404, "NotFound", NULL,
-            "%s.metrics.k8s.io \"%s\" not found: it does not run, or only since a moment",
-            wanted->kind->plural, wanted->name);
+        respond_failure(connection, 404, "NotFound", NULL,
+                        "%s.metrics.k8s.io \"%s\" not found: it is not running or has just started",
+                        wanted->kind->plural, wanted->name);
         return;
     }
     set_kind(wanted, one, "");
@@ -246,8 +243,8 @@ static void ask_all(struct api_connection *connection, struct wanted *wanted)
     gather(connection, target, usage_own(connection->api, &past), &handler, wanted);
 }
 
-/* nodes[/NAME], pods, namespaces/NS/pods[/NAME] behind /apis/metrics.k8s.io/v1beta1. One pod or
- * node comes with its last hour if sinceSeconds is given. */
+/* Serves nodes[/NAME], pods and namespaces/NS/pods[/NAME] under /apis/metrics.k8s.io/v1beta1. With
+ * sinceSeconds, a single pod or node includes up to an hour of history. */
 void usage_all_handle(struct api_connection *connection)
 {
     struct request *request = &connection->request;

@@ -8,16 +8,16 @@
 #include "seal/text.h"
 #include "spec/stored.h"
 
-#define SEALED_MARK       '!' /* neither base64 nor JSON begins with it */
+#define SEALED_MARK       '!' /* Neither base64 nor JSON can start with it. */
 #define FINGERPRINT_BYTES 8
 #define LAST_APPLIED      "kubectl.kubernetes.io/last-applied-configuration"
 
-/* Where a value belongs: "secrets/default/db data password". */
+/* The location that a value is bound to, such as "secrets/default/db data password". */
 struct place {
     const struct api_host *host;
-    const char *key; /* of the object */
+    const char *key; /* The object's key. */
     const char *map, *name;
-    bool encoded; /* its plain form is base64 */
+    bool encoded; /* The plaintext is base64-encoded in the object. */
 };
 
 static void format_place(const struct place *place, struct buf *text)
@@ -25,7 +25,7 @@ static void format_place(const struct place *place, struct buf *text)
     buf_printf(text, "%s %s %s", place->key, place->map, place->name);
 }
 
-/* Frees a plain text and leaves nothing of it in memory. */
+/* Erases and frees a plaintext buffer. */
 static void wipe(struct buf *buf)
 {
     if (buf->data != NULL)
@@ -33,7 +33,7 @@ static void wipe(struct buf *buf)
     buf_fini(buf);
 }
 
-/* ---- one value: text in, text out */
+/* ---- Single values */
 
 static int seal_value(const struct place *place, const char *text, struct buf *out,
                       struct error *error)
@@ -41,8 +41,9 @@ static int seal_value(const struct place *place, const char *text, struct buf *o
     struct wire_ring_key key;
     struct buf plain = BUF_INIT, sealed = BUF_INIT, name = BUF_INIT;
     if (!place->host->key_secret(place->host->context, WIRE_KEY_PURPOSE_DATA, 0, &key))
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "the cluster has no key for Secrets yet; it is made within seconds");
+        return error_set(
+            error, ERROR_UNAVAILABLE,
+            "the cluster has no encryption key for Secrets yet; try again in a few seconds");
     if (place->encoded)
         base64_decode(text, &plain);
     else
@@ -60,7 +61,7 @@ static int seal_value(const struct place *place, const char *text, struct buf *o
     return 0;
 }
 
-/* `sealed` begins with the fingerprint. */
+/* `sealed` starts with the key fingerprint. */
 static int open_bytes(const struct place *place, struct bytes sealed, struct buf *plain,
                       struct error *error)
 {
@@ -68,13 +69,12 @@ static int open_bytes(const struct place *place, struct bytes sealed, struct buf
     struct buf name = BUF_INIT;
     uint64_t fingerprint = 0;
     if (sealed.size_bytes < FINGERPRINT_BYTES)
-        return error_set(error, ERROR_CORRUPT, "%s is damaged", place->name);
+        return error_set(error, ERROR_CORRUPT, "%s is corrupt", place->name);
     for (size_t i = 0; i < FINGERPRINT_BYTES; i++)
         fingerprint = fingerprint << 8 | sealed.data[i];
     if (!place->host->key_secret(place->host->context, WIRE_KEY_PURPOSE_DATA, fingerprint, &key))
         return error_set(error, ERROR_UNAVAILABLE,
-                         "%s is sealed with the key %016" PRIx64 ", which this cluster does not "
-                         "have",
+                         "%s is sealed with key %016" PRIx64 ", which this cluster does not have",
                          place->name, fingerprint);
     sealed.data += FINGERPRINT_BYTES;
     sealed.size_bytes -= FINGERPRINT_BYTES;
@@ -82,7 +82,7 @@ static int open_bytes(const struct place *place, struct bytes sealed, struct buf
     bool opened = seal_text_open(key.secret, buf_text(&name), sealed, plain);
     explicit_bzero(&key, sizeof(key));
     buf_fini(&name);
-    return opened ? 0 : error_set(error, ERROR_CORRUPT, "%s is damaged", place->name);
+    return opened ? 0 : error_set(error, ERROR_CORRUPT, "%s is corrupt", place->name);
 }
 
 static int open_value(const struct place *place, const char *text, struct buf *out,
@@ -100,13 +100,13 @@ static int open_value(const struct place *place, const char *text, struct buf *o
     return result;
 }
 
-/* ---- all values of an object */
+/* ---- Whole objects */
 
-/* seal_value or open_value. */
+/* Either `seal_value` or `open_value`. */
 typedef int (*convert_value)(const struct place *place, const char *text, struct buf *out,
                              struct error *error);
 
-/* Replaces the value unless it already has the wanted form. Keeps the first error. */
+/* Converts the value unless it is already in the target form. Keeps the first error. */
 static void convert_one(const struct place *place, json_t *map, convert_value convert,
                         struct error *error)
 {
@@ -157,7 +157,7 @@ int vault_open(const struct api_host *host, const char *key, json_t *object, str
     return convert_all(host, key, object, open_value, error);
 }
 
-/* The last byte of a fingerprint shares its digits with what follows. */
+/* Base64 digits that depend only on the fingerprint. The next digit also encodes ciphertext. */
 #define WHOLE_DIGITS (FINGERPRINT_BYTES * 8 / 6)
 
 bool vault_is_sealed_with(struct bytes stored, uint64_t fingerprint)

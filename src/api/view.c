@@ -1,5 +1,5 @@
-/* How a client wants to see what it reads: which items (selectors), and as objects or as rows of a
- * Table (meta.k8s.io/v1), which kubectl prints. */
+/* Applies a client's selectors and output format: objects, or the meta.k8s.io/v1 Table that kubectl
+ * prints. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +8,8 @@
 #include "spec/column.h"
 #include "spec/field.h"
 
-/* "application/json;as=Table;v=v1;g=meta.k8s.io,application/json": the first that is known. */
+/* Returns true if the first supported media type in an Accept header is a Table, as in
+ * "application/json;as=Table;v=v1;g=meta.k8s.io,application/json". */
 static bool wants_table(const char *accept)
 {
     while (*accept != '\0') {
@@ -80,7 +81,7 @@ void view_fini(struct view *view)
     spec_query_fini(&view->query);
 }
 
-/* ---- tables */
+/* ---- Tables */
 
 static void add_definition(json_t *definitions, const char *name, const char *type, bool wide)
 {
@@ -101,7 +102,7 @@ json_t *view_columns(const struct view *view)
     return definitions;
 }
 
-/* The metadata alone: what kubectl needs for namespaces, labels and sorting. */
+/* Returns only the metadata, which kubectl needs for namespaces, labels and sorting. */
 static json_t *partial(const json_t *item)
 {
     json_t *metadata = json_object_get(item, "metadata");

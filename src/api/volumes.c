@@ -1,5 +1,5 @@
-/* PersistentVolumeClaims and PersistentVolumes as clients see them: joined with what they are bound
- * to (spec/volume.h). */
+/* Presents PersistentVolumeClaims and PersistentVolumes together with their bindings
+ * (spec/volume.h). */
 #include <string.h>
 
 #include "api_internal.h"
@@ -30,7 +30,7 @@ void claim_enrich(struct api *api, const struct brain_object *object, json_t *js
                                   json_string(binding.volume));
 }
 
-/* Clients write back the volumeName that claim_enrich has shown them. That is no change. */
+/* Ignores a volumeName that the client merely sends back after `pvc_enrich` added it. */
 bool claim_choose(struct api_connection *connection, const struct resource_path *path, json_t *json)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -53,7 +53,7 @@ bool claim_choose(struct api_connection *connection, const struct resource_path 
     return true;
 }
 
-/* The binding has the name that the node had then. It may have been renamed since. */
+/* Returns the node's current name. The binding stores its name at the time of binding. */
 static const char *node_name_of(struct api *api, const struct spec_binding *binding,
                                 char text[static 256])
 {
@@ -92,7 +92,7 @@ static bool note_holder(void *context, const struct brain_object *object)
     return !search->found;
 }
 
-/* Of one that a user has described: its claims say so. O(bindings). */
+/* Returns true if a binding refers to this user-created volume. O(bindings). */
 static bool is_held(struct api *api, const char *volume)
 {
     struct holder_search search = {.volume = volume};

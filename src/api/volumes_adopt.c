@@ -1,8 +1,6 @@
-/*
- * Binds a PVC to a volume that is already on this node's disk (docs/adr/0061). The volume first
- * gets the name of the PVC's own volume, and the binding then names this node. Whichever of these
- * steps comes last is the only one that changes the PVC's data.
- */
+/* Binds a PVC to a volume that already exists on this node's disk (docs/adr/0061). The volume is
+ * renamed to the PVC's volume name, and the binding is pointed at this node. Only the later of
+ * these two steps changes the data that the PVC sees. */
 #include "volumes_adopt.h"
 
 #include <string.h>
@@ -13,11 +11,11 @@
 #include "spec/owner.h"
 
 struct adoption {
-    struct binding_change change;      /* first, so that callbacks can cast it */
-    struct api_connection *connection; /* NULL: there is no client, or it is gone */
+    struct binding_change change;      /* Must be first, because callbacks cast it. */
+    struct api_connection *connection; /* NULL if there is no client or it disconnected. */
     struct api_volume_assignment assignment;
-    bool is_bound; /* the PVC, before the adoption */
-    /* Of api_recover_volume. */
+    bool is_bound; /* The PVC was bound before the adoption. */
+    /* Arguments of `api_recover_volume`. */
     uint64_t from;
     void (*done)(void *user, const char *claim_key, const struct error *error);
     void *user;
@@ -51,12 +49,12 @@ static void finish(struct binding_change *change, enum error_code code, const ch
     mem_free(adoption);
 }
 
-/* ---- a node that has lost its state */
+/* ---- Recovery after a node has lost its state */
 
 static void on_outdated(struct binding_change *change, enum error_code code, const char *message)
 {
     if (code == ERROR_NONE && change->binding.node != relay_self(change->api))
-        finish(change, ERROR_CONFLICT, "the PVC is bound to another node now");
+        finish(change, ERROR_CONFLICT, "the PVC is now bound to another node");
     else
         finish(change, code, message);
 }
@@ -85,20 +83,20 @@ void api_recover_volume(struct api *api, const char *claim_key, uint64_t from,
         binding_find(api, &claim, &adoption->change))
         binding_read(&adoption->change, on_recovery_read);
     else
-        finish(&adoption->change, ERROR_CONFLICT, "the PVC was deleted meanwhile");
+        finish(&adoption->change, ERROR_CONFLICT, "the PVC was deleted during the operation");
 }
 
-/* ---- an operator's request */
+/* ---- Adoption requested by an administrator */
 
 static void on_bound(struct binding_change *change, enum error_code code, const char *message)
 {
     struct error error = ERROR_INIT;
     if (code != ERROR_NONE)
-        (void)error_set(&error, code,
-                        "%s. The volume is kept, and is now named %s; see `shoal volume list -A` "
-                        "and try again",
-                        code == ERROR_CONFLICT ? "the PVC's binding has changed" : message,
-                        ((struct adoption *)change)->assignment.name);
+        (void)error_set(
+            &error, code,
+            "%s. The volume was kept and is now named %s; see `shoal volume list -A` and try again",
+            code == ERROR_CONFLICT ? "the PVC's binding has changed" : message,
+            ((struct adoption *)change)->assignment.name);
     finish(change, code, error.message);
 }
 
@@ -112,7 +110,7 @@ static void on_assigned(void *user, const struct error *error)
         binding_publish(change, on_bound);
     } else {
         name_this_node(change);
-        /* This is no move, so the node that had the data must keep it. */
+        /* This is not a move, so the previous node must keep its data. */
         change->binding.moved_from = change->binding.moved_digest = 0;
         if (adoption->is_bound)
             binding_write(change, on_bound);
@@ -129,7 +127,7 @@ static void assign(struct adoption *adoption)
     host->volume_assign(host->context, &adoption->assignment, on_assigned, adoption);
 }
 
-/* Returns true if Shoal created the volume, as opposed to one that a user has described. */
+/* Returns true if Shoal provisioned the volume, rather than a user. */
 static bool is_provisioned(const char *volume)
 {
     uint8_t uid[16];
@@ -137,7 +135,7 @@ static bool is_provisioned(const char *volume)
 }
 
 #define NOT_PROVISIONED                                                                            \
-    "the PVC gets its data from a PersistentVolume or another PVC; name a new PVC instead"
+    "the PVC gets its data from a PersistentVolume or another PVC; use a new PVC instead"
 
 static void on_read(struct binding_change *change, enum error_code code, const char *message)
 {
@@ -151,7 +149,7 @@ static void on_read(struct binding_change *change, enum error_code code, const c
         (void)error_set(&error, ERROR_INVALID, NOT_PROVISIONED);
     else if (binding->moving_to != 0)
         (void)error_set(&error, ERROR_CONFLICT,
-                        "the PVC is being moved to %s; wait for that, or name a new PVC",
+                        "the PVC is being moved to %s; wait for the move, or use a new PVC",
                         binding->moving_to_name);
     else if (!adoption->assignment.is_bound_here && !adoption->assignment.replace)
         (void)error_set(&error, ERROR_EXISTS, API_ADOPT_HAS_DATA, binding->node_name);
@@ -253,7 +251,8 @@ void volumes_adopt(struct api_connection *connection)
     struct node_search search = {.name = query(connection, "node")};
     brain_each_member(host->brain(host->context), note_node, &search);
     if (search.count == 0)
-        respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is not up", search.name);
+        respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
+                        search.name);
     else if (search.count > 1)
         respond_error(connection, ERROR_CONFLICT, "several nodes have that name; rename one first");
     else if (search.node == relay_self(connection->api))
@@ -261,5 +260,5 @@ void volumes_adopt(struct api_connection *connection)
     else if (connection->from_peer)
         respond_error(connection, ERROR_UNAVAILABLE, "the membership is changing; try again");
     else
-        relay(connection, search.node, "the node that has the volume");
+        relay(connection, search.node, "the volume's node");
 }

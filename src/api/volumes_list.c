@@ -1,11 +1,11 @@
-/* /shoal/v1/volumes: what the volumes of claims take of each machine's disk, and which ones are in
- * the trash. /shoal/v1/volumes/here is what one machine knows. */
+/* /shoal/v1/volumes: the disk usage of PVC volumes on each node, including discarded volumes.
+ * /shoal/v1/volumes/here returns that of one node. */
 #include "api_internal.h"
 #include "base/memory.h"
 #include "gather.h"
 
 struct listing {
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
     bool only_here;
 };
 
@@ -14,7 +14,7 @@ static void abandon(void *state)
     ((struct listing *)state)->connection = NULL;
 }
 
-/* ---- of all machines */
+/* ---- All nodes */
 
 static void take(void *state, const json_t *answer)
 {
@@ -34,7 +34,7 @@ static void release(void *state)
 
 static const struct gather_handler handler = {.take = take, .finish = finish, .free = release};
 
-/* ---- of this one */
+/* ---- This node */
 
 static void on_measured(void *user, json_t *volumes)
 {

@@ -1,14 +1,12 @@
-/*
- * Moves the data of a PVC to another node (proto/placement.md 11). All paths begin with
- * /shoal/v1/volumes, and take namespace=N&claim=C.
+/* Moves the data of a PVC to another node M (proto/placement.md 11). All paths start with
+ * /shoal/v1/volumes and take namespace=N&claim=C.
  *
- *     GET /move?machine=M      Checks whether the move can start. Changes nothing.
- *     POST /move?machine=M     Marks the claim: from now on none of its pods starts.
- *     DELETE /move             Cancels a move, and responds with the node that has the data.
- *     POST /renew?machine=M    Keeps M from canceling its moves while the pods stop.
- *     POST /copy               M gets the data, verifies it, and binds the claim to itself.
- *     GET /data?claim=KEY&to=NODE&format=1      The data, for M alone.
- */
+ * - GET /move?machine=M checks whether the move can start, and changes nothing.
+ * - POST /move?machine=M marks the PVC, which keeps its pods from starting.
+ * - DELETE /move cancels a move and returns the node that has the data.
+ * - POST /renew?machine=M keeps M from canceling its moves while the pods stop.
+ * - POST /copy makes M fetch and verify the data, and bind the PVC to itself.
+ * - GET /data?claim=KEY&to=NODE&format=1 streams the data, to M only. */
 #include "volumes_move.h"
 
 #include <stdlib.h>
@@ -22,18 +20,18 @@
 #include "spec/field.h"
 #include "volumes_review.h"
 
-/* Tells the client that the copy continues, and keeps the connection in use. */
+/* Interval of progress reports, which also keep the connection alive. */
 #define PROGRESS_MS 500
 /* Older agents send and receive tar streams, which lose hard links and extended attributes. */
 #define MOVE_SCHEMA 10
 
 struct move {
-    struct binding_change change;      /* first: its callbacks get the move from it */
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct binding_change change;      /* Must be first, because callbacks cast it. */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
     uint64_t to;
     char to_name[SPEC_NAMESPACE_CHARS_MAX + 1];
-    void *copy;   /* while data arrives */
-    bool streams; /* the response has begun */
+    void *copy;   /* Set while the data is being copied. */
+    bool streams; /* A streaming response has started. */
 };
 
 static const struct api_host *host_of(const struct move *move)
@@ -46,7 +44,7 @@ static struct brain *brain_of(const struct move *move)
     return host_of(move)->brain(host_of(move)->context);
 }
 
-/* ---- the response */
+/* ---- The response */
 
 static void tell(const struct move *move, json_t *line)
 {
@@ -57,7 +55,7 @@ static void tell(const struct move *move, json_t *line)
     free(text);
 }
 
-/* Takes `json`, and frees the move. */
+/* Sends the final response and frees the move. Takes ownership of `json`. */
 static void finish(struct move *move, enum error_code code, const char *message, json_t *json)
 {
     struct api_connection *connection = move->connection;
@@ -89,7 +87,7 @@ static void abandon(void *state)
     struct move *move = state;
     move->connection = NULL;
     if (move->copy == NULL)
-        return; /* the core's reply is on its way */
+        return; /* The core's pending reply frees the move. */
     host_of(move)->volume_copy_cancel(host_of(move)->context, move->copy);
     mem_free(move);
 }
@@ -100,7 +98,7 @@ static void wait_for_core(struct move *move)
         (struct ongoing){.state = move, .abandon = abandon, .times_out = !move->streams};
 }
 
-/* Returns false, after ending the move, if the register was not read or the client is gone. */
+/* Finishes the request and returns false if the register read failed or the client disconnected. */
 static bool proceeds(struct binding_change *change, enum error_code code, const char *message)
 {
     if (code == ERROR_NONE && ((struct move *)change)->connection != NULL)
@@ -109,9 +107,9 @@ static bool proceeds(struct binding_change *change, enum error_code code, const 
     return false;
 }
 
-/* ---- what a request names */
+/* ---- Request parameters */
 
-/* Directories that a user has described by a PersistentVolume are not Shoal's to move. */
+/* Returns false for a directory from a user-created PersistentVolume, which Shoal must not move. */
 static bool is_managed(const struct move *move)
 {
     const struct spec_binding *binding = &move->change.binding;
@@ -130,7 +128,8 @@ static bool is_managed(const struct move *move)
     return managed;
 }
 
-/* Returns NULL after responding. */
+/* Looks up the PVC in the request. Sends an error response and returns NULL if it cannot be
+ * moved. */
 static struct move *begin(struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
@@ -150,13 +149,14 @@ static struct move *begin(struct api_connection *connection)
     move->connection = connection;
     if (!binding_find(connection->api, &claim, &move->change))
         end(&move->change, ERROR_CONFLICT,
-            "it has no data yet: the first pod that uses it decides where");
+            "the PVC has no data yet: it is placed when a pod first uses it");
     else if (move->change.binding.anywhere)
-        end(&move->change, ERROR_INVALID, "its data is on a server, which every node reaches");
+        end(&move->change, ERROR_INVALID,
+            "the PVC's data is on a server that every node can reach");
     else if (!is_managed(move))
         end(&move->change, ERROR_INVALID,
-            "its PersistentVolume describes a directory of the node, which stays where it is; a "
-            "snapshot of the claim can be moved");
+            "its PersistentVolume is a host directory, which cannot be moved; move a snapshot of "
+            "the PVC instead");
     else
         return move;
     return NULL;
@@ -186,7 +186,7 @@ static bool match(void *context, const struct brain_member *member)
     return !search->found;
 }
 
-/* Returns the live node that the request names, or 0 after responding. */
+/* Returns the live node named in the request, or 0 after sending an error response. */
 static uint64_t find_target(struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
@@ -200,9 +200,9 @@ static uint64_t find_target(struct api_connection *connection)
     return 0;
 }
 
-/* ---- starting and canceling */
+/* ---- Starting and canceling */
 
-/* The size that the claim requests fits on the node's disk. */
+/* Returns true if the PVC's requested size fits on the node's disk. */
 static bool has_room(const struct move *move, const struct brain_member *member)
 {
     struct brain_object object;
@@ -235,7 +235,7 @@ static int check_nodes(const struct move *move, struct error *error)
                          "extended attributes: upgrade it first",
                          to.record->schema < MOVE_SCHEMA ? move->to_name : binding->node_name);
     if (!has_room(move, &to))
-        return error_set(error, ERROR_NO_SPACE, "the disk of node %s is smaller than the claim",
+        return error_set(error, ERROR_NO_SPACE, "the disk of node %s is smaller than the PVC",
                          move->to_name);
     return 0;
 }
@@ -324,11 +324,11 @@ void volumes_move_renew(struct api_connection *connection)
         volumes_review_renew(connection->api->volumes_review);
         respond_json(connection, 200, json_object());
     } else if (to != 0) {
-        relay(connection, to, "the node that is to get the data");
+        relay(connection, to, "the destination node");
     }
 }
 
-/* ---- copying, on the node that gets the data */
+/* ---- Copying, on the destination node */
 
 static void on_copied(void *user, uint64_t digest, const struct error *error)
 {
@@ -390,9 +390,9 @@ static void on_copy_read(struct binding_change *change, enum error_code code, co
     if (!proceeds(change, code, message))
         return;
     if (change->binding.node == move->to)
-        binding_publish(change, end); /* an earlier attempt stopped before that */
+        binding_publish(change, end); /* An earlier attempt stopped before publishing. */
     else if (change->binding.moving_to != move->to)
-        end(change, ERROR_CONFLICT, "this move was canceled, or another one has begun");
+        end(change, ERROR_CONFLICT, "this move was canceled or replaced by another move");
     else if (check_nodes(move, &error) < 0)
         end(change, error.code, error.message);
     else
@@ -410,10 +410,11 @@ void volumes_copy(struct api_connection *connection)
     if (to == relay_self(connection->api)) {
         read_binding(move, on_copy_read);
     } else if (connection->from_peer) {
-        end(&move->change, ERROR_UNAVAILABLE, "that node has not heard of the move yet: try again");
+        end(&move->change, ERROR_UNAVAILABLE,
+            "the destination node does not know about the move yet: try again");
     } else {
         mem_free(move);
-        relay(connection, to, "the node that is to get the data");
+        relay(connection, to, "the destination node");
     }
 }
 

@@ -1,4 +1,4 @@
-/* The requests of a volume move; see volumes_move.c. */
+/* Request handlers for volume moves. See volumes_move.c. */
 #ifndef SHOAL_API_VOLUMES_MOVE_H
 #define SHOAL_API_VOLUMES_MOVE_H
 

@@ -1,8 +1,7 @@
-/*
- * A move keeps pods from starting, so it must not outlast the command that drives it. The target
- * cancels a move that nobody renews, and the source cancels one whose target is down. Canceling is
- * a compare-and-set on the register, so a move that has completed stays completed.
- */
+/* Cancels interrupted volume moves and restores lost registers. A move keeps pods from starting, so
+ * it must not outlive the command that drives it. The destination cancels a move that is not
+ * renewed, and the source cancels one whose destination is down. Canceling is a compare-and-set on
+ * the register, so it cannot undo a completed move. */
 #include "volumes_review.h"
 
 #include <string.h>
@@ -14,21 +13,21 @@
 #include "shoal/volume_moves.h"
 
 #define REVIEW_MS 1000
-/* Clients renew a move several times a second. */
+/* Time without renewal before a move is canceled. Clients renew several times per second. */
 #define IDLE_MS 10000
 
 struct volumes_review {
     struct api *api;
     boot_ms_t due_boot_ms;
-    bool busy; /* `change` is under way */
+    bool busy; /* `change` is in progress. */
     struct binding_change change;
 
-    uint64_t newest_hlc;      /* of the moves that this node may cancel */
-    boot_ms_t active_boot_ms; /* when that rose, or a client renewed a move */
-    uint32_t revision;        /* of the move that is being canceled */
+    uint64_t newest_hlc;      /* Newest version among the moves that this node may cancel. */
+    boot_ms_t active_boot_ms; /* When `newest_hlc` last rose or a move was renewed. */
+    uint32_t revision;        /* Revision of the move being canceled. */
 
-    uint64_t restored_lineage, lineage;  /* of the roster: restored; being restored */
-    char after[SPEC_KEY_TEXT_BYTES_MAX]; /* the last PVC whose register was restored */
+    uint64_t restored_lineage, lineage;  /* Roster lineages: last restored, and being restored. */
+    char after[SPEC_KEY_TEXT_BYTES_MAX]; /* The last PVC whose register was restored. */
 };
 
 static struct brain *brain_of(const struct volumes_review *review)
@@ -55,7 +54,7 @@ static struct volumes_review *review_of(const struct binding_change *change)
     return change->api->volumes_review;
 }
 
-/* ---- interrupted moves */
+/* ---- Interrupted moves */
 
 static void on_canceled(struct binding_change *change, enum error_code code, const char *message)
 {
@@ -94,8 +93,8 @@ struct search {
     struct volumes_review *review;
     uint64_t self;
     uint64_t newest_hlc;
-    size_t count; /* of the moves from or to this node */
-    bool found;   /* `review->change` is one that this node may cancel */
+    size_t count; /* Moves from or to this node. */
+    bool found;   /* `review->change` holds a move that this node may cancel. */
 };
 
 static bool is_down(const struct brain *brain, uint64_t node)
@@ -128,7 +127,7 @@ static bool find_move(void *context, const struct brain_object *object)
     return true;
 }
 
-/* Returns true if a change has begun. */
+/* Returns true if it started a cancellation. */
 static bool cancel_interrupted(struct volumes_review *review)
 {
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
@@ -150,7 +149,7 @@ static bool cancel_interrupted(struct volumes_review *review)
     return true;
 }
 
-/* ---- after a reset of the voters */
+/* ---- Restoring registers after a voter reset */
 
 static void on_restored(struct binding_change *change, enum error_code code, const char *message)
 {
@@ -190,7 +189,7 @@ static void restore_registers(struct volumes_review *review)
         review->restored_lineage = lineage;
 }
 
-/* ---- when */
+/* ---- Scheduling */
 
 void api_review_volumes(struct api *api)
 {
@@ -198,7 +197,7 @@ void api_review_volumes(struct api *api)
     review->due_boot_ms = BOOT_MS_NEVER;
     if (review->busy || !brain_synced(brain_of(review)) || brain_is_in_safe_mode(brain_of(review)))
         return;
-    /* Restoring a register does not scan all bindings again. */
+    /* Do not rescan all bindings after each restored register. */
     bool restoring = review->lineage != review->restored_lineage && review->newest_hlc == 0 &&
                      brain_is_voter(brain_of(review));
     if (restoring || !cancel_interrupted(review))

@@ -1,4 +1,4 @@
-/* See api/volumes.h. */
+/* Internal interface of the background work described in api/volumes.h. */
 #ifndef SHOAL_API_VOLUMES_REVIEW_H
 #define SHOAL_API_VOLUMES_REVIEW_H
 
@@ -8,9 +8,9 @@ struct volumes_review;
 
 struct volumes_review *volumes_review_new(struct api *api);
 void volumes_review_free(struct volumes_review *review);
-/* Notes that a client is still working on a move to this node. */
+/* Records that a client is still working on a move to this node. */
 void volumes_review_renew(struct volumes_review *review);
-/* Notes that an object has changed. */
+/* Schedules a check if the changed object is a VolumeBinding. */
 void volumes_review_changed(struct volumes_review *review, struct bytes key);
 boot_ms_t volumes_review_deadline(const struct volumes_review *review);
 void volumes_review_tick(struct volumes_review *review);

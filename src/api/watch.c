@@ -1,8 +1,7 @@
-/*
- * Watches. Each follows the journal from its position on, and shows what is there now under each
- * key that has changed; one that begins without a revision is told all there is first. The first
- * change is told at once; while changes go on, watches may take a tenth of the time.
- */
+/* Serves watches. Each watch follows the journal from its position and sends the current state of
+ * every changed key. A watch without a revision first receives all existing objects. The first
+ * change is sent immediately. Under continuous change, watches are limited to a tenth of the
+ * agent's time. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,32 +11,32 @@
 #include "base/memory.h"
 #include "keyset.h"
 
-/* Between two rounds: nine times what the last one took, within these. */
+/* Bounds for the pause between rounds, which is nine times the duration of the last round. */
 #define GAP_MS_MIN 20
 #define GAP_MS_MAX 1000
-/* Clients that ask for bookmarks resume from the last one: well within JOURNAL_KEEP_MS. */
+/* Clients resume from the last bookmark, so this must be well below JOURNAL_KEEP_MS. */
 #define BOOKMARK_MS 60000
-/* What another peer has shown is here by then, also if it died at once. */
+/* Time for changes that another node has served to arrive here, even if that node then died. */
 #define SETTLE_MS 500
-/* Revisions are on their way for less than a second, in their unit. */
+/* Upper bound for the propagation of a revision: one second, in HLC units. */
 #define LATE (UINT64_C(1000) << 16)
 
 struct watch {
-    TAILQ_ENTRY(watch) link; /* in api->watches: who was served last is last */
-    struct work work;        /* tells what there is at the beginning */
+    TAILQ_ENTRY(watch) link; /* In `api->watches`, least recently served first. */
+    struct work work;        /* Sends the initial objects. */
     struct api_connection *connection;
     struct resource_path path;
     struct view view;
     char *namespace_name, *name;
-    char prefix[SPEC_KEY_TEXT_BYTES_MAX]; /* of keys that concern it; with a name: the key */
-    bool told;  /* an event was sent: a Table has its columns in the first only */
-    bool begun; /* the beginning is over: it follows the journal */
+    char prefix[SPEC_KEY_TEXT_BYTES_MAX]; /* Key prefix to match, or the exact key if named. */
+    bool told;  /* An event has been sent. Only the first Table includes columns. */
+    bool begun; /* The initial objects have been sent. */
     struct list_place place;
-    bool taken;          /* something in this turn */
-    uint64_t position;   /* in the journal: up to there it was gone through */
-    uint64_t from, seen; /* as journal_news has them */
-    /* With selectors that a change may meet or not: what the client has, certain for what changed
-     * behind `certain`. */
+    bool taken;          /* An item was processed in this iteration. */
+    uint64_t position;   /* The journal has been read up to here. */
+    uint64_t from, seen; /* See `journal_events`. */
+    /* If a change can affect the selectors, `known` tracks the objects that the client has. It is
+     * reliable only for changes after `certain`. */
     bool selects, resumed;
     struct keyset known;
     uint64_t certain;
@@ -69,7 +68,7 @@ static bool is_full(const struct watch *watch)
     return transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES;
 }
 
-/* ---- events */
+/* ---- Events */
 
 static void put_line(struct watch *watch, const char *type, const char *object)
 {
@@ -79,7 +78,7 @@ static void put_line(struct watch *watch, const char *type, const char *object)
     buf_fini(&line);
 }
 
-/* Takes `object`. */
+/* Takes ownership of `object`. */
 static void put_event(struct watch *watch, const char *type, json_t *object)
 {
     char *text = json_dumps(object, JSON_COMPACT);
@@ -119,18 +118,18 @@ static void finish(struct watch *watch)
     respond_end(connection);
 }
 
-/* The client lists again: the journal does not go back so far. */
+/* Sends 410 Expired because the journal no longer has the position. The client must list again. */
 static void expire(struct watch *watch)
 {
     put_event(watch, "ERROR",
               json_pack("{s:s, s:s, s:{}, s:s, s:s, s:s, s:i}", "kind", "Status", "apiVersion",
                         "v1", "metadata", "status", "Failure", "message",
-                        "too old resource version: what changed since is not known any more",
+                        "too old resource version: the changes since then are no longer available",
                         "reason", "Expired", "code", 410));
     finish(watch);
 }
 
-/* ---- following the journal */
+/* ---- Following the journal */
 
 static bool concerns(const struct watch *watch, const struct journal_entry *entry)
 {
@@ -143,7 +142,8 @@ static uint64_t hash_of(const char *key)
     return hash64(key, strlen(key), 0);
 }
 
-/* With selectors, what counts is what the client has, as far as that is certain. */
+/* Chooses the events for a watch with selectors, based on the objects that the client is known to
+ * have. */
 static struct journal_news select_news(const struct watch *watch, const struct journal_entry *entry,
                                        struct journal_news news, bool there, bool matches)
 {
@@ -152,19 +152,19 @@ static struct journal_news select_news(const struct watch *watch, const struct j
         return (struct journal_news){.deleted = had && (!matches || news.deleted),
                                      .added = matches && (!had || news.deleted),
                                      .modified = matches && had && !news.deleted};
-    if (there && !matches) /* it may have left the selection */
+    if (there && !matches) /* It may have stopped matching. */
         return (struct journal_news){.deleted = entry->appeared_first <= watch->seen};
     return news;
 }
 
-/* What changed without a new revision of its own (a machine died, and its pods with it) is shown
- * under a larger one: clients take an equal one for a repetition. */
+/* Raises the revision of an object that changed without a write, such as a pod whose node died.
+ * Clients ignore an event whose revision is unchanged. */
 static void raise_revision(struct journal_entry *entry, json_t *item)
 {
     json_t *metadata = json_object_get(item, "metadata");
     const char *text = json_string_value(json_object_get(metadata, "resourceVersion"));
     uint64_t revision = text != NULL ? strtoull(text, NULL, 10) : 0;
-    /* One that is older than its change was shown in lists, most likely. */
+    /* A revision much older than the change has probably appeared in a list already. */
     if (entry->shown_revision == 0 && revision + LATE < entry->changed)
         entry->shown_revision = revision;
     if (revision <= entry->shown_revision) {
@@ -177,7 +177,7 @@ static void raise_revision(struct journal_entry *entry, json_t *item)
     entry->shown_revision = revision;
 }
 
-/* What many watches are told is made once. */
+/* ---- Cache of serialized objects, shared by all watches */
 
 static struct shown *find_shown(struct api *api, const struct journal_entry *entry)
 {
@@ -198,7 +198,7 @@ static void send_shown(struct watch *watch, const struct journal_entry *entry, c
     put_line(watch, type, shown->text != NULL ? shown->text : "{}");
 }
 
-/* False: it has to be looked at. */
+/* Sends the event from the cache. Returns false if the cache cannot be used. */
 static bool tell_shown(struct watch *watch, const struct journal_entry *entry)
 {
     const struct shown *shown = find_shown(watch->connection->api, entry);
@@ -238,7 +238,7 @@ static void tell(struct watch *watch, struct journal_entry *entry)
         json_decref(last);
     }
     const char *type = news.added ? "ADDED" : "MODIFIED";
-    /* Nothing that was opened for one reader is kept for the next. */
+    /* Never cache decrypted Secrets or client-specific formats. */
     if ((news.added || news.modified) &&
         (watch->view.table || watch->view.former != NULL || watch->path.kind->sealed))
         send_item(watch, type, item);
@@ -247,12 +247,12 @@ static void tell(struct watch *watch, struct journal_entry *entry)
     json_decref(item);
 }
 
-/* False: more is to be told. */
+/* Sends pending changes. Returns false if some remain. */
 static bool follow(struct watch *watch)
 {
     struct api *api = watch->connection->api;
     struct journal_entry *entry = journal_first(api->journal, watch->position);
-    /* What changed again since the last turn is told now, whether it was told then or not. */
+    /* An entry that changed again is sent now, whether or not its earlier change was sent. */
     if (watch->seen < watch->position)
         watch->seen = watch->position;
     for (; entry != NULL; entry = journal_next(entry)) {
@@ -266,7 +266,7 @@ static bool follow(struct watch *watch)
     return true;
 }
 
-/* ---- the beginning */
+/* ---- Initial objects */
 
 static bool tell_first(void *context, json_t *item)
 {
@@ -297,7 +297,7 @@ static void begin(void *state)
     struct api *api = watch->connection->api;
     watch->taken = false;
     if (is_full(watch))
-        return; /* the client reads on first */
+        return; /* Wait for the client to read. */
     if (!list_each(api, &watch->path, &watch->place, tell_first, watch)) {
         work_later(api, &watch->work);
         return;
@@ -315,13 +315,14 @@ static void on_writable(void *state)
     struct watch *watch = state;
     if (watch->begun)
         return;
-    work_cancel(watch->connection->api, &watch->work); /* it would begin again */
+    work_cancel(watch->connection->api, &watch->work); /* Otherwise `begin` would run twice. */
     begin(watch);
 }
 
-/* ---- what the request says */
+/* ---- Request parameters */
 
-/* Terms that only name the object are not met or left by a change. */
+/* Returns true if a change can affect the selectors. Selectors on name and namespace are
+ * constant. */
 static bool selects(const struct view *view)
 {
     bool named_only = true;
@@ -330,7 +331,8 @@ static bool selects(const struct view *view)
     return view->query.labels_count > 0 || !named_only;
 }
 
-/* False: it is wrong and answered. `*ret_revision` 0: from the beginning. */
+/* Parses resourceVersion; 0 starts with all objects. Sends an error response and returns false if
+ * it is invalid. */
 static bool take_revision(struct api_connection *connection, uint64_t *ret_revision)
 {
     const char *text = request_query(&connection->request, "resourceVersion");
@@ -342,7 +344,7 @@ static bool take_revision(struct api_connection *connection, uint64_t *ret_revis
     if (text[0] >= '0' && text[0] <= '9' && *end == '\0')
         return true;
     respond_failure(connection, 400, "BadRequest", NULL,
-                    "resourceVersion is a number that a list or an object had, not \"%.40s\"",
+                    "invalid resourceVersion \"%.40s\": use the version of a list or an object",
                     text);
     return false;
 }
@@ -414,7 +416,7 @@ void watch_handle(struct api_connection *connection, const struct resource_path 
     begin(watch);
 }
 
-/* ---- what is due */
+/* ---- Scheduling */
 
 boot_ms_t watches_deadline(const struct api *api)
 {
@@ -435,7 +437,7 @@ boot_ms_t watches_deadline(const struct api *api)
     return deadline;
 }
 
-/* False: it is behind. May free it. */
+/* Serves one watch, and may free it. Returns false if the watch is still behind. */
 static bool serve(struct watch *watch, boot_ms_t boot_ms, bool follows)
 {
     struct api *api = watch->connection->api;

@@ -1,4 +1,5 @@
-/* .../{plural}/{name}/why: where a workload's pods are, or a pod is, and why. Shoal's own. */
+/* The why subresource, a Shoal extension: explains the placement of a pod or of a workload's
+ * pods. */
 #include "api_internal.h"
 #include "kinds.h"
 

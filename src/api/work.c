@@ -1,10 +1,8 @@
-/*
- * Work in pieces. The agent has one loop, and members wait for its answers: whatever is long
- * (lists, the beginnings of watches) takes a short part of each turn and goes on in a later one.
- */
+/* Cooperative scheduling of long requests. The agent has a single event loop that must keep
+ * responding to peers, so lists and initial watch events run in short slices across iterations. */
 #include "api_internal.h"
 
-/* Of each turn of the loop, for all requests together, and as much for all watches. */
+/* Time budget per event loop iteration for all requests. Watches get the same budget again. */
 #define SHARE_US 2000
 
 static uint64_t now_us(const struct api *api)
@@ -51,6 +49,6 @@ void work_tick(struct api *api)
     while (!TAILQ_EMPTY(&api->work) && work_goes_on(api)) {
         struct work *work = TAILQ_FIRST(&api->work);
         work_cancel(api, work);
-        work->run(work->state); /* may free it */
+        work->run(work->state); /* May free `work`. */
     }
 }

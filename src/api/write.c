@@ -1,4 +1,4 @@
-/* Create, replace, apply, patch: each ends in one write to the brain and one answer. */
+/* Create, replace and patch. Each request results in one write to the core and one response. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,19 +16,19 @@
 #include "spec/patch.h"
 #include "spec/revision.h"
 
-/* ---- a write under way */
+/* ---- Writes in progress */
 
 struct write {
-    struct api_connection *connection; /* NULL: the client is gone */
+    struct api_connection *connection; /* NULL if the client has disconnected. */
     const struct spec_kind_info *kind;
     enum brain_verb verb;
     char key[SPEC_KEY_TEXT_BYTES_MAX];
     bool existed;
     uint64_t hlc_before;
-    int64_t replicas_before; /* -1: it had none */
+    int64_t replicas_before; /* -1 if there was no replica count. */
     bool dry_run;
-    struct buf body;                    /* what a dry run would have written */
-    json_t *(*present)(json_t *object); /* takes the object; NULL: the answer is the object */
+    struct buf body;                    /* The body that a dry run would have written. */
+    json_t *(*present)(json_t *object); /* See `write_submit`. */
 };
 
 static void write_abandon(void *state)
@@ -36,7 +36,7 @@ static void write_abandon(void *state)
     ((struct write *)state)->connection = NULL;
 }
 
-/* As clients read it, where more than the stored object is shown; NULL: not there (yet). */
+/* Returns the object as clients read it, for kinds with a `find` hook. Otherwise returns NULL. */
 static json_t *find_shown(const struct write *write)
 {
     struct spec_key key;
@@ -47,7 +47,7 @@ static json_t *find_shown(const struct write *write)
     return kind->find(write->connection->api, key.namespace_name, key.name);
 }
 
-/* Nothing was written: the rest is as it is now. */
+/* Adds the current object's computed fields to the result of a dry run. */
 static void add_shown(const struct write *write, json_t *json)
 {
     struct spec_key key;
@@ -105,7 +105,7 @@ static void answer_object(struct write *write, struct bytes encoded)
     wire_arena_fini(&arena);
 }
 
-/* Nothing was written: what it would have been is told from what is there now. */
+/* Responds to a dry run with the result that the write would have had on the current object. */
 static void answer_dry_run(struct write *write)
 {
     struct api *api = write->connection->api;
@@ -124,7 +124,7 @@ static void answer_dry_run(struct write *write)
            exists ? 200 : 201, &view);
 }
 
-/* The object goes by the name that Kubernetes gives it; of a conflict the brain says more. */
+/* Responds with an error in Kubernetes' wording. For a conflict, appends the core's message. */
 static void answer_failure(struct write *write, enum error_code code, const char *message)
 {
     const struct spec_kind_info *kind = write->kind;
@@ -212,8 +212,8 @@ bool write_begin(struct api_connection *connection, const struct spec_kind_info 
 {
     const char *dry_run = request_query(&connection->request, "dryRun");
     if (!kind->writable) {
-        respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s are made by the cluster",
-                        kind->plural);
+        respond_failure(connection, 405, "MethodNotAllowed", NULL,
+                        "%s are managed by the cluster and cannot be written", kind->plural);
         return false;
     }
     if (dry_run != NULL && dry_run[0] != '\0' && strcmp(dry_run, "All") != 0) {
@@ -225,7 +225,7 @@ bool write_begin(struct api_connection *connection, const struct spec_kind_info 
     return ack_take(connection, &request->ack, &request->ack_timeout_ms);
 }
 
-/* ---- what may change */
+/* ---- Update validation */
 
 static bool update_allowed(struct api_connection *connection, const char *key,
                            const struct spec_object *object)
@@ -239,7 +239,7 @@ static bool update_allowed(struct api_connection *connection, const char *key,
         struct spec_owner owners[SPEC_OWNERS_MAX];
         (void)spec_owners_of(current.body, owners);
         respond_failure(connection, 403, "Forbidden", NULL,
-                        "%s \"%s\" is a version of %s and never changes; change that one",
+                        "%s \"%s\" is an immutable revision of %s; change that object instead",
                         spec_kind_info(object->key.kind)->plural, object->key.name, owners[0].key);
         return false;
     }
@@ -286,7 +286,7 @@ void write_checked(struct api_connection *connection, const struct resource_path
     if (kind->is_builtin != NULL && kind->is_builtin(object->key.name)) {
         respond_failure(connection, request->verb == BRAIN_CREATE ? 409 : 403,
                         request->verb == BRAIN_CREATE ? "AlreadyExists" : "Forbidden", NULL,
-                        "%s \"%s\" is built in and never changes; make one with another name",
+                        "%s \"%s\" is built in and cannot be changed; use another name",
                         path->kind->plural, object->key.name);
         return;
     }
@@ -309,9 +309,9 @@ void write_checked(struct api_connection *connection, const struct resource_path
         write_submit(connection, path->kind, request, present);
 }
 
-/* Removing the last finalizer of an object that is being deleted completes the deletion. The rest
- * of the write is not validated: an older version may have stored what is rejected today. Returns
- * false if this is another kind of write. */
+/* Completes the deletion of an object when its last finalizer is removed. The rest of the write is
+ * not validated, because an older version may have stored data that is rejected today. Returns
+ * false for any other write. */
 static bool complete_deletion(struct api_connection *connection, const struct resource_path *path,
                               const json_t *json, struct brain_request *request)
 {
@@ -372,7 +372,7 @@ void write_object(struct api_connection *connection, const struct resource_path 
     json_decref(json);
 }
 
-/* ---- patches */
+/* ---- Patches */
 
 json_t *write_current(struct api_connection *connection, const struct resource_path *path)
 {
@@ -390,7 +390,7 @@ json_t *write_current(struct api_connection *connection, const struct resource_p
         return shown;
     if (shown != NULL)
         respond_failure(connection, 405, "MethodNotAllowed", NULL,
-                        "%s \"%s\" is made by the cluster; change what it is made from",
+                        "%s \"%s\" is generated by the cluster; change its owner instead",
                         path->kind->plural, path->name);
     else
         respond_not_found(connection, path->kind, path->name);
@@ -398,7 +398,8 @@ json_t *write_current(struct api_connection *connection, const struct resource_p
     return NULL;
 }
 
-/* Applies the patch in the body to `document`, which it may replace; false: answered. */
+/* Applies the request's patch to `*document`, which it may replace. Sends an error response and
+ * returns false on failure. */
 bool write_patch(struct api_connection *connection, json_t **document,
                  const struct spec_schema_object *schema)
 {
@@ -420,7 +421,7 @@ bool write_patch(struct api_connection *connection, json_t **document,
     if (result < 0)
         respond_failure(connection, error.code == ERROR_CONFLICT ? 422 : 400,
                         error.code == ERROR_CONFLICT ? "Invalid" : "BadRequest", NULL,
-                        "the patch does not apply: %s", error.message);
+                        "cannot apply the patch: %s", error.message);
     return result == 0;
 }
 
@@ -435,9 +436,10 @@ void patch_object(struct api_connection *connection, const struct resource_path 
     if (strstr(type, "application/json-patch+json") == NULL &&
         strstr(type, "application/merge-patch+json") == NULL &&
         strstr(type, "application/strategic-merge-patch+json") == NULL) {
-        respond_failure(connection, 415, "UnsupportedMediaType", NULL,
-                        "a patch is application/json-patch+json, application/merge-patch+json, "
-                        "application/strategic-merge-patch+json or application/apply-patch+yaml");
+        respond_failure(
+            connection, 415, "UnsupportedMediaType", NULL,
+            "the patch type must be application/json-patch+json, application/merge-patch+json, "
+            "application/strategic-merge-patch+json or application/apply-patch+yaml");
         return;
     }
     if (!write_begin(connection, path->kind, &request))

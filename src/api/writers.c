@@ -22,7 +22,7 @@ static bool is_written(const struct spec_pod *pod, size_t volume)
             is_written_by(pod->init_containers, pod->init_containers_count, volume));
 }
 
-/* Devices, sockets and the host's own trees hold no data of the pod. */
+/* Returns false for devices, sockets and system directories, which hold no pod data. */
 static bool is_host_data(const struct spec_volume *volume)
 {
     static const char *const trees[] = {"/dev",     "/proc",    "/sys", "/run",
@@ -37,7 +37,7 @@ static bool is_host_data(const struct spec_volume *volume)
            volume->host_path_type != SPEC_HOST_PATH_CHAR_DEVICE;
 }
 
-/* Returns 0 if the claim does not exist yet. */
+/* Returns 0 if the PVC does not exist yet. */
 static spec_access_modes_t modes_of(struct api *api, const char *namespace_name, const char *name)
 {
     struct spec_key key;
@@ -50,8 +50,8 @@ static spec_access_modes_t modes_of(struct api *api, const char *namespace_name,
                : 0;
 }
 
-/* Returns what an update would do to the volume, or NULL if it is meant to be shared: a claim says
- * so by its access mode, and a directory by having several replicas. */
+/* Describes the risk that an update poses to the volume. Returns NULL if the volume is meant to be
+ * shared, as shown by a PVC's access mode or, for a directory, by multiple replicas. */
 static const char *danger_of(struct api *api, const struct spec_workload *workload,
                              const struct spec_volume *volume)
 {

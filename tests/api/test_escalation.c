@@ -111,7 +111,7 @@ START_TEST(an_account_with_rights_elsewhere_is_not_for_tenants)
     again("POST", RBAC "/namespaces/default/rolebindings", BINDING("b", ROBOT, "edit"), 201);
     ck_assert_int_eq(as(tenant, "POST", PODS, POD("before", AS_ROBOT)), 201);
     again("POST", outside[_i], BINDING("b", ROBOT, "view"), 201);
-    ck_assert_ptr_nonnull(strstr(answer.head, "default has users of its own"));
+    ck_assert_ptr_nonnull(strstr(answer.head, "default has its own users"));
     again("POST", PODS, POD("robot", AS_ROBOT), 201);
     rig_turn(&rig, 2000);
     ck_assert_int_eq(as(tenant, "POST", ACCOUNTS "/robot/token", "{}"), 403);

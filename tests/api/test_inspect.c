@@ -222,7 +222,7 @@ START_TEST(test_trace_of_a_stranger)
 {
     (void)get("/shoal/v1/gossip/trace?node=m9");
     expect_out("HTTP/1.1 404", true);
-    expect_out("no member is called m9", true);
+    expect_out("node m9 not found", true);
 }
 END_TEST
 
@@ -238,9 +238,9 @@ static const struct {
     {METERED "/namespaces/default/pods/b", 200, "\"kind\":\"PodMetrics\""},
     {METERED "/namespaces/default/pods/b?sinceSeconds=2", 200, ",7,9,10,11],["},
     {METERED "/nodes/n1?sinceSeconds=2", 200, ",8,9,10,11],["},
-    {METERED "/namespaces/default/pods/b%20x?sinceSeconds=2", 404, "it does not run"},
+    {METERED "/namespaces/default/pods/b%20x?sinceSeconds=2", 404, "it is not running"},
     {METERED "/namespaces/other/pods", 200, "\"items\":[]"},
-    {METERED "/namespaces/default/pods/c", 404, "it does not run"},
+    {METERED "/namespaces/default/pods/c", 404, "it is not running"},
     {METERED "/pods?labelSelector=app%3Dx", 200, "\"items\":[]"},
     {METERED "/pods?labelSelector=((", 400, NULL},
     {METERED "/nodes/n1", 200, "\"cpu\":\"2000000000n\""},

@@ -329,7 +329,7 @@ END_TEST
 START_TEST(the_name_and_address_of_the_api_are_refused)
 {
     again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"10.96.0.1\","), 422);
-    ck_assert_ptr_nonnull(strstr(answer.text, "10.96.0.1 belongs to Service default/kubernetes"));
+    ck_assert_ptr_nonnull(strstr(answer.text, "10.96.0.1 is used by Service default/kubernetes"));
     again("POST", SERVICES, SERVICE("a", "\"clusterIPs\":[\"10.96.0.1\"],"), 422);
     again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"::ffff:10.96.0.1\","), 422);
     again("POST", SERVICES, SERVICE("a", "\"clusterIP\":\"10.96.0.2\","), 201);

@@ -125,14 +125,14 @@ START_TEST(bad_bodies_are_refused_whole)
         {"{", 400, ""},
         {"[]", 400, ""},
         {"{\"kind\":\"Deployment\"}", 0, "apiVersion"},
-        {DEPLOYMENT("b", 1), 400, "not what the URL names"},
+        {DEPLOYMENT("b", 1), 400, "does not match the URL"},
         {"{\"apiVersion\":\"apps/"
          "v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"a\"},\"spec\":"
          "{\"replicaz\":1}}",
          400, "unknown field \"spec.replicaz\"; did you mean replicas?"},
         {"{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"a\"},\"spec\":{"
          "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
-         400, "not what the URL names"},
+         400, "does not match the URL"},
         {DEPLOYMENT("a", 1) "\n---\n" DEPLOYMENT("b", 1), 400, "one object"},
     };
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);

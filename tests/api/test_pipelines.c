@@ -57,7 +57,7 @@ END_TEST
 START_TEST(parameters_must_fit)
 {
     again("POST", RUNS, RUN("r", DATA), 422);
-    expect_text("there is no pipeline 'p' in this namespace");
+    expect_text("pipeline 'p' not found in this namespace");
     again("POST", PIPELINES, PIPELINE("3"), 201);
     again("POST", RUNS, RUN("r", ""), 422);
     expect_text("parameter 'data' has no default: set it to a value");

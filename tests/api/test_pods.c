@@ -177,7 +177,7 @@ START_TEST(a_pod_that_fits_nowhere_has_no_log_for_that_reason)
 {
     again("POST", PODS, POD("p", ",\"resources\":{\"requests\":{\"memory\":\"100Ti\"}}"), 201);
     rig_turn(&rig, 2000);
-    expect_no_log("pod p has no node yet, so it has no logs: 0/1 nodes are available");
+    expect_no_log("pod p is not scheduled yet, so it has no logs: 0/1 nodes are available");
     again("GET", PODS "/q/log", NULL, 404);
 }
 END_TEST

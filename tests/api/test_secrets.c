@@ -142,7 +142,7 @@ START_TEST(a_secret_may_hold_a_token_of_an_account)
                                  "\"kubernetes.io/service-account-token\"}";
     struct buf token = BUF_INIT;
     again("POST", SECRETS, secret, 422);
-    ck_assert_ptr_nonnull(strstr(answer.text, "there is no ServiceAccount \\\"robot\\\""));
+    ck_assert_ptr_nonnull(strstr(answer.text, "ServiceAccount \\\"robot\\\" not found"));
     again("POST", "/api/v1/namespaces/default/serviceaccounts",
           "{\"apiVersion\":\"v1\",\"kind\":\"ServiceAccount\",\"metadata\":{\"name\":\"robot\"}}",
           201);

@@ -169,7 +169,7 @@ YAML
     machine_exec m1 shoal delete pod huge
     sed 's/cpu: 10m/cpu: 900/' "$SHOAL_ROOT/examples/web.yaml" | machine_exec m1 shoal apply -f -
     kubectl_start
-    expect_soon 20 "kubectl is warned" eval 'k m2 get pods | grep "deployment default/web has pods that wait for a node: .*cpu"'
+    expect_soon 20 "kubectl is warned" eval 'k m2 get pods | grep "deployment default/web has unscheduled pods: .*cpu"'
     then_deleted web
 }
 

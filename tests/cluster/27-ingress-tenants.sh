@@ -54,7 +54,7 @@ case_an_ingress_host_belongs_to_one_namespace() {
         "$(tenant_service old LoadBalancer | machine_exec m1 shoal apply -f - 2>&1)"
     expect_match "a tenant's new Service" "serves the Ingresses of other namespaces" \
         "$(tenant_service new LoadBalancer | k_as red m1 create -f -)"
-    expect_match "a tenant's host port" "hostPort 443 is for Ingresses" \
+    expect_match "a tenant's host port" "hostPort 443 is reserved for Ingresses" \
         "$(printf '%s\n' --- '{apiVersion: v1, kind: Pod, metadata: {name: p, namespace: red}, spec: {containers: [{name: c, image: c, ports: [{containerPort: 1, hostPort: 443}]}]}}' |
             k_as red m1 create -f -)"
     machine_exec m1 shoal access revoke red

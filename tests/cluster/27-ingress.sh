@@ -76,7 +76,7 @@ spec:
 YAML
     output=$(machine_exec m3 shoal describe ingress secure)
     expect_match "what is wrong" "no Service shpo.*no Secret shop-tls" "${output//$'\n'/ }"
-    expect_match "status says so" "ingress/secure: there is no Service shpo" "$(machine_exec m3 shoal status)"
+    expect_match "status says so" "ingress/secure: Service shpo does not exist" "$(machine_exec m3 shoal status)"
     machine_exec m3 shoal apply -f - <<YAML
 apiVersion: v1
 kind: Secret
@@ -108,14 +108,14 @@ YAML
 }
 _a_service_waits_for_port_80() {
     late_service nobody | machine_exec m1 shoal apply -f -
-    expect_match "who has it" "port 80 of the machines leads to the Ingresses" "$(machine_exec m3 shoal describe service late)"
-    expect_match "as an event" "PortTaken.*leads to the Ingresses" "$(machine_exec m2 shoal get events)"
+    expect_match "who has it" "host port 80 is used by the Ingresses" "$(machine_exec m3 shoal describe service late)"
+    expect_match "as an event" "PortTaken.*is used by the Ingresses" "$(machine_exec m2 shoal get events)"
     _page_everywhere "version 1" || fail "the Service has taken the port"
     machine_exec m1 shoal delete ingress shop
     late_service shop | machine_exec m1 shoal apply -f -
     expect_soon 10 "then the port leads to the Service" _page_everywhere "version 1"
     ingress_shop shoal.example/web:1 2 | machine_exec m1 shoal apply -f -
-    expect_match "the Ingress says so" "port 80 of the machines leads to Service default/late" "$(machine_exec m4 shoal describe ingress shop)"
+    expect_match "the Ingress says so" "host port 80 is used by Service default/late" "$(machine_exec m4 shoal describe ingress shop)"
     machine_exec m1 shoal delete service late
     expect_soon 10 "and back to the Ingresses" _page_everywhere "version 1"
 }
@@ -342,15 +342,15 @@ case_a_canary_goes_step_by_step() {
     given_cluster
     ingress_shop shoal.example/web:1 1 | machine_exec m1 shoal apply -f -
     ingress_canary "0:1s, 50" | sed 's|nginx.*canary-weight|shoal.dev/canary-steps|' | machine_exec m2 shoal apply -f -
-    expect_soon 10 "it waits for pods" _canary_says "first step begins when"
+    expect_soon 10 "it waits for pods" _canary_says "first step starts when"
     ingress_shop shoal.example/web:2 1 | sed 's/shop/canary/g; /^apiVersion: networking/,$d' | machine_exec m1 shoal apply -f -
     await_ready m1 2
     expect_soon 20 "it reaches its last step" _canary_says '50 of 100 \(step 2 of 2\)'
     expect_soon 10 "it gets requests" canary_share m3 20
     # The command ends with the container.
     machine_exec m1 shoal exec deployment/canary -- /usr/sbin/nginx -s stop </dev/null || true
-    expect_soon 20 "it is stopped" _canary_says "canary is stopped: its pod canary-"
-    expect_soon 10 "an event tells it" eval 'machine_exec m3 shoal get events | grep "CanaryStopped.*its pod canary-"'
+    expect_soon 20 "it is stopped" _canary_says "canary is stopped: pod canary-"
+    expect_soon 10 "an event tells it" eval 'machine_exec m3 shoal get events | grep "CanaryStopped.*pod canary-"'
     machine_exec m1 shoal annotate --overwrite ingress canary shoal.dev/canary-stopped- "shoal.dev/canary-steps=10:1s, 100"
     expect_soon 40 "it begins anew, and ends" _canary_says '100 of 100'
     expect_soon 10 "every machine has the new version" _page_everywhere "version 2"
@@ -386,7 +386,7 @@ case_a_failing_canary_is_stopped() {
     expect_soon 15 "the canary is stopped" _canary_is_stopped m4
     expect_soon 5 "every machine has the other version alone" eval \
         '[[ $(machine_exec m6 curl -sS "http://$(machine_address m5)/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
-    expect_match "status" "ingress/canary: this canary is stopped: .* requests at one machine have failed" "$(machine_exec m3 shoal status)"
+    expect_match "status" "ingress/canary: this canary is stopped: .* requests failed on one node" "$(machine_exec m3 shoal status)"
     expect_match "events" "CanaryStopped" "$(machine_exec m3 shoal get events)"
     # It goes on with copies: these fail, too, but no client sees it.
     load_begin m6 --keep 100 "http://$(machine_address m2)/"

@@ -59,7 +59,7 @@ case_a_namespace_enforces_pod_security() {
     printf "$namespace" warn restricted | machine_exec m2 shoal apply -f -
     expect_match "the warning" 'would violate PodSecurity "restricted:latest"' "$(machine_exec m2 shoal apply -n safe -f "$MACHINES_DIR/shared/host.yaml" 2>&1)"
     # shellcheck disable=SC2059
-    expect_match "the warning of what runs" 'pods/safe/free runs on, but .*hostPath' "$(printf "$namespace" enforce baseline | machine_exec m2 shoal apply -f - 2>&1)"
+    expect_match "the warning of what runs" 'pods/safe/free keeps running, but .*hostPath' "$(printf "$namespace" enforce baseline | machine_exec m2 shoal apply -f - 2>&1)"
     machine_exec m2 shoal delete namespace safe
     then_clean
 }

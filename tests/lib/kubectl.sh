@@ -269,7 +269,7 @@ _kubectl_access() {
     try "everywhere" "^yes" auth can-i list pods --as jane -n kube-system
     refused "view reads no Secrets" "^no" auth can-i get secrets --as jane
     try "built-in roles" "cluster-admin.*view" get clusterroles
-    refused "a built-in role" "never changes" delete clusterrole view
+    refused "a built-in role" "cannot be changed" delete clusterrole view
     if [[ $(kubectl create token --help) == *"Request a service account token"* ]]; then
         try "create token" "^[A-Za-z0-9_-]+\\.[A-Za-z0-9_-]+\\.[A-Za-z0-9_-]+$" create token typed --duration=20m
         try "whoami" "Username +admin" auth whoami

@@ -1,4 +1,4 @@
-/* Which Ingresses the machines of the cluster serve. */
+/* Selects the Ingresses to serve, and reads their canary progress and TLS certificates. */
 #ifndef SHOAL_API_INGRESS_H
 #define SHOAL_API_INGRESS_H
 
@@ -8,22 +8,22 @@
 #include "shoal/brain.h"
 #include "spec/ingress.h"
 
-/* All but those whose IngressClass names another controller: manifests name "nginx" or nothing, and
- * mean whoever is there. */
+/* Returns true unless an IngressClass of this name specifies another controller. Manifests often
+ * use "nginx" or no class to mean the cluster's default controller. */
 bool ingress_is_served(const struct brain *brain, const char *class_name);
 
-/* Gives a canary with steps the weight that it has reached. Returns the number of that step, from
- * 1; 0: it has no steps, is stopped, or has not begun. `uid` is that of the Ingress. */
+/* Sets the weight of a stepped canary to that of its current step. Returns the 1-based step number,
+ * or 0 if the canary has no steps, is stopped or has not started. `uid` is the Ingress's UID. */
 size_t ingress_join_progress(const struct brain *brain, const uint8_t uid[static 16],
                              struct spec_ingress *ingress);
 
-/* Reads the certificate of a TLS Secret, for one Ingress after another of its Secrets. Start with
- * a zeroed struct, and release it with ingress_certificate_fini. */
+/* Reads the certificates of one Ingress's TLS Secrets, one after another. Start with a zeroed
+ * struct, and release it with `ingress_certificate_fini`. */
 struct ingress_certificate {
-    struct buf chain, key; /* PEM; empty after an error */
-    size_t read_bytes;     /* of all Secrets so far, which have a limit */
+    struct buf chain, key; /* PEM; empty after an error. */
+    size_t read_bytes;     /* Total for all Secrets read so far, which is limited. */
 };
-/* ERROR_NOT_FOUND: there is no such Secret. ERROR_LIMIT: it is too large to serve. */
+/* Fails with ERROR_NOT_FOUND if the Secret does not exist, or ERROR_LIMIT if it is too large. */
 int ingress_certificate_read(const struct api_host *host, const char *namespace_name,
                              const char *name, struct ingress_certificate *certificate,
                              struct error *error);

@@ -12,7 +12,7 @@
 struct peer_target {
     struct buf text;
     bool has_query;
-    bool invalid; /* a segment was empty, "." or "..", held a '/', or followed the query */
+    bool invalid; /* A segment was empty, "." or "..", contained '/', or followed the query. */
 };
 
 /* `path` must be a string literal such as "/shoal/v1/blobs", or "". */

@@ -1,8 +1,6 @@
-/*
- * Tokens of service accounts: JSON Web Tokens (RFC 7519) with the claims that Kubernetes gives
- * them, signed by HMAC-SHA-256 under a key that follows from the seed of the certificate authority.
- * Every member can make and check one; replacing the authority ends all of them.
- */
+/* Service account tokens: JSON Web Tokens (RFC 7519) with the claims that Kubernetes uses, signed
+ * with HMAC-SHA-256 under a key derived from the CA seed. Every node can issue and verify them.
+ * Rotating the CA invalidates all tokens. */
 #ifndef SHOAL_API_TOKEN_H
 #define SHOAL_API_TOKEN_H
 
@@ -12,25 +10,26 @@
 #include "wire/wire.h"
 
 #define TOKEN_ISSUER   "https://kubernetes.default.svc.cluster.local"
-#define TOKEN_TTL_S    3607 /* as the kubelet asks for */
+#define TOKEN_TTL_S    3607 /* The lifetime that the kubelet requests. */
 #define TOKEN_MIN_S    600
-#define TOKEN_ACCOUNT  "system:serviceaccount:" /* NAMESPACE:NAME, in `sub` */
-#define TOKEN_CONFINED "shoal.dev/confined"     /* a claim, true or absent */
+#define TOKEN_ACCOUNT  "system:serviceaccount:" /* Prefix of NAMESPACE:NAME in `sub`. */
+#define TOKEN_CONFINED "shoal.dev/confined"     /* A JWT claim that is true or absent. */
 
 struct token_claims {
     const char *namespace_name, *account;
-    const char *account_uid;        /* "": of the account "default" that nobody has written */
-    const char *pod_name, *pod_uid; /* NULL: it is for no pod */
-    const char *secret_name;        /* that holds it, and with which it ends; NULL: none */
-    const json_t *audiences;        /* array of texts; NULL: the API alone */
-    bool confined;                  /* the account's bindings count in its own namespace only */
+    const char *account_uid;        /* "" for the implicit "default" account. */
+    const char *pod_name, *pod_uid; /* NULL if the token is not bound to a pod. */
+    const char *secret_name;        /* The Secret that the token is bound to, or NULL. */
+    const json_t *audiences;        /* Array of strings; NULL means the API only. */
+    bool confined;                  /* The account's bindings apply only in its own namespace. */
     uint64_t issued_wall_s, expires_wall_s;
 };
 
-/* Appends the token. The same claims give the same token. */
+/* Appends the token. Equal claims produce equal tokens. */
 void token_format(const struct wire_ring_key *authority, const struct token_claims *claims,
                   struct buf *text);
-/* The payload, a new reference; NULL: `authority` did not sign it. Its end is not looked at. */
+/* Verifies the signature and returns the payload as a new reference, or NULL if `authority` did not
+ * sign the token. Does not check expiration. */
 json_t *token_open(const struct wire_ring_key *authority, const char *text);
 
 #endif
