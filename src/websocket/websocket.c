@@ -22,7 +22,7 @@ void websocket_accept(const char *key, char ret_accept[static WEBSOCKET_ACCEPT_C
     ASSERT(EVP_EncodeBlock((uint8_t *)ret_accept, digest, SHA1_BYTES) == WEBSOCKET_ACCEPT_CHARS);
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 static size_t head_bytes_of(const struct websocket_reader *reader)
 {
@@ -38,7 +38,7 @@ static bool is_control(enum websocket_opcode opcode)
     return opcode >= WEBSOCKET_CLOSE;
 }
 
-/* What RFC 6455 5.2, 5.4 and 5.5 forbid is an error. */
+/* Parses a frame header. Returns -1 if it violates RFC 6455 5.2, 5.4 or 5.5. */
 static int begin_frame(struct websocket_reader *reader)
 {
     const uint8_t *head = reader->head;
@@ -70,7 +70,7 @@ static int begin_frame(struct websocket_reader *reader)
     return 0;
 }
 
-/* Unmasked bytes into reader->bytes, behind what is there. */
+/* Unmasks payload bytes and appends them to `reader->bytes`. */
 static size_t take_bytes(struct websocket_reader *reader, struct bytes *data)
 {
     size_t room = sizeof(reader->bytes) - reader->bytes_count;
@@ -117,7 +117,7 @@ int websocket_read(struct websocket_reader *reader, struct bytes *data,
     return 1;
 }
 
-/* ---- writing */
+/* ---- Writing */
 
 static void append(struct buf *out, struct bytes data, const uint8_t *mask, size_t *mask_at)
 {

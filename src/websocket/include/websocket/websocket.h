@@ -1,7 +1,5 @@
-/*
- * WebSocket (RFC 6455) without a socket: frames in, frames out, and the answer to a handshake.
- * Extensions are never agreed on. One thread an object.
- */
+/* WebSocket (RFC 6455) framing and handshake, without I/O. Extensions are not supported. Each
+ * object must be used by one thread at a time. */
 #ifndef SHOAL_WEBSOCKET_H
 #define SHOAL_WEBSOCKET_H
 
@@ -24,16 +22,16 @@ enum websocket_opcode {
     WEBSOCKET_PONG = 10,
 };
 
-/* Sec-WebSocket-Accept for a client's Sec-WebSocket-Key (RFC 6455 4.2.2). */
+/* Computes Sec-WebSocket-Accept for a client's Sec-WebSocket-Key (RFC 6455 4.2.2). */
 void websocket_accept(const char *key, char ret_accept[static WEBSOCKET_ACCEPT_CHARS + 1]);
 
 struct websocket_reader {
-    bool from_client; /* whose frames are masked */
-    /* Zeroed at first. */
+    bool from_client; /* Frames from a client are masked. */
+    /* The remaining fields are private and must start zeroed. */
     uint8_t head[14];
     size_t head_bytes;
     bool in_frame;
-    bool in_message; /* more frames of it follow */
+    bool in_message; /* More frames of this message follow. */
     bool message_begun;
     enum websocket_opcode opcode, message_opcode;
     bool final;
@@ -41,22 +39,24 @@ struct websocket_reader {
     uint8_t mask[4];
     size_t mask_at;
     uint8_t bytes[WEBSOCKET_PART_BYTES_MAX];
-    size_t bytes_count; /* of a control frame that is not complete */
+    size_t bytes_count; /* Buffered bytes of an incomplete control frame. */
 };
 
-/* Messages may be long, so they come in parts; control frames come whole. */
+/* A piece of a message. Messages can be long, so they are returned in parts. Control frames are
+ * always returned whole. */
 struct websocket_part {
-    enum websocket_opcode opcode; /* of the message; never CONTINUATION */
-    bool first, last;             /* of its message */
-    struct bytes data;            /* valid until the next call */
+    enum websocket_opcode opcode; /* The message's opcode; never CONTINUATION. */
+    bool first, last;             /* Position within the message. */
+    struct bytes data;            /* Valid until the next call. */
 };
 
-/* Takes the next part off the front of `data`. 1: there is one; 0: it needs more; -1: that is no
- * WebSocket. */
+/* Consumes the next part from `data`. Returns 1 if there is a part, 0 if more data is needed, or -1
+ * on a protocol error. */
 int websocket_read(struct websocket_reader *reader, struct bytes *data,
                    struct websocket_part *ret_part);
 
-/* Appends a whole message of up to two pieces. `mask`: of a client, random; NULL: of a server. */
+/* Appends one message that consists of `head` and `body`. A client passes a random `mask`, and a
+ * server passes NULL. */
 void websocket_write(struct buf *out, enum websocket_opcode opcode, struct bytes head,
                      struct bytes body, const uint8_t mask[4]);
 
