@@ -29,12 +29,12 @@ struct spdy {
     size_t head_bytes;
     bool in_frame;
     uint32_t left_bytes;
-    struct buf control; /* of a frame that is not complete */
-    uint8_t *block;     /* unpacked headers; names and values end with NUL */
+    struct buf control; /* Body of an incomplete control frame. */
+    uint8_t *block;     /* Decompressed headers, with NUL-terminated names and values. */
     struct spdy_header headers[SPDY_HEADERS_MAX];
 };
 
-/* ---- headers: packed with a dictionary that both sides know (2.6.10.1) */
+/* ---- Header compression with the standard dictionary (2.6.10.1) */
 
 static const char dictionary_words[] =
     "options|head|post|put|delete|trace|accept|accept-charset|accept-encoding|accept-language"
@@ -54,7 +54,7 @@ static const char dictionary_rest[] =
     "ion/xhtml+xml,text/plain,text/javascript,publicprivatemax-age=gzip,deflate,sdchcharset=utf"
     "-8charset=iso-8859-1,utf-,*,enq=0.";
 
-/* Each word with its length before it, then the rest as it is. */
+/* Builds the dictionary: each word with a length prefix, followed by the rest verbatim. */
 static void make_dictionary(struct buf *dictionary)
 {
     for (const char *word = dictionary_words; *word != '\0'; word += *word == '|') {
@@ -79,7 +79,8 @@ static void append_number(struct buf *out, uint32_t number)
     buf_append(out, bytes, sizeof(bytes));
 }
 
-/* Into spdy->block, whose size is returned; 0: it does not unpack, or into too much. */
+/* Decompresses headers into `spdy->block` and returns their size, or 0 if they are invalid or too
+ * large. */
 static size_t unpack(struct spdy *spdy, struct bytes packed)
 {
     z_stream *stream = &spdy->unpacking;
@@ -102,8 +103,8 @@ static size_t unpack(struct spdy *spdy, struct bytes packed)
     return SPDY_BLOCK_BYTES_MAX - stream->avail_out;
 }
 
-/* One text with its length before it; moved to where the length began, so that a NUL fits behind
- * it. NULL: it is cut. */
+/* Reads a length-prefixed string, and moves it over its prefix to make space for a NUL. Returns
+ * NULL if it is truncated. */
 static const char *take_text(uint8_t *block, size_t size_bytes, size_t *at)
 {
     if (size_bytes - *at < 4)
@@ -143,7 +144,7 @@ const char *spdy_header(const struct spdy_event *event, const char *name)
     return NULL;
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 struct spdy *spdy_new(void)
 {
@@ -171,7 +172,7 @@ void spdy_free(struct spdy *spdy)
     mem_free(spdy);
 }
 
-/* A whole frame that is no data. 0: of no interest. */
+/* Parses a complete control frame. Returns 1 for an event, 0 if it is ignored, or -1 on error. */
 static int take_control(struct spdy *spdy, struct spdy_event *event)
 {
     const struct buf *body = &spdy->control;
@@ -267,7 +268,7 @@ int spdy_read(struct spdy *spdy, struct bytes *data, struct spdy_event *ret_even
     }
 }
 
-/* ---- writing */
+/* ---- Writing */
 
 static void append_control(struct buf *out, enum type type, size_t size_bytes)
 {
