@@ -1,12 +1,9 @@
-/*
- * Who gets in at the TCP port while strangers flood it. A member sends its hello with the first
- * bytes after the connection, and that proves at once that it belongs here; so
+/* Accepts TCP connections, and keeps the port usable during a flood. A legitimate node sends an
+ * authenticated hello in its first bytes, which allows three defenses:
  *
- *   - the kernel hands over only connections on which something has arrived (TCP_DEFER_ACCEPT,
- *     tcp(7)): silent ones cost the agent nothing;
- *   - a source with many unfinished hellos loses its own oldest, not another's;
- *   - one turn of the loop accepts so many and no more: pings are answered meanwhile.
- */
+ * - The kernel delivers only connections that have sent data (TCP_DEFER_ACCEPT, tcp(7)).
+ * - A source with too many unfinished hellos loses its own oldest connection.
+ * - Accepts per event loop iteration are limited, so that pings are still served. */
 #include <string.h>
 
 #include <netinet/tcp.h>
@@ -16,12 +13,12 @@
 #include "net_internal.h"
 #include "sockaddr.h"
 
-/* In one turn of the loop, about 1 ms of work; libuv alone goes on while there are more. */
+/* Accepts per event loop iteration, about 1 ms of work. libuv itself has no limit. */
 #define ACCEPTS_MAX 64
-/* For so long the kernel waits for the first bytes. */
+/* How long the kernel waits for the first bytes. */
 #define SILENCE_S 1
 
-/* One machine, or one customer's network: IPv6 gives each a /64 (RFC 6177). */
+/* Compares IPv4 addresses, or IPv6 /64 prefixes, the size of one customer's network (RFC 6177). */
 static bool is_same_source(const struct address *a, const struct address *b)
 {
     return memcmp(a->ip, b->ip, address_is_ipv4(a) ? sizeof(a->ip) : 8) == 0;
@@ -33,8 +30,8 @@ static bool is_unheard(const struct connection *connection)
            connection->handshake->state == SEAL_HANDSHAKE_WAIT_HELLO;
 }
 
-/* Connections that have not said hello give way to a new one from `from`: the oldest of the same
- * source if that has too many, the oldest of all if all have. O(connections). */
+/* Closes a connection that has not sent its hello, if a limit is reached: the oldest one from the
+ * same source, or else the oldest overall. O(connections). */
 static void make_room(struct net *net, const struct address *from)
 {
     struct connection *connection = NULL;
@@ -84,7 +81,8 @@ static void accept_one(struct net *net)
     connection_read_early(connection);
 }
 
-/* The next turn. Until uv_accept() is called, libuv holds the connection and takes no other. */
+/* Starts a new accept budget. Until uv_accept() is called, libuv holds one connection and accepts
+ * no more. */
 static void on_turn(uv_timer_t *timer)
 {
     struct net *net = timer->data;

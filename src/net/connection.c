@@ -1,4 +1,4 @@
-/* A connection's life: how it begins, what ends it. */
+/* The lifecycle of a connection: connecting, timeouts and closing. */
 #include "connection.h"
 
 #include <inttypes.h>
@@ -12,7 +12,7 @@
 #include "seal/random.h"
 #include "sockaddr.h"
 
-/* --- end --- */
+/* ---- Closing */
 
 static void on_handle_closed(uv_handle_t *handle)
 {
@@ -92,15 +92,15 @@ void connection_refuse(struct connection *connection, enum seal_verdict verdict)
         (void)error_set(&error, ERROR_UNAVAILABLE, "%s is no longer node %016" PRIx64, text,
                         connection->expected_id);
     else if (verdict == SEAL_OWN_PACKET)
-        (void)error_set(&error, ERROR_INVALID, "%s is this node itself", text);
+        (void)error_set(&error, ERROR_INVALID, "%s is this node's own address", text);
     else
         (void)error_set(&error, ERROR_DENIED,
-                        "%s is not of this cluster, or its bytes were changed on the way (%s)",
-                        text, seal_verdict_name(verdict));
+                        "%s is not in this cluster, or its data was modified in transit (%s)", text,
+                        seal_verdict_name(verdict));
     connection_end(connection, &error, false);
 }
 
-/* --- timers --- */
+/* ---- Timers */
 
 static void on_setup_timeout(uv_timer_t *timer)
 {
@@ -111,7 +111,7 @@ static void on_setup_timeout(uv_timer_t *timer)
         connection->net->stats.streams_timed_out++;
     (void)error_set(&error, ERROR_TIMEOUT, "%s did not %s in time",
                     address_format(&connection->address, text),
-                    connection->state == CONNECTION_CONNECTING ? "answer" : "finish the handshake");
+                    connection->state == CONNECTION_CONNECTING ? "respond" : "finish the handshake");
     connection_end(connection, &error, false);
 }
 
@@ -127,7 +127,7 @@ void connection_set_timer(struct connection *connection, uint64_t timeout_ms)
         (void)uv_timer_start(&connection->timer, on_user_timer, timeout_ms, 0);
 }
 
-/* --- beginning --- */
+/* ---- Opening */
 
 struct connection *connection_new(struct net *net, bool outgoing)
 {
@@ -138,7 +138,7 @@ struct connection *connection_new(struct net *net, bool outgoing)
     connection->last_active_ms = uv_now(net->loop);
     buf_init(&connection->in, SEAL_CHUNK_BYTES_MAX + READ_BYTES);
     int failed = uv_tcp_init(net->loop, &connection->tcp);
-    ASSERT(failed == 0); /* cannot, without flags */
+    ASSERT(failed == 0); /* Cannot fail without flags. */
     failed = uv_timer_init(net->loop, &connection->timer);
     ASSERT(failed == 0);
     connection->tcp.data = connection;
@@ -149,7 +149,8 @@ struct connection *connection_new(struct net *net, bool outgoing)
     return connection;
 }
 
-/* Small messages at once; a peer that is gone is noticed though nothing is sent. */
+/* Disables Nagle's algorithm, and enables keepalives to detect a dead peer on an idle
+ * connection. */
 void connection_tune_socket(struct connection *connection)
 {
     int fd = -1;

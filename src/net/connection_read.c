@@ -1,4 +1,4 @@
-/* What arrives on a connection: first the handshake, then chunks. */
+/* Reads from a connection: first the handshake, then chunks. */
 #include <netinet/tcp.h>
 #include <string.h>
 #include <time.h>
@@ -8,9 +8,9 @@
 #include "connection_internal.h"
 #include "net_internal.h"
 
-/* Brains read without pause, so one that takes nothing for so long is gone. Not for tunnels: the
- * kernel counts a closed window as silence, too, and their readers may pause for an hour (tcp(7),
- * TCP_USER_TIMEOUT). */
+/* Sets TCP_USER_TIMEOUT (tcp(7)). Gossip peers never pause reading, so one that stalls is dead.
+ * This does not suit tunnels, whose readers may pause for an hour, because a zero window also
+ * triggers the timeout. */
 static void limit_silence(struct connection *connection)
 {
     int fd = -1;
@@ -19,7 +19,7 @@ static void limit_silence(struct connection *connection)
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
 }
 
-/* The node id is proven, the purpose known: from here on the connection belongs to its user. */
+/* Completes the handshake and passes the connection to the handler for its purpose. */
 static void opened(struct connection *connection)
 {
     struct net *net = connection->net;
@@ -43,8 +43,8 @@ static void opened(struct connection *connection)
         net->stats.streams_opened++;
     } else {
         connection_tune_socket(connection);
-        /* Only HTTP does without a node behind it, and a node that has no key yet watches nobody.
-         */
+        /* CLI clients may only open HTTP tunnels, and a node with only a token may not open a
+         * watch. */
         if ((connection->peer.purpose != SEAL_PURPOSE_HTTP && connection->peer.is_client) ||
             (connection->peer.purpose == SEAL_PURPOSE_WATCH && connection->peer.by_token)) {
             connection_refuse(connection, SEAL_BAD_FLAGS);
@@ -58,7 +58,7 @@ static void opened(struct connection *connection)
     connection->user->on_open(connection);
 }
 
-/* Feeds the handshake; returns how much of `in` it took. */
+/* Feeds the handshake, and returns the number of bytes consumed. */
 static size_t shake(struct connection *connection, struct bytes in)
 {
     uint8_t out[SEAL_HANDSHAKE_OUT_BYTES_MAX];
@@ -78,7 +78,8 @@ static size_t shake(struct connection *connection, struct bytes in)
     return used_bytes;
 }
 
-/* Opens one frame and hands it to the user; 0: it is not complete (or the connection has ended). */
+/* Decrypts one frame and passes it to the handler. Returns the bytes consumed, or 0 if the frame is
+ * incomplete or invalid. */
 static size_t take_frame(struct connection *connection, struct bytes in)
 {
     struct net *net = connection->net;
@@ -91,7 +92,7 @@ static size_t take_frame(struct connection *connection, struct bytes in)
         return 0;
     if (verdict == SEAL_OK &&
         (connection->fin_received || (chunk == SEAL_CHUNK_FIN && plain_bytes > 0)))
-        verdict = SEAL_BAD_FLAGS; /* nothing follows the end, and nothing is in it */
+        verdict = SEAL_BAD_FLAGS; /* FIN must be empty and last. */
     if (verdict != SEAL_OK) {
         connection_refuse(connection, verdict);
         return 0;
@@ -107,7 +108,7 @@ static bool wants_more(const struct connection *connection)
            (connection->state == CONNECTION_OPEN && !connection->paused);
 }
 
-/* Works through what is there, as far as state and pauses allow; returns how much was used. */
+/* Processes input until the connection pauses or closes. Returns the bytes consumed. */
 static size_t process(struct connection *connection, struct bytes in)
 {
     size_t done_bytes = 0;
@@ -130,7 +131,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
     *ret_buffer = uv_buf_init((char *)connection->net->read, READ_BYTES);
 }
 
-/* The other end says nothing when it refuses; what it can be is this. */
+/* A peer rejects a handshake without giving a reason, so this lists the possible causes. */
 static void explain_refusal(const struct connection *connection, const char *address,
                             struct error *ret_error)
 {
@@ -139,21 +140,20 @@ static void explain_refusal(const struct connection *connection, const char *add
     struct tm utc;
     time_t seconds = (time_t)expires_wall_s;
     if (expires_wall_s == 0) {
-        (void)error_set(ret_error, ERROR_DENIED,
-                        "%s closed the connection: it is of another cluster, or the cluster's key "
-                        "was changed while this node was away (then it needs a new token), or this "
-                        "node is banned there",
-                        address);
+        (void)error_set(
+            ret_error, ERROR_DENIED,
+            "%s closed the connection: it belongs to another cluster, this node is banned, or the "
+            "cluster key was rotated while this node was offline (rejoin with a new token)",
+            address);
         return;
     }
     if (gmtime_r(&seconds, &utc) != NULL)
         (void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &utc);
-    (void)error_set(
-        ret_error, ERROR_DENIED,
-        "%s refuses the token (good until %s): it is of another cluster, or has expired "
-        "by the clock there, or the cluster's key was changed since; run `shoal token` "
-        "on a member for a new one",
-        address, text);
+    (void)error_set(ret_error, ERROR_DENIED,
+                    "%s rejected the token (valid until %s): it is for another cluster, has "
+                    "expired by that node's clock, or the cluster key was rotated; run `shoal "
+                    "token` on a cluster node to get a new one",
+                    address, text);
 }
 
 static void read_ended(struct connection *connection, int status)
@@ -161,14 +161,14 @@ static void read_ended(struct connection *connection, int status)
     char text[ADDRESS_TEXT_BYTES_MAX];
     struct error error = ERROR_INIT;
     if (status != UV_EOF) {
-        connection_fail_errno(connection, -status, "lost the connection with");
+        connection_fail_errno(connection, -status, "lost the connection to");
         return;
     }
     (void)address_format(&connection->address, text);
     if (connection->state == CONNECTION_HANDSHAKE)
         explain_refusal(connection, text, &error);
     else
-        (void)error_set(&error, ERROR_UNAVAILABLE, "%s broke off the connection", text);
+        (void)error_set(&error, ERROR_UNAVAILABLE, "%s closed the connection unexpectedly", text);
     connection_end(connection, &error, false);
 }
 
@@ -212,7 +212,7 @@ void connection_read_early(struct connection *connection)
     if (uv_fileno((uv_handle_t *)&connection->tcp, &fd) != 0)
         return;
     ssize_t size_bytes = recv(fd, buffer.base, buffer.len, MSG_DONTWAIT);
-    if (size_bytes >= 0) /* a failure is found again by libuv */
+    if (size_bytes >= 0) /* libuv detects errors on its next read. */
         on_read((uv_stream_t *)&connection->tcp, size_bytes > 0 ? size_bytes : UV_EOF, &buffer);
 }
 

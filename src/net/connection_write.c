@@ -1,4 +1,4 @@
-/* What a connection sends. */
+/* Seals and writes outgoing data on a connection. */
 #include "base/assert.h"
 #include "base/memory.h"
 #include "connection_internal.h"
@@ -14,20 +14,19 @@ static void on_write_done(uv_write_t *request, int status)
     if (connection->state == CONNECTION_CLOSED)
         return;
     if (status < 0)
-        connection_fail_errno(connection, -status, "lost the connection with");
+        connection_fail_errno(connection, -status, "lost the connection to");
     else if (connection->state == CONNECTION_OPEN && connection->user != NULL)
         connection->user->on_written(connection);
 }
 
 struct write *connection_write_new(size_t size_bytes)
 {
-    struct write *write = mem_realloc(NULL, 1, sizeof(*write) + size_bytes); /* not zeroed */
+    struct write *write = mem_realloc(NULL, 1, sizeof(*write) + size_bytes); /* Not zeroed. */
     write->size_bytes = size_bytes;
     write->request.data = write;
     return write;
 }
 
-/* Takes over `write`. */
 void connection_submit(struct connection *connection, struct write *write)
 {
     uv_buf_t buffer = uv_buf_init((char *)write->data, (unsigned)write->size_bytes);

@@ -1,5 +1,5 @@
-/* Packets that the kernel drops before they reach the agent's sockets, by a classic BPF program on
- * each (socket(7), SO_ATTACH_FILTER): a flood from there costs the agent nothing. */
+/* Attaches a classic BPF filter to the sockets (socket(7), SO_ATTACH_FILTER), so that the kernel
+ * drops packets from a subnet before they cost the agent any work. */
 #include <errno.h>
 #include <sys/socket.h>
 
@@ -8,10 +8,10 @@
 #include "base/assert.h"
 #include "net_internal.h"
 
-/* Offsets in the IPv4 header (RFC 791 3.1); loads relative to SKF_NET_OFF begin there. */
+/* Offsets in the IPv4 header (RFC 791 3.1), which starts at SKF_NET_OFF. */
 #define VERSION_OFFSET ((uint32_t)SKF_NET_OFF)
 #define SOURCE_OFFSET  ((uint32_t)SKF_NET_OFF + 12)
-#define PASS           UINT32_MAX /* the whole packet */
+#define PASS           UINT32_MAX /* Accept the whole packet. */
 
 int net_shut_out(struct net *net, const struct address *subnet, uint8_t prefix_bits,
                  struct error *error)
@@ -23,7 +23,7 @@ int net_shut_out(struct net *net, const struct address *subnet, uint8_t prefix_b
     struct sock_filter code[] = {
         BPF_STMT(BPF_LD | BPF_B | BPF_ABS, VERSION_OFFSET),
         BPF_STMT(BPF_ALU | BPF_RSH | BPF_K, 4),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 4, 0, 3), /* IPv6: pass */
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 4, 0, 3), /* Accept IPv6. */
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, SOURCE_OFFSET),
         BPF_STMT(BPF_ALU | BPF_AND | BPF_K, mask),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, network & mask, 1, 0),
@@ -35,6 +35,6 @@ int net_shut_out(struct net *net, const struct address *subnet, uint8_t prefix_b
     (void)uv_fileno((uv_handle_t *)&net->listener, &fds[1]);
     for (size_t i = 0; i < 2; i++)
         if (setsockopt(fds[i], SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)) < 0)
-            return error_set_errno(error, errno, "cannot filter what comes from pods");
+            return error_set_errno(error, errno, "cannot filter packets from pods");
     return 0;
 }

@@ -1,11 +1,12 @@
-/* Messages between brains, one gossip connection a peer, whichever side opened it. */
+/* Sends and receives gossip messages over TCP. Each peer has one connection, opened by either
+ * side. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "net_internal.h"
 
-/* A message that waits for its connection to open. */
+/* A message queued until its connection opens. */
 struct waiting {
     STAILQ_ENTRY(waiting) entry;
     size_t size_bytes;
@@ -19,7 +20,7 @@ struct messages {
     struct waiting_queue waiting;
     size_t waiting_count;
     size_t waiting_bytes;
-    size_t unsent_count; /* given to the connection since its queue was last empty */
+    size_t unsent_count; /* Messages written since the send queue was last empty. */
     uint64_t last_sent_ms;
     bool sent_any;
     struct buf assembling;
@@ -65,13 +66,13 @@ static void on_open(struct connection *connection)
     connection_set_timer(connection, connection->net->config.idle_timeout_ms);
 }
 
-/* A connection nobody has used for the idle timeout says farewell. */
+/* Sends FIN on a connection that has been idle for the timeout. */
 static void on_timer(struct connection *connection)
 {
     uint64_t idle_ms = uv_now(connection->net->loop) - connection->last_active_ms;
     uint64_t timeout_ms = connection->net->config.idle_timeout_ms;
     if (connection->fin_sent)
-        connection_end(connection, NULL, true); /* the other end did not answer the farewell */
+        connection_end(connection, NULL, true); /* The peer did not respond to the FIN. */
     else if (idle_ms < timeout_ms)
         connection_set_timer(connection, timeout_ms - idle_ms);
     else {
@@ -96,11 +97,12 @@ static void refuse_size(struct connection *connection)
 {
     struct error error = ERROR_INIT;
     connection->net->stats.streams_refused[SEAL_TOO_LONG]++;
-    (void)error_set(&error, ERROR_LIMIT, "a message longer than %zu bytes", NET_MESSAGE_BYTES_MAX);
+    (void)error_set(&error, ERROR_LIMIT, "a message is longer than %zu bytes",
+                    NET_MESSAGE_BYTES_MAX);
     connection_end(connection, &error, false);
 }
 
-/* Keeps a part; false (and ended) when it is too much. */
+/* Buffers part of a message. Closes the connection and returns false if a limit is exceeded. */
 static bool assemble(struct connection *connection, struct bytes plain)
 {
     struct messages *messages = connection->user_data;
@@ -123,7 +125,7 @@ static void end_of_message(struct connection *connection, struct bytes plain)
     }
     if (!assemble(connection, plain))
         return;
-    /* Out of the connection first: the callback may end it. */
+    /* Detach the buffer first, because the callback may close the connection. */
     struct buf whole = messages->assembling;
     buf_init(&messages->assembling, NET_MESSAGE_BYTES_MAX);
     connection->net->assembling_bytes -= whole.size_bytes;
@@ -156,8 +158,8 @@ static void on_written(struct connection *connection)
     (void)connection_finish(connection);
 }
 
-/* Whether something we sent may not have arrived: it waits, it is in our queue, or it went out so
- * lately that the kernel may still hold it. */
+/* Returns true if a message may have been lost: it is still queued, or was sent so recently that
+ * the kernel may still hold it. */
 static bool is_in_doubt(const struct connection *connection, const struct messages *messages)
 {
     uint64_t since_ms = uv_now(connection->net->loop) - messages->last_sent_ms;
@@ -191,8 +193,8 @@ const struct connection_user message_user = {
     .on_end = on_end,
 };
 
-/* A connection that still takes messages, for a peer by id or, when that is not known, by address.
- */
+/* Returns true if the connection can carry messages to the peer, matched by ID or else by
+ * address. */
 static bool serves(const struct connection *connection, uint64_t to_id,
                    const struct address *address)
 {
@@ -206,7 +208,7 @@ static bool serves(const struct connection *connection, uint64_t to_id,
     return connection->expected_id == to_id;
 }
 
-/* One that is open, whatever key opened it, or else one that is being opened under that key. */
+/* Finds an open connection with any key, or else one that is being opened with `key_id`. */
 static struct connection *find(struct net *net, uint64_t to_id, const struct address *address,
                                uint8_t key_id)
 {
@@ -229,7 +231,8 @@ static int check_queue(const struct connection *connection, size_t size_bytes, s
     size_t queued_bytes = connection->queued_bytes + messages->waiting_bytes;
     if (queued_bytes + size_bytes > NET_QUEUE_BYTES_MAX ||
         messages->waiting_count + messages->unsent_count >= NET_QUEUE_MESSAGES_MAX)
-        return error_set(error, ERROR_LIMIT, "the peer takes messages more slowly than they come");
+        return error_set(error, ERROR_LIMIT,
+                         "the send queue is full: the peer is reading too slowly");
     return 0;
 }
 

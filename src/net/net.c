@@ -1,4 +1,4 @@
-/* Opening, closing and counting; the rest is in its rooms (README.md). */
+/* Opens and closes the transport, and reports its statistics. */
 #include "net/net.h"
 
 #include <errno.h>
@@ -10,9 +10,9 @@
 #include "seal/random.h"
 #include "sockaddr.h"
 
-/* With port 0 UDP gets a port first and TCP may find it taken. */
+/* With port 0, the port chosen for UDP may be in use for TCP. */
 #define PORT_ATTEMPTS_MAX 16
-/* A cluster that starts again, beside a flood; net.core.somaxconn may lower it. */
+/* Large enough for a cluster-wide restart during a flood. net.core.somaxconn may lower it. */
 #define LISTEN_BACKLOG 1024
 
 static uint32_t or_default(uint32_t value, uint32_t fallback)
@@ -86,8 +86,8 @@ static void fill_config(struct net *net, const struct net_config *config)
     };
 }
 
-/* Both sockets on one port; a half-open attempt leaves a closed TCP handle behind, which is why it
- * closes by itself. */
+/* Binds UDP and TCP to the same port. After a failure, the caller must close `net` to release the
+ * handles. */
 static int open_sockets(struct net *net, struct error *error)
 {
     net->address = net->config.listen;
@@ -216,7 +216,7 @@ void net_set_cluster(struct net *net, const struct seal_cluster *cluster)
             seal_cluster_find_key(cluster, connection->peer.key_id) != NULL)
             continue;
         if (connection == net->watch)
-            connection_fail_soon(connection, ECONNRESET, "the key is gone of the connection with");
+            connection_fail_soon(connection, ECONNRESET, "key rotation closed the connection to");
         else
             connection_end(connection, NULL, true);
     }
@@ -234,7 +234,7 @@ void net_leave_address(struct net *net, const struct address *address)
         struct address here = sockaddr_to_address(&own.sa);
         if (memcmp(here.ip, address->ip, sizeof(here.ip)) == 0)
             connection_fail_soon(connection, ENETRESET,
-                                 "our address is gone of the connection with");
+                                 "a local address change closed the connection to");
     }
 }
 
@@ -256,6 +256,5 @@ int net_check_room(struct net *net, struct error *error)
     ASSERT(!net->closing);
     if (net->connections_count < net->config.connections_max)
         return 0;
-    return error_set(error, ERROR_LIMIT, "%zu connections are open already",
-                     net->connections_count);
+    return error_set(error, ERROR_LIMIT, "too many open connections (%zu)", net->connections_count);
 }

@@ -1,4 +1,4 @@
-/* Names to addresses by c-ares, its sockets and its clock driven by the loop. */
+/* Resolves host names with c-ares, whose sockets and timers run on the libuv loop. */
 #include "net/resolve.h"
 
 #include <ares.h>
@@ -12,9 +12,9 @@
 #include "sockaddr.h"
 
 #define TICK_MS        100
-#define HOST_BYTES_MAX 254 /* RFC 1035 2.3.4, and NUL */
+#define HOST_BYTES_MAX 254 /* RFC 1035 2.3.4, plus the NUL. */
 
-/* A socket of c-ares that the loop watches. */
+/* A c-ares socket that the event loop polls. */
 struct watch {
     LIST_ENTRY(watch) entry;
     struct net_resolve *resolve;
@@ -24,17 +24,18 @@ struct watch {
 
 LIST_HEAD(watch_list, watch);
 
-/* Invariant: freed when handles_count, the timer and all watches not yet closed, is 0. */
+/* Invariant: `handles_count` counts the open timer and watches. The struct is freed when it reaches
+ * 0. */
 struct net_resolve {
     uv_loop_t *loop;
-    net_resolve_callback callback; /* NULL once called or cancelled */
+    net_resolve_callback callback; /* NULL once called or canceled. */
     void *context;
     char host[HOST_BYTES_MAX];
     uint16_t port;
     ares_channel channel;
     bool has_channel;
     uint64_t deadline_ms;
-    bool finished; /* the result stands in the following; told by the timer */
+    bool finished; /* The result below is set, and the timer will deliver it. */
     struct address addresses[NET_RESOLVE_ADDRESSES_MAX];
     size_t addresses_count;
     struct error error;
@@ -66,7 +67,7 @@ static void end(struct net_resolve *resolve)
 {
     if (resolve->has_channel) {
         resolve->has_channel = false;
-        ares_destroy(resolve->channel); /* closes its sockets, which ends the watches */
+        ares_destroy(resolve->channel); /* This closes its sockets, which removes the watches. */
     }
     uv_close((uv_handle_t *)&resolve->timer, on_timer_closed);
 }
@@ -88,10 +89,9 @@ static void finish(struct net_resolve *resolve)
     (void)uv_timer_start(&resolve->timer, on_tell, 0, 0);
 }
 
-/* --- c-ares on the loop --- */
+/* ---- c-ares integration */
 
-/* c-ares counts in the seconds that this says, at most a second ahead so that its retries come in
- * time. */
+/* Lets c-ares process its timeouts and retries. */
 static void on_tick(uv_timer_t *timer)
 {
     struct net_resolve *resolve = timer->data;
@@ -123,7 +123,7 @@ static void unwatch(struct watch *watch)
     uv_close((uv_handle_t *)&watch->poll, on_watch_closed);
 }
 
-/* c-ares opens, wants to read or write, or is about to close a socket. */
+/* Called when c-ares opens or closes a socket, or changes the events that it waits for. */
 static void on_socket_state(void *context, ares_socket_t fd, int readable, int writable)
 {
     struct net_resolve *resolve = context;
@@ -138,7 +138,7 @@ static void on_socket_state(void *context, ares_socket_t fd, int readable, int w
         watch->resolve = resolve;
         watch->fd = fd;
         if (uv_poll_init(resolve->loop, &watch->poll, fd) < 0) {
-            mem_free(watch); /* then the time-out ends it */
+            mem_free(watch); /* The lookup will time out. */
             return;
         }
         watch->poll.data = watch;
@@ -178,11 +178,11 @@ static void on_answer(void *context, int status, int timeouts, struct ares_addri
         ares_freeaddrinfo(result);
     if (resolve->addresses_count == 0 &&
         (status == ARES_ENOTFOUND || status == ARES_ENODATA || status == ARES_SUCCESS))
-        (void)error_set(&resolve->error, ERROR_NOT_FOUND, "there is no host '%s'", resolve->host);
+        (void)error_set(&resolve->error, ERROR_NOT_FOUND, "host '%s' not found", resolve->host);
     else if (resolve->addresses_count == 0)
         (void)error_set(&resolve->error,
                         status == ARES_ETIMEOUT ? ERROR_TIMEOUT : ERROR_UNAVAILABLE,
-                        "cannot look up '%s': %s", resolve->host, ares_strerror(status));
+                        "cannot resolve '%s': %s", resolve->host, ares_strerror(status));
     finish(resolve);
 }
 
@@ -192,7 +192,7 @@ static void ask(struct net_resolve *resolve)
                                    .sock_state_cb_data = resolve,
                                    .timeout = NET_RESOLVE_TIMEOUT_MS / 5,
                                    .tries = 3};
-    char lookups[] = "fb"; /* /etc/hosts, then DNS */
+    char lookups[] = "fb"; /* /etc/hosts, then DNS. */
     options.lookups = lookups;
     int status = ares_library_init(ARES_LIB_INIT_ALL);
     if (status == ARES_SUCCESS)
@@ -200,7 +200,7 @@ static void ask(struct net_resolve *resolve)
                                    ARES_OPT_SOCK_STATE_CB | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
                                        ARES_OPT_LOOKUPS);
     if (status != ARES_SUCCESS) {
-        (void)error_set(&resolve->error, ERROR_UNAVAILABLE, "cannot look up '%s': %s",
+        (void)error_set(&resolve->error, ERROR_UNAVAILABLE, "cannot resolve '%s': %s",
                         resolve->host, ares_strerror(status));
         finish(resolve);
         return;
@@ -212,9 +212,9 @@ static void ask(struct net_resolve *resolve)
     ares_getaddrinfo(resolve->channel, resolve->host, NULL, &hints, on_answer, resolve);
 }
 
-/* --- the text --- */
+/* ---- Parsing */
 
-/* "host" or "host:port" into the two; what is numeric has been tried before. */
+/* Splits "host" or "host:port". Numeric addresses have already been handled. */
 static int parse_host(struct net_resolve *resolve, const char *text, uint16_t port_default,
                       struct error *error)
 {
@@ -224,11 +224,11 @@ static int parse_host(struct net_resolve *resolve, const char *text, uint16_t po
     if (colon != NULL) {
         struct address probe;
         char numeric[32];
-        /* The port by the rules of address_parse(). */
+        /* Use `address_parse` to validate the port. */
         (void)snprintf(numeric, sizeof(numeric), "0.0.0.0:%.8s", colon + 1);
         if (strlen(colon + 1) > 5 || address_parse(numeric, 0, &probe, error) != 0)
             return error_set(error, ERROR_INVALID,
-                             "'%.100s' is not an address; expected HOST or HOST:PORT", text);
+                             "invalid address '%.100s': expected HOST or HOST:PORT", text);
         resolve->port = probe.port;
     }
     bool plausible = host_bytes > 0 && host_bytes < sizeof(resolve->host);
@@ -239,7 +239,7 @@ static int parse_host(struct net_resolve *resolve, const char *text, uint16_t po
     }
     if (!plausible)
         return error_set(error, ERROR_INVALID,
-                         "'%.100s' is not an address; expected HOST or HOST:PORT", text);
+                         "invalid address '%.100s': expected HOST or HOST:PORT", text);
     memcpy(resolve->host, text, host_bytes);
     return 0;
 }
@@ -271,7 +271,7 @@ struct net_resolve *net_resolve(uv_loop_t *loop, const char *text, uint16_t port
 void net_resolve_cancel(struct net_resolve *resolve)
 {
     if (resolve->callback == NULL)
-        return; /* inside its callback */
+        return; /* Called from inside the callback. */
     resolve->callback = NULL;
     end(resolve);
 }

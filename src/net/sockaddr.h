@@ -1,4 +1,4 @@
-/* struct address to and from what the kernel takes. */
+/* Converts between `struct address` and socket addresses. */
 #ifndef SHOAL_NET_SOCKADDR_H
 #define SHOAL_NET_SOCKADDR_H
 
@@ -14,13 +14,13 @@ union sockaddr_any {
     struct sockaddr_storage storage;
 };
 
-/* For a socket of `family`: IPv4 in an AF_INET6 socket is mapped (RFC 4291 2.5.5.2). Returns the
- * size, 0 when a socket of this family cannot reach the address. */
+/* Converts an address for a socket of `family`, mapping IPv4 for AF_INET6 (RFC 4291 2.5.5.2).
+ * Returns its size, or 0 if that family cannot reach the address. */
 socklen_t sockaddr_from(const struct address *address, int family,
                         union sockaddr_any *ret_sockaddr);
-/* The family that fits the address itself. */
+/* Returns the native family of the address. */
 int sockaddr_family(const struct address *address);
-/* All zeros when it is neither IPv4 nor IPv6. */
+/* Returns all zeros if the family is neither IPv4 nor IPv6. */
 struct address sockaddr_to_address(const struct sockaddr *sockaddr);
 
 #endif

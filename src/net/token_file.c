@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* More than any token with white space around; a file that is longer is something else. */
+/* Larger than any token with surrounding whitespace. */
 #define FILE_BYTES_MAX 1024
 
 static int check_mode(int fd, const char *path, struct error *error)
@@ -21,7 +21,7 @@ static int check_mode(int fd, const char *path, struct error *error)
     if (S_ISCHR(info.st_mode) && isatty(fd))
         return 0;
     if (!S_ISREG(info.st_mode))
-        return error_set(error, ERROR_INVALID, "the token file %s is not a file", path);
+        return error_set(error, ERROR_INVALID, "the token file %s is not a regular file", path);
     if ((info.st_mode & 077) != 0)
         return error_set(
             error, ERROR_DENIED,
@@ -95,7 +95,8 @@ static int write_text(int fd, const char *text, size_t size_bytes)
     return fsync(fd) == 0 ? 0 : errno;
 }
 
-/* Then it need not be written, which a full disk would refuse. */
+/* Returns true if the file is already up to date. Skipping the write avoids failing on a full
+ * disk. */
 static bool is_written(const char *path, const char *wanted)
 {
     struct seal_cluster there;

@@ -1,4 +1,4 @@
-/* Tunnels: the bytes of HTTP on a sealed connection of their own. */
+/* Tunnels, each of which carries HTTP over its own encrypted connection. */
 #include "net/tunnel.h"
 
 #include <errno.h>
@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "net_internal.h"
 
-/* After net_tunnel_close(): how long the rest may take to get out. */
+/* How long queued data may take to be sent after `net_tunnel_close`. */
 #define LINGER_MS 5000
 
 /* Invariant: `early` is empty once the connection is open. After `detached` there are no callbacks.
@@ -63,7 +63,7 @@ static void send_fin(struct net_tunnel *tunnel)
         connection_write(tunnel->connection, (struct bytes){NULL, 0}, SEAL_CHUNK_FIN);
 }
 
-/* --- what the connection tells --- */
+/* ---- Connection callbacks */
 
 static void offer(struct connection *connection)
 {
@@ -123,7 +123,7 @@ static void on_written(struct connection *connection)
     (void)connection_finish(connection);
 }
 
-/* The end of lingering. */
+/* Closes the connection when the linger time expires. */
 static void on_timer(struct connection *connection)
 {
     connection_end(connection, NULL, true);
@@ -148,7 +148,7 @@ const struct connection_user tunnel_user = {
     .on_end = on_end,
 };
 
-/* --- what the owner asks --- */
+/* ---- Public functions */
 
 size_t net_tunnel_queued_bytes(const struct net_tunnel *tunnel)
 {
@@ -163,11 +163,12 @@ bool net_tunnel_is_writable(const struct net_tunnel *tunnel)
 int net_tunnel_write(struct net_tunnel *tunnel, struct bytes data, struct error *error)
 {
     if (tunnel->shut_down)
-        return error_set(error, ERROR_UNAVAILABLE, "this end of the tunnel has finished writing");
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "cannot write to the tunnel after shutting it down");
     if (data.size_bytes > NET_TUNNEL_QUEUE_BYTES_MAX ||
         net_tunnel_queued_bytes(tunnel) > NET_TUNNEL_QUEUE_BYTES_MAX - data.size_bytes)
         return error_set(error, ERROR_LIMIT,
-                         "the other end reads more slowly than this one writes");
+                         "the tunnel's queue is full: the peer is reading too slowly");
     if (data.size_bytes == 0)
         return 0;
     if (is_open(tunnel))
@@ -201,7 +202,7 @@ void net_tunnel_close(struct net_tunnel *tunnel)
     tunnel->detached = true;
     tunnel->shut_down = true;
     if (tunnel->connection->state == CONNECTION_CLOSED)
-        return; /* inside on_closed */
+        return; /* Called from inside `on_closed`. */
     if (is_open(tunnel)) {
         send_fin(tunnel);
         connection_discard(tunnel->connection);
@@ -219,5 +220,5 @@ void net_tunnel_abort(struct net_tunnel *tunnel)
 
 void net_tunnel_fail(struct net_tunnel *tunnel)
 {
-    connection_fail_soon(tunnel->connection, ENOBUFS, "broke off the tunnel to");
+    connection_fail_soon(tunnel->connection, ENOBUFS, "aborted the tunnel to");
 }

@@ -1,8 +1,6 @@
-/*
- * Datagrams on one UDP socket. Not uv_udp: libuv 1.44 does not read the socket's error queue, and
- * with IP_RECVERR set an entry there would wake it for ever. What it gives is worth it: "connection
- * refused" from the host of a dead agent arrives within a round trip (ip(7), IP_RECVERR).
- */
+/* Sends and receives datagrams on one UDP socket. IP_RECVERR (ip(7)) reports "connection refused"
+ * from the host of a dead agent within one round trip. uv_udp is not used, because libuv 1.44 does
+ * not read the socket's error queue and would spin on it. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -18,14 +16,14 @@
 #include "sockaddr.h"
 
 #define BATCH_COUNT 32
-/* What one wake-up may take before timers and streams have their turn. */
+/* Batches per wakeup, so that timers and streams are not starved. */
 #define BATCHES_MAX 8
-/* One byte more than any of ours, to tell a longer one. */
+/* One byte more than the largest datagram, to detect oversized ones. */
 #define SLOT_BYTES (SEAL_DATAGRAM_BYTES_MAX + 1)
-/* Bursts of some thousand datagrams while the loop is busy elsewhere. */
+/* Holds a burst of a few thousand datagrams while the event loop is busy. */
 #define SOCKET_BUFFER_BYTES (4 << 20)
-/* A failed send may be telling of an earlier one (sock_error() in the kernel), so it is tried
- * again. */
+/* A send can fail with the error of an earlier one (sock_error() in the kernel), so it is
+ * retried. */
 #define SEND_ATTEMPTS_MAX 4
 
 struct udp {
@@ -39,7 +37,7 @@ struct udp {
     uint8_t slots[BATCH_COUNT][SLOT_BYTES];
 };
 
-/* What two nodes share is made when they first have to do with each other. */
+/* Derives the pairwise key for a node on first contact. */
 static void meet(struct net *net, uint64_t id)
 {
     uint8_t public_key[SEAL_PUBLIC_KEY_BYTES];
@@ -48,7 +46,7 @@ static void meet(struct net *net, uint64_t id)
         seal_pairs_meet(net->pairs, public_key);
 }
 
-/* --- receiving --- */
+/* ---- Receiving */
 
 static void take_datagram(struct net *net, const struct address *from, struct bytes datagram)
 {
@@ -80,7 +78,7 @@ static void take_datagram(struct net *net, const struct address *from, struct by
         net->callbacks.on_datagram(net->callbacks.context, &origin, opened.payload);
 }
 
-/* Returns how many came, 0 when there are none (left). */
+/* Returns the number of datagrams received. */
 static int receive_batch(struct udp *udp)
 {
     for (int i = 0; i < BATCH_COUNT; i++) {
@@ -98,7 +96,7 @@ static int receive_batch(struct udp *udp)
     return count < 0 ? 0 : count;
 }
 
-/* --- the error queue --- */
+/* ---- The error queue */
 
 static const struct sock_extended_err *find_extended_error(struct msghdr *header)
 {
@@ -112,8 +110,8 @@ static const struct sock_extended_err *find_extended_error(struct msghdr *header
     return NULL;
 }
 
-/* One entry: what came back is the beginning of the datagram, the address is where it was sent.
- * False: no more. */
+/* Processes one queued error, which has the start of our datagram and its destination. Returns
+ * false if the queue is empty. */
 static bool take_error(struct udp *udp)
 {
     struct net *net = udp->net;
@@ -158,8 +156,8 @@ static void on_poll(uv_poll_t *poll, int status, int events)
     struct udp *udp = poll->data;
     (void)events;
     if (status < 0) {
-        /* libuv's way to say POLLERR: there is something in the error queue, and it has stopped
-         * watching. */
+        /* This is how libuv reports POLLERR. The error queue has entries, and libuv has stopped
+         * polling. */
         for (int i = 0; i < BATCH_COUNT * BATCHES_MAX && take_error(udp); i++)
             continue;
         listen_for_datagrams(udp);
@@ -169,7 +167,7 @@ static void on_poll(uv_poll_t *poll, int status, int events)
             return;
 }
 
-/* --- sending --- */
+/* ---- Sending */
 
 int net_send_datagram(struct net *net, uint64_t to_id, const struct address *address,
                       struct bytes payload)
@@ -202,19 +200,19 @@ int net_send_datagram(struct net *net, uint64_t to_id, const struct address *add
     return errnum;
 }
 
-/* --- opening --- */
+/* ---- Opening */
 
 static void set_options(int fd, int family)
 {
     int on = 1;
     int off = 0;
     int buffer_bytes = SOCKET_BUFFER_BYTES;
-    /* Without the privilege the system's limit applies. */
+    /* Without CAP_NET_ADMIN, the system's limit applies. */
     if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &buffer_bytes, sizeof(buffer_bytes)) != 0)
         (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof(buffer_bytes));
     if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &buffer_bytes, sizeof(buffer_bytes)) != 0)
         (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof(buffer_bytes));
-    /* Rather fragmented than lost where the path is narrower than announced. */
+    /* Prefer fragmentation to loss if the path MTU is smaller than advertised. */
     int discover = IP_PMTUDISC_DONT;
     (void)setsockopt(fd, IPPROTO_IP, IP_RECVERR, &on, sizeof(on));
     (void)setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &discover, sizeof(discover));
@@ -224,7 +222,7 @@ static void set_options(int fd, int family)
     }
 }
 
-/* Binds, and writes the port that the kernel chose into `listen`. */
+/* Binds the socket, and stores the chosen port in `listen`. */
 static int open_socket(struct address *listen, int *ret_fd, struct error *error)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
@@ -264,7 +262,7 @@ int udp_open(struct net *net, struct address *listen, struct error *error)
     if (status < 0) {
         (void)close(fd);
         mem_free(udp);
-        return error_set_errno(error, -status, "cannot watch the UDP socket");
+        return error_set_errno(error, -status, "cannot poll the UDP socket");
     }
     udp->poll.data = udp;
     net->udp = udp;

@@ -1,11 +1,10 @@
-/* A connection that carries nothing: its end is the news. */
+/* An idle connection to a peer, whose only purpose is to signal a failure by closing. */
 #include "net_internal.h"
 
-/* Finds out that the host at the other end is gone, so that it is not kept for ever; who lives is
- * for datagrams to say. */
+/* Keepalives only clean up connections to vanished hosts. Failure detection uses datagrams. */
 #define KEEPALIVE_S 60
 
-/* One a peer: whoever opens another has lost this one. */
+/* Keeps one watch per peer. A peer that opens a new one has lost the old one. */
 static void drop_earlier(const struct connection *connection)
 {
     struct connection *other, *next;
@@ -33,7 +32,7 @@ static void on_chunk(struct connection *connection, enum seal_chunk chunk, struc
 
 static void on_written(struct connection *connection)
 {
-    (void)connection; /* the end of the handshake */
+    (void)connection; /* Only the handshake is ever written. */
 }
 
 static void on_end(struct connection *connection, const struct error *error, bool silent)
@@ -52,7 +51,7 @@ const struct connection_user watch_user = {
     .on_open = on_open,
     .on_chunk = on_chunk,
     .on_written = on_written,
-    .on_end = on_end, /* on_timer: it sets none */
+    .on_end = on_end, /* No timer is ever set. */
 };
 
 static void leave(struct net *net)

@@ -63,7 +63,7 @@ START_TEST(test_the_key_of_a_packet_is_told_and_an_unknown_one_too)
     run_until(bob.unknown_keys_count == 2 && alice.failures_count == 1);
     ck_assert_uint_eq(bob.unknown_key_sender, 0);
     ck_assert_int_eq(alice.failed_error.code, ERROR_DENIED);
-    ck_assert_ptr_nonnull(strstr(alice.failed_error.message, "needs a new token"));
+    ck_assert_ptr_nonnull(strstr(alice.failed_error.message, "with a new token"));
     /* One that does not have it yet is reached under one that it has. */
     ck_assert_int_eq(net_send_stream_message_under(alice.net, bob.identity.id, &bob.address, first,
                                                    text_bytes("the ring"), &fixture_error),
@@ -144,7 +144,7 @@ START_TEST(test_a_guest_gets_in_while_its_token_is_good)
     run_until(guest.failures_count == 1);
     ck_assert_uint_eq(stats_of(&bob)->streams_refused[SEAL_EXPIRED], 1);
     ck_assert_int_eq(guest.failed_error.code, ERROR_DENIED);
-    ck_assert_ptr_nonnull(strstr(guest.failed_error.message, "run `shoal token` on a member"));
+    ck_assert_ptr_nonnull(strstr(guest.failed_error.message, "run `shoal token` on a cluster node"));
     ck_assert_uint_eq(bob.messages_count, 1);
     node_close(&guest);
     node_close(&bob);

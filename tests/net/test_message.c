@@ -115,7 +115,7 @@ START_TEST(failures_are_told_once_with_their_reason)
 
     send_text(&alice, 0, &alice.address, "myself");
     run_until(alice.failures_count == 4);
-    ck_assert_msg(strstr(alice.failed_error.message, "this node itself") != NULL, "%s",
+    ck_assert_msg(strstr(alice.failed_error.message, "own address") != NULL, "%s",
                   alice.failed_error.message);
     ck_assert_uint_eq(bob.messages_count, 0);
     ck_assert_uint_eq(alice.messages_count, 0);

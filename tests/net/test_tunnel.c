@@ -318,7 +318,7 @@ START_TEST(a_tunnel_that_cannot_be_is_explained)
     server.on_tunnel = NULL; /* the server wants none */
     open_near(0, &server.address);
     run_until(near_end.closed_count == 4);
-    ck_assert_msg(strstr(near_end.error.message, "broke off") != NULL, "%s",
+    ck_assert_msg(strstr(near_end.error.message, "unexpectedly") != NULL, "%s",
                   near_end.error.message);
     ck_assert_uint_eq(net_stats(client.net)->tunnels_count, 0);
     node_close(&stranger);

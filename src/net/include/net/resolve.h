@@ -1,5 +1,5 @@
-/* "host", "host:port", "ip", "[ip]:port" to addresses, by c-ares on the loop: /etc/hosts and DNS,
- * without libc's resolver (which a static executable does not have). */
+/* Resolves "host", "host:port", "ip" and "[ip]:port" asynchronously from /etc/hosts and DNS. Uses
+ * c-ares, because a static executable cannot use libc's resolver. */
 #ifndef SHOAL_NET_RESOLVE_H
 #define SHOAL_NET_RESOLVE_H
 
@@ -15,16 +15,16 @@
 
 struct net_resolve;
 
-/* Exactly one call, from the loop, never from inside net_resolve(). `error` NULL and 1 to
- * NET_RESOLVE_ADDRESSES_MAX addresses, IPv4 first; or the reason and none. */
+/* Called exactly once, from the event loop. On success, `error` is NULL and there are 1 to
+ * NET_RESOLVE_ADDRESSES_MAX addresses, IPv4 first. On failure, there are none. */
 typedef void (*net_resolve_callback)(void *context, const struct address *addresses,
                                      size_t addresses_count, const struct error *error);
 
-/* The request, for net_resolve_cancel(); it frees itself after the callback. Never NULL: bad text,
- * too, is told by the callback. */
+/* Starts a lookup and returns a handle for `net_resolve_cancel`, which is freed after the callback.
+ * Never returns NULL: invalid input is also reported through the callback. */
 struct net_resolve *net_resolve(uv_loop_t *loop, const char *text, uint16_t port_default,
                                 net_resolve_callback callback, void *context);
-/* No callback any more. */
+/* Cancels the lookup. The callback is not called. */
 void net_resolve_cancel(struct net_resolve *resolve);
 
 #endif
