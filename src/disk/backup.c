@@ -9,7 +9,7 @@
 
 static int copy_to(MDB_env *env, const char *part, struct error *error)
 {
-    (void)unlink(part); /* of an earlier attempt that did not come to its end */
+    (void)unlink(part); /* Left over from an interrupted attempt. */
     int fd = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot write the backup %s", part);
@@ -21,8 +21,8 @@ static int copy_to(MDB_env *env, const char *part, struct error *error)
     return status == 0 ? 0 : lmdb_error(part, status, "writing the backup", error);
 }
 
-/* LMDB copies used pages only, and of them the used parts: what was deleted in the draft is in the
- * copy of the draft no more. */
+/* Edits a draft copy and then copies that. LMDB copies only the used parts of used pages, so the
+ * deleted data is not in the result. */
 static int copy_edited(struct disk *disk, const char *part, const struct disk_edit *edit,
                        struct error *error)
 {
@@ -42,15 +42,15 @@ static int copy_edited(struct disk *disk, const char *part, const struct disk_ed
     return result;
 }
 
-/* A backup appears complete or not at all: written beside, then linked to its name. */
+/* Writes to a temporary file and renames it, so that a backup is never partial. */
 int disk_backup_edited(struct disk *disk, const char *path, const struct disk_edit *edit,
                        struct error *error)
 {
     char part[PATH_BYTES_MAX];
     if (strlen(path) + sizeof(".part.draft-lock") > sizeof(part))
-        return error_set(error, ERROR_INVALID, "the path of the backup is too long");
+        return error_set(error, ERROR_INVALID, "the backup path is too long");
     if (access(path, F_OK) == 0)
-        return error_set(error, ERROR_EXISTS, "%s exists already", path);
+        return error_set(error, ERROR_EXISTS, "%s already exists", path);
     (void)snprintf(part, sizeof(part), "%s.part", path);
     int result =
         edit != NULL ? copy_edited(disk, part, edit, error) : copy_to(disk->env, part, error);
@@ -82,7 +82,7 @@ static int open_read_only(struct disk *disk)
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && status == 0; i++)
         status = mdb_dbi_open(txn, disk_table_name(tables[i]), 0, &disk->tables[tables[i]]);
     if (status == 0)
-        return mdb_txn_commit(txn); /* keeps the handles of the tables */
+        return mdb_txn_commit(txn); /* Committing keeps the table handles open. */
     mdb_txn_abort(txn);
     return status;
 }

@@ -1,4 +1,4 @@
-/* A batch is one run of bytes: for each change a header, then key and value. */
+/* A batch is one buffer that holds a header, key and value for each change. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,7 +16,7 @@ struct header {
 struct disk_batch {
     struct buf changes;
     size_t count;
-    const char *refusal; /* of the first change that was not taken */
+    const char *refusal; /* Why the first dropped change was rejected, or NULL. */
 };
 
 struct disk_batch *disk_batch_new(void)
@@ -34,7 +34,7 @@ void disk_batch_free(struct disk_batch *batch)
     mem_free(batch);
 }
 
-/* What a batch keeps for the next one. */
+/* Buffer capacity that a cleared batch keeps for reuse. */
 #define KEEP_BYTES ((size_t)64 << 10)
 
 void disk_batch_clear(struct disk_batch *batch)
@@ -65,7 +65,7 @@ static const char *limit_broken(const struct disk_batch *batch, struct bytes key
         return "a value is too large";
     size_t room_bytes = DISK_BATCH_BYTES_MAX - batch->changes.size_bytes;
     if (room_bytes < sizeof(struct header) + key.size_bytes + value.size_bytes)
-        return "too many bytes at once";
+        return "the batch is too large";
     return NULL;
 }
 
@@ -136,7 +136,7 @@ void disk_batch_absorb(struct disk_batch *batch, struct disk_batch *later)
     disk_batch_clear(later);
 }
 
-/* ---- compaction */
+/* ---- Compaction */
 
 static int compare_keys(const struct change *a, const struct change *b)
 {

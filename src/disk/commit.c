@@ -19,13 +19,14 @@ static int apply(struct disk *disk, MDB_txn *txn, const struct change *change)
     return status;
 }
 
-/* LMDB calls a write that the kernel cut short EIO, and that is how a disk usually gets full. */
+/* Returns true if the disk is probably full. LMDB reports a short write as EIO, which is how a full
+ * disk usually shows up. */
 static bool is_full(const struct disk *disk, const struct disk_batch *batch)
 {
     struct statvfs info;
     if (statvfs(disk->path, &info) != 0)
         return false;
-    /* Each change may touch a few pages of its tree; a generous guess only decides the wording. */
+    /* Each change may touch a few pages. This generous estimate only affects the error message. */
     uint64_t needed_bytes =
         disk_batch_bytes(batch) + disk_batch_count(batch) * 4096 + ((uint64_t)1 << 20);
     return (uint64_t)info.f_bavail * info.f_frsize < needed_bytes;

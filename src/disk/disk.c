@@ -28,7 +28,7 @@ int lmdb_error(const char *state_path, int status, const char *doing, struct err
     case MDB_INVALID:
         return record_corrupt(state_path, "it is not a state file", error);
     case MDB_VERSION_MISMATCH:
-        return record_corrupt(state_path, "it is a state file of another library version", error);
+        return record_corrupt(state_path, "it was written by another version of LMDB", error);
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
         return record_corrupt(state_path, "pages are missing or torn", error);
@@ -50,14 +50,14 @@ int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struc
 {
     MDB_env *env = NULL;
     int status = mdb_env_create(&env);
-    /* The whole map at once: it is address space, not memory, and never has to move under a reader.
-     */
+    /* Map the maximum size up front. It costs only address space, and the map never moves under a
+     * reader. */
     if (status == 0)
         status = mdb_env_set_mapsize(env, file_bytes_max);
     if (status == 0)
         status = mdb_env_set_maxdbs(env, DISK_TABLES_COUNT + 1);
-    /* NOTLS: a read belongs to its call, not to its thread. NOMEMINIT is not given: no heap bytes
-     * on disk. */
+    /* MDB_NOTLS ties a read to its call, not its thread. Omitting MDB_NOMEMINIT keeps heap data off
+     * the disk. */
     if (status == 0)
         status = mdb_env_open(env, path, MDB_NOSUBDIR | MDB_NOTLS, 0600);
     if (status != 0) {
@@ -68,7 +68,7 @@ int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struc
     return 0;
 }
 
-/* Opens the handles of all tables; with `create`, makes them and the format record. */
+/* Opens all tables. With `create`, also creates them and the format record. */
 int open_tables(MDB_env *env, const char *path, bool create,
                 MDB_dbi tables[static DISK_TABLES_COUNT], struct error *error)
 {
@@ -97,8 +97,8 @@ int open_tables(MDB_env *env, const char *path, bool create,
     return status == 0 ? 0 : lmdb_error(path, status, "opening", error);
 }
 
-/* 1 -> 2: table `registers`. A program of before would open the file, vote, and forget what was
- * promised: hence the new number. */
+/* Migrates format 1 to 2 by adding the `registers` table. The format number must change, or an
+ * older Shoal would open the file, vote, and forget its earlier promises. */
 static int add_registers(MDB_txn *txn, MDB_dbi root)
 {
     MDB_dbi table = 0;
@@ -133,7 +133,7 @@ int migrate(MDB_env *env, const char *path, struct error *error)
         mdb_txn_abort(txn);
         return lmdb_error(path, status, "migrating", error);
     }
-    status = mdb_txn_commit(txn); /* of nothing, when nothing was changed */
+    status = mdb_txn_commit(txn); /* A no-op if nothing changed. */
     return status == 0 ? 0 : lmdb_error(path, status, "migrating", error);
 }
 
@@ -147,8 +147,7 @@ int sync_directory(const char *directory, struct error *error)
     return result;
 }
 
-/* A first state file appears by rename, complete: so one without contents is damage and not a
- * beginning. */
+/* Creates the state file atomically, so that an empty file always indicates corruption. */
 static int create_state(const char *directory, const char *path, struct error *error)
 {
     char draft[PATH_BYTES_MAX + 8];
@@ -177,9 +176,9 @@ int prepare_directory(const char *directory, struct error *error)
 {
     struct stat info;
     if (strlen(directory) + sizeof(STATE_LOCK_FILE) + 8 > PATH_BYTES_MAX)
-        return error_set(error, ERROR_INVALID, "the path of the data directory is too long");
+        return error_set(error, ERROR_INVALID, "the data directory path is too long");
     if (mkdir(directory, 0700) != 0 && errno != EEXIST)
-        return error_set_errno(error, errno, "cannot make the data directory %s", directory);
+        return error_set_errno(error, errno, "cannot create the data directory %s", directory);
     if (stat(directory, &info) != 0)
         return error_set_errno(error, errno, "cannot use the data directory %s", directory);
     if (!S_ISDIR(info.st_mode))

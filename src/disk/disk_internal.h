@@ -1,4 +1,4 @@
-/* What the files of this module share. */
+/* Declarations shared by the files of this module. */
 #ifndef SHOAL_DISK_INTERNAL_H
 #define SHOAL_DISK_INTERNAL_H
 
@@ -11,22 +11,22 @@
 #include "disk/disk.h"
 
 #define STATE_FILE      "state.mdb"
-#define STATE_LOCK_FILE STATE_FILE "-lock" /* LMDB's reader table */
+#define STATE_LOCK_FILE STATE_FILE "-lock" /* LMDB's reader table. */
 #define PATH_BYTES_MAX  4096
 
-/* Invariant: lock_fd holds the directory's flock as long as env is open. */
+/* Invariant: `lock_fd` holds the directory's flock while `env` is open. */
 struct disk {
     MDB_env *env;
     MDB_dbi tables[DISK_TABLES_COUNT];
     int lock_fd;
     uint64_t file_bytes_max;
-    uint64_t reserve_bytes;    /* as much is kept allocated beyond what is used; 0: not known yet */
-    uint64_t allocated_bytes;  /* of the file, from its beginning */
-    atomic_bool is_low;        /* set by whoever commits */
-    char path[PATH_BYTES_MAX]; /* of STATE_FILE */
+    uint64_t reserve_bytes;    /* Space kept allocated beyond the used size; 0 until known. */
+    uint64_t allocated_bytes;  /* Length of the file's allocated prefix. */
+    atomic_bool is_low;        /* Set by the committing thread. */
+    char path[PATH_BYTES_MAX]; /* Path of STATE_FILE. */
 };
 
-/* LMDB takes keys without const and does not write to them. */
+/* Casts away const. LMDB does not write to keys. */
 static inline MDB_val lmdb_key(const void *data, size_t size_bytes)
 {
     MDB_val key = {.mv_size = size_bytes};
@@ -34,29 +34,29 @@ static inline MDB_val lmdb_key(const void *data, size_t size_bytes)
     return key;
 }
 
-/* lock.c: takes the directory for this process; the descriptor, or -1 and `error`. */
+/* lock.c: locks the directory for this process. Returns the descriptor, or -1. */
 int directory_lock(const char *directory, struct error *error);
 
-/* reserve.c: allocates what was used of the reserve again, where the disk has room. */
+/* reserve.c: replenishes the reserve if the disk has free space. */
 void reserve_keep(struct disk *disk);
 
-/* restore.c: changes the state file `draft`, which nobody else uses. */
+/* restore.c: applies `edit` to the state file `draft`, which must not be in use. */
 int state_edit(const char *draft, const struct disk_edit *edit, struct error *error);
 
-/* verify.c: reads everything in the file, in a child process. */
+/* verify.c: reads and checks the whole file in a child process. */
 int state_verify(const char *state_path, struct error *error);
 
-/* record.c: a stored value is an 8-byte XXH3 of table, key and value, little-endian, then the
+/* record.c: a record is an 8-byte little-endian XXH3 of table, key and value, followed by the
  * value. */
 #define RECORD_CHECKSUM_BYTES 8
 void record_write(enum disk_table table, struct bytes key, struct bytes value, uint8_t *ret_record);
-/* False: the checksum is wrong. */
+/* Returns false if the checksum does not match. */
 bool record_read(enum disk_table table, MDB_val key, MDB_val record, struct bytes *ret_value);
-/* The format record, in LMDB's main table beside the tables' own records. */
+/* Key of the format record in LMDB's main database. */
 #define FORMAT_KEY   "shoal.format"
 #define FORMAT_BYTES 4
 void format_write(uint8_t ret_record[static FORMAT_BYTES]);
-/* ERROR_UNSUPPORTED when it is newer, ERROR_CORRUPT when it is none. */
+/* Fails with ERROR_UNSUPPORTED for a newer format, or ERROR_CORRUPT for an invalid record. */
 int format_check(const char *state_path, MDB_val record, uint32_t *ret_format, struct error *error);
 int record_corrupt(const char *state_path, const char *what, struct error *error);
 
@@ -67,21 +67,21 @@ struct change {
     struct bytes key;
     struct bytes value;
 };
-/* The change that begins at `*offset`; false at the end. Moves `*offset`. */
+/* Reads the change at `*offset` and advances the offset. Returns false at the end. */
 bool batch_next(const struct disk_batch *batch, size_t *offset, struct change *ret_change);
-/* NULL, or why the batch cannot be committed. */
+/* Returns why the batch cannot be committed, or NULL. */
 const char *batch_refusal(const struct disk_batch *batch);
 
 /* disk.c, for restore.c */
 int prepare_directory(const char *directory, struct error *error);
 int sync_directory(const char *directory, struct error *error);
 int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struct error *error);
-/* Brings a file of an older format to this one, in one transaction; it has been verified. */
+/* Migrates a verified file from an older format, in one transaction. */
 int migrate(MDB_env *env, const char *path, struct error *error);
 int open_tables(MDB_env *env, const char *path, bool create,
                 MDB_dbi tables[static DISK_TABLES_COUNT], struct error *error);
 
-/* disk.c: an error of LMDB or the system in our words. */
+/* disk.c: converts an LMDB or system error into a `struct error`. */
 int lmdb_error(const char *state_path, int status, const char *doing, struct error *error);
 
 #endif

@@ -1,5 +1,5 @@
-/* One process a data directory. flock, because it also tells two openings within one process apart
- * and ends with the process however that ends. */
+/* Locks a data directory for one process. flock also detects a second open within the same process,
+ * and is released however the process exits. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,11 +10,11 @@
 
 #include "disk_internal.h"
 
-/* A busy disk makes a thread wait for seconds. */
+/* How long to wait for an exiting owner, whose threads may block on a busy disk for seconds. */
 #define ENDING_MS_MAX  10000
 #define ENDING_STEP_MS 10
 
-/* For people, and for has_ended; 0: not known. */
+/* Returns the PID in the lock file, or 0 if it is unknown. */
 static long read_owner(int fd)
 {
     char text[32] = "";
@@ -22,7 +22,7 @@ static long read_owner(int fd)
     return size_bytes > 0 ? strtol(text, NULL, 10) : 0;
 }
 
-/* It is gone, or a zombie: proc(5), /proc/[pid]/stat. */
+/* Returns true if the process is gone or a zombie (proc(5), /proc/[pid]/stat). */
 static bool has_ended(long pid)
 {
     char path[64], state = 'X';
@@ -35,8 +35,8 @@ static bool has_ended(long pid)
     return known && (state == 'Z' || state == 'X');
 }
 
-/* Returns an errno. An owner that was killed keeps the lock as long as one of its threads waits for
- * the disk, or a process that it had just forked has not begun its program. */
+/* Takes the lock, and returns 0 or an errno. A killed owner keeps the lock while one of its threads
+ * is blocked on the disk, or while a child that it just forked has not called exec. */
 static int lock(int fd)
 {
     const struct timespec pause = {.tv_nsec = ENDING_STEP_MS * 1000000L};
@@ -80,7 +80,7 @@ int directory_lock(const char *directory, struct error *error)
         (void)close(fd);
         return -1;
     }
-    /* A full disk must not be a reason not to start and read. */
+    /* Ignore write errors, so that the agent can start on a full disk. */
     char text[32];
     int text_bytes = snprintf(text, sizeof(text), "%ld\n", (long)getpid());
     if (ftruncate(fd, 0) == 0 && pwrite(fd, text, (size_t)text_bytes, 0) != text_bytes)

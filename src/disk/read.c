@@ -30,13 +30,12 @@ int disk_get(struct disk *disk, enum disk_table table, struct bytes key, struct 
     } else if (status != 0) {
         result = lmdb_error(disk->path, status, "reading", error);
     } else if (!record_read(table, wanted, record, &value)) {
-        result = record_corrupt(disk->path, "a record's checksum is wrong", error);
+        result = record_corrupt(disk->path, "a record has a bad checksum", error);
     } else {
         buf_clear(ret_value);
         buf_append(ret_value, value.data, value.size_bytes);
         if (ret_value->overflowed)
-            result = error_set(error, ERROR_LIMIT,
-                               "a record of table %s is larger than its reader allows",
+            result = error_set(error, ERROR_LIMIT, "a record in table %s exceeds the size limit",
                                disk_table_name(table));
     }
     mdb_txn_abort(txn);
@@ -52,7 +51,7 @@ static int visit(struct disk *disk, enum disk_table table, MDB_cursor *cursor,
     int status = mdb_cursor_get(cursor, &key, &record, MDB_FIRST);
     while (status == 0) {
         if (!record_read(table, key, record, &value))
-            return record_corrupt(disk->path, "a record's checksum is wrong", error);
+            return record_corrupt(disk->path, "a record has a bad checksum", error);
         if (!each(context, (struct bytes){key.mv_data, key.mv_size}, value))
             return 0;
         status = mdb_cursor_get(cursor, &key, &record, MDB_NEXT);
@@ -77,7 +76,7 @@ int disk_each(struct disk *disk, enum disk_table table, disk_each_callback each,
     return result;
 }
 
-/* Sizes of one table; all 0 when it cannot be read. */
+/* Returns the statistics of a table, or zeros if it cannot be read. */
 static MDB_stat table_stat(struct disk *disk, enum disk_table table)
 {
     MDB_stat stat = {0};

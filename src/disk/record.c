@@ -1,10 +1,10 @@
-/* How values lie in the file. */
+/* The on-disk format of values and of the format record. */
 #include <string.h>
 
 #include "base/hash.h"
 #include "disk_internal.h"
 
-/* Key and table are part of it: a value under the wrong key does not verify. */
+/* The checksum covers the table and key, so a value under the wrong key fails verification. */
 static uint64_t checksum(enum disk_table table, struct bytes key, struct bytes value)
 {
     return hash64(value.data, value.size_bytes,
@@ -48,11 +48,11 @@ int format_check(const char *state_path, MDB_val record, uint32_t *ret_format, s
     for (size_t i = 0; i < FORMAT_BYTES && i < record.mv_size; i++)
         format = format << 8 | data[i];
     if (record.mv_size != FORMAT_BYTES || format == 0)
-        return record_corrupt(state_path, "its format record is damaged", error);
+        return record_corrupt(state_path, "its format record is invalid", error);
     if (format > DISK_FORMAT)
         return error_set(error, ERROR_UNSUPPORTED,
-                         "%s was written by a newer Shoal (format %u, this program knows %d): run "
-                         "that version, or a newer one",
+                         "%s was written by a newer Shoal (format %u, this version supports %d): "
+                         "run that version or a newer one",
                          state_path, format, DISK_FORMAT);
     *ret_format = format;
     return 0;
@@ -60,10 +60,10 @@ int format_check(const char *state_path, MDB_val record, uint32_t *ret_format, s
 
 int record_corrupt(const char *state_path, const char *what, struct error *error)
 {
-    return error_set(error, ERROR_CORRUPT,
-                     "%s is damaged (%s). Nothing was changed. If the cluster has other nodes, "
-                     "move only this file away and start the agent with --join: it gets the "
-                     "objects from them and finds its volumes again. Otherwise run `shoal "
-                     "restore`. Keep the rest of the directory, which holds the volumes",
-                     state_path, what);
+    return error_set(
+        error, ERROR_CORRUPT,
+        "%s is damaged (%s). Nothing was changed. If the cluster has other nodes, move only this "
+        "file away and start the agent with --join: it resynchronizes and recovers its volumes. "
+        "Otherwise run `shoal restore`. Keep the rest of the directory, which holds the volumes",
+        state_path, what);
 }

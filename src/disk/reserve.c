@@ -1,17 +1,16 @@
-/*
- * Room for the state on a disk that others fill: blocks beyond the end of the file are allocated
- * before they are needed (fallocate(2), FALLOC_FL_KEEP_SIZE), so nobody else can take them, and
- * LMDB writes into them as it grows. Holes in the file get their blocks, too.
- */
+/* Reserves disk space for the state, in case other programs fill the disk. Blocks beyond the end of
+ * the file are preallocated (fallocate(2), FALLOC_FL_KEEP_SIZE), and LMDB grows into them. Holes in
+ * the file are allocated as well. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/statvfs.h>
 
 #include "disk_internal.h"
 
-/* Months of deletions: each takes a few hundred bytes, and pages of old versions are used again. */
+/* Enough for months of deletions, which take a few hundred bytes each, because old pages are
+ * reused. */
 #define RESERVE_BYTES_MAX ((uint64_t)8 << 20)
-/* On a small disk no more than this part of it. */
+/* The reserve takes at most 1/RESERVE_SHARE of the disk. */
 #define RESERVE_SHARE 16
 
 static uint64_t reserve_bytes(const struct disk *disk)
@@ -23,8 +22,8 @@ static uint64_t reserve_bytes(const struct disk *disk)
     return share_bytes < RESERVE_BYTES_MAX ? share_bytes : RESERVE_BYTES_MAX;
 }
 
-/* False: the disk is full. A file system that cannot allocate ahead has no reserve; it is not asked
- * again each time. */
+/* Returns false if the disk is full. A file system without fallocate has no reserve; that counts as
+ * success, so that it is not retried on every commit. */
 static bool allocate(struct disk *disk, int fd, uint64_t file_bytes)
 {
     if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)file_bytes) != 0 && errno == ENOSPC)
@@ -44,16 +43,17 @@ void reserve_keep(struct disk *disk)
     uint64_t used_bytes = ((uint64_t)info.me_last_pgno + 1) * stat.ms_psize;
     if (disk->reserve_bytes == 0)
         disk->reserve_bytes = reserve_bytes(disk);
-    /* Most commits use old pages again. */
+    /* Most commits reuse old pages. */
     if (disk->allocated_bytes >= used_bytes + disk->reserve_bytes / 2)
         return;
-    /* Half of it will do: an agent that starts on a full disk finds what the last one left. */
+    /* Half of the reserve is enough, so that an agent can start on a full disk with what the last
+     * run left. */
     bool full = !allocate(disk, fd, used_bytes + disk->reserve_bytes) &&
                 !allocate(disk, fd, used_bytes + disk->reserve_bytes / 2);
     atomic_store(&disk->is_low, full);
 }
 
-/* It may have got room since the last commit. */
+/* Checks the disk again, because space may have been freed since the last commit. */
 bool disk_is_low(const struct disk *disk)
 {
     struct statvfs info;

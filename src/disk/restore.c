@@ -1,4 +1,4 @@
-/* A backup becomes the state of a data directory. */
+/* Restores a backup into a data directory. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -31,8 +31,8 @@ static int copy_file(const char *from, const char *to, struct error *error)
         if (copied < 0 && errno != EINTR)
             result = error_set_errno(error, errno, "cannot write %s", to);
         else if (copied == 0)
-            result =
-                error_set(error, ERROR_IO, "the backup %s became shorter while it was read", from);
+            result = error_set(error, ERROR_IO,
+                               "the backup %s was truncated while it was being read", from);
     }
     if (result == 0 && fsync(out) != 0)
         result = error_set_errno(error, errno, "cannot write %s", to);
@@ -78,7 +78,7 @@ int state_edit(const char *draft, const struct disk_edit *edit, struct error *er
     return result;
 }
 
-/* The old state stays, under another name. */
+/* Installs the draft as the state, and keeps the old state under another name. */
 static int take_place(const struct paths *paths, bool existed, struct error *error)
 {
     if (!existed && rename(paths->draft, paths->state) != 0)
@@ -86,10 +86,10 @@ static int take_place(const struct paths *paths, bool existed, struct error *err
     if (existed && renameat2(AT_FDCWD, paths->draft, AT_FDCWD, paths->state, RENAME_EXCHANGE) != 0)
         return error_set_errno(error, errno, "cannot replace %s", paths->state);
     if (existed && rename(paths->draft, paths->before) != 0)
-        return error_set_errno(error, errno,
-                               "the backup is restored, but the state of before it "
-                               "could not be renamed to %s",
-                               paths->before);
+        return error_set_errno(
+            error, errno,
+            "the backup was restored, but the previous state could not be renamed to %s",
+            paths->before);
     return 0;
 }
 
@@ -105,11 +105,11 @@ static int restore_locked(const char *directory, const struct disk_restore *rest
     bool existed = access(paths.state, F_OK) == 0;
     if (existed && !restore->force)
         return error_set(error, ERROR_EXISTS,
-                         "%s has a state already; --force replaces it and keeps it as %s.before-"
-                         "restore",
+                         "%s already has a state; use --force to replace it and keep the old one "
+                         "as %s.before-restore",
                          directory, STATE_FILE);
     int result = copy_file(restore->file, paths.draft, error);
-    if (result == 0) /* in the draft, so that the state appears as it is to be */
+    if (result == 0) /* Edit the draft, so that the state appears in its final form. */
         result = state_edit(paths.draft, &restore->edit, error);
     if (result == 0)
         result = take_place(&paths, existed, error);

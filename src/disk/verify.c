@@ -1,9 +1,7 @@
-/*
- * Is the file what we left? LMDB keeps a tree of pages in a memory map and trusts them: a cut-off
- * file is SIGBUS, a page of garbage may be SIGSEGV or an assertion. So a child process walks
- * everything first; whatever happens to it becomes an error text here. It also verifies the
- * checksum of each value, the order of keys, and the free list.
- */
+/* Verifies a state file before it is opened. LMDB trusts its memory-mapped pages, so a truncated
+ * file causes SIGBUS, and a garbage page may cause SIGSEGV or an assertion failure. A child process
+ * therefore reads everything first, and a crash becomes an error. It also checks each value's
+ * checksum, the key order and the free list. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -17,10 +15,10 @@
 #include "base/assert.h"
 #include "disk_internal.h"
 
-/* LMDB's own table, which has number 0 there and no checksums. */
+/* Stands for LMDB's free list, which is database 0 and has no checksums. */
 #define FREE_LIST        DISK_TABLES_COUNT
 #define META_PAGES_COUNT 2
-#define EXIT_PAGES       3 /* of the child: LMDB stumbled over its own pages */
+#define EXIT_PAGES       3 /* The child's exit code for a failed LMDB assertion. */
 
 struct walk {
     const char *path;
@@ -29,8 +27,8 @@ struct walk {
     struct error *error;
 };
 
-/* A record of LMDB's free list: how many page numbers, then those. One that points outside the
- * file's pages would make the next write destroy something. */
+/* Checks a free list record, which is a count followed by page numbers. A page number that is out
+ * of range would make the next write corrupt the file. */
 static bool is_free_list_sane(const struct walk *walk, MDB_val record)
 {
     const uint8_t *data = record.mv_data;
@@ -57,7 +55,7 @@ static bool is_sane(const struct walk *walk, enum disk_table table, MDB_val key,
                               : record_read(table, key, record, &value);
 }
 
-/* Visits each record of one table, or the free list. */
+/* Checks each record of a table or of the free list. */
 static int walk_table(const struct walk *walk, MDB_dbi dbi, enum disk_table table)
 {
     MDB_cursor *cursor = NULL;
@@ -74,8 +72,8 @@ static int walk_table(const struct walk *walk, MDB_dbi dbi, enum disk_table tabl
     while ((status = mdb_cursor_get(cursor, &key, &record, entries == 0 ? MDB_FIRST : MDB_NEXT)) ==
            0) {
         if (!is_sane(walk, table, key, record))
-            return record_corrupt(walk->path, "a record does not verify", walk->error);
-        /* More entries than it counts: pages that lead in a circle. */
+            return record_corrupt(walk->path, "a record failed verification", walk->error);
+        /* More entries than expected means that the pages form a cycle. */
         if ((last.mv_data != NULL && mdb_cmp(walk->txn, dbi, &last, &key) >= 0) ||
             ++entries > stat.ms_entries)
             return record_corrupt(walk->path, "its records are out of order", walk->error);
@@ -105,7 +103,7 @@ static int walk_tables(const struct walk *walk)
     for (int table = 0; table < DISK_TABLES_COUNT; table++) {
         status = mdb_dbi_open(walk->txn, disk_table_name((enum disk_table)table), 0, &dbi);
         if (status == MDB_NOTFOUND && table == DISK_REGISTERS && format < 2)
-            continue; /* migrate() makes it */
+            continue; /* `migrate` creates it. */
         if (status != 0)
             return record_corrupt(walk->path, "a table is missing", walk->error);
         if (walk_table(walk, dbi, (enum disk_table)table) != 0)
@@ -114,7 +112,7 @@ static int walk_tables(const struct walk *walk)
     return 0;
 }
 
-/* LMDB noticed by itself; its own handler would print to stderr. */
+/* Handles an LMDB assertion. The default handler would print to stderr. */
 static void give_up(MDB_env *env, const char *what)
 {
     (void)env;
@@ -128,7 +126,7 @@ static int walk_file(const char *state_path, struct error *error)
     struct stat info;
     if (stat(state_path, &info) != 0)
         return error_set_errno(error, errno, "cannot read %s", state_path);
-    /* To LMDB an empty file is a new one; to us it is one that lost its contents. */
+    /* LMDB treats an empty file as new, but here it means that the contents were lost. */
     if (info.st_size == 0)
         return record_corrupt(state_path, "it is empty", error);
     MDB_env *env = NULL;
@@ -150,7 +148,7 @@ static int walk_file(const char *state_path, struct error *error)
     return walk_tables(&walk);
 }
 
-/* Closes nothing and frees nothing: the process ends here. */
+/* Runs the verification and exits, without any cleanup. */
 static _Noreturn void child(const char *state_path, int report_fd)
 {
     static const int fatal[] = {SIGBUS, SIGSEGV, SIGABRT, SIGFPE, SIGILL};
@@ -199,9 +197,9 @@ int state_verify(const char *state_path, struct error *error)
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         continue;
     if (!reported) {
-        char what[96] = "its pages do not fit together";
+        char what[96] = "its pages are inconsistent";
         if (WIFSIGNALED(status))
-            (void)snprintf(what, sizeof(what), "reading it ended with signal %d, %s",
+            (void)snprintf(what, sizeof(what), "reading it crashed with signal %d, %s",
                            WTERMSIG(status), sigdescr_np(WTERMSIG(status)));
         else if (WEXITSTATUS(status) != EXIT_PAGES)
             return error_set(error, ERROR_INTERNAL, "cannot verify %s", state_path);

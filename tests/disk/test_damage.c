@@ -143,7 +143,7 @@ START_TEST(one_changed_byte_of_a_value)
     (void)close(fd);
     free(data);
     must_be_corrupt("a changed value");
-    ck_assert_ptr_nonnull(strstr(fixture_error.message, "does not verify"));
+    ck_assert_ptr_nonnull(strstr(fixture_error.message, "failed verification"));
 }
 END_TEST
 
@@ -172,7 +172,7 @@ START_TEST(a_newer_or_missing_format)
     set_format((const uint8_t[]){0, 0, 0, DISK_FORMAT + 1}, 4);
     ck_assert_ptr_null(fixture_try_open(0));
     ck_assert_int_eq(fixture_error.code, ERROR_UNSUPPORTED);
-    ck_assert_msg(strstr(fixture_error.message, "newer Shoal (format 3, this program knows 2)") !=
+    ck_assert_msg(strstr(fixture_error.message, "newer Shoal (format 3, this version supports 2)") !=
                       NULL,
                   "%s", fixture_error.message);
     set_format((const uint8_t[]){0, 0, 0, 0}, 4);

@@ -1,11 +1,8 @@
-/*
- * What a node must not forget: a few ordered tables of byte keys and values in one LMDB file. A
- * batch is applied whole and is on the platter when disk_commit() returns 0, or it is not applied
- * at all.
+/* A node's persistent state: a few ordered key-value tables in one LMDB file. A batch is atomic,
+ * and is durable when `disk_commit` returns 0.
  *
- * Threads: disk_commit() and disk_backup() may run in a worker while the loop reads. Reads see
- * whole batches.
- */
+ * `disk_commit` and `disk_backup` may run in a worker thread while the event loop reads. Reads
+ * never see a partial batch. */
 #ifndef SHOAL_DISK_DISK_H
 #define SHOAL_DISK_DISK_H
 
@@ -16,119 +13,119 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* Of the layout of the file; a newer one is refused, an older one migrated when it is opened. */
+/* Version of the file layout. A newer file is rejected, and an older one is migrated on open. */
 #define DISK_FORMAT 2
 
-#define DISK_KEY_BYTES_MAX   500 /* LMDB's 511, with room */
+#define DISK_KEY_BYTES_MAX   500 /* Slightly below LMDB's limit of 511. */
 #define DISK_VALUE_BYTES_MAX ((size_t)16 << 20)
-/* A batch may have to hold the whole state: after a join, or after the disk was full. */
+/* A batch may hold the entire state, such as after a join or a full disk. */
 #define DISK_BATCH_BYTES_MAX    ((size_t)2 << 30)
 #define DISK_FILE_BYTES_DEFAULT ((uint64_t)8 << 30)
 
 enum disk_table {
-    DISK_META,      /* node key seed, generation, cluster key ring, roster, ... */
-    DISK_OBJECTS,   /* replicated objects */
-    DISK_CLAIMS,    /* this node's claims and status */
-    DISK_MEMBERS,   /* known peers, dead ones too */
-    DISK_PODS,      /* what runs here: intents and run-time state */
-    DISK_HISTORY,   /* earlier versions of objects */
-    DISK_REGISTERS, /* what this node promised and accepted as a voter; the roster */
+    DISK_META,      /* Node key seed, generation, cluster keyring, roster and more. */
+    DISK_OBJECTS,   /* Replicated objects. */
+    DISK_CLAIMS,    /* This node's assignments and status. */
+    DISK_MEMBERS,   /* Known peers, including dead ones. */
+    DISK_PODS,      /* Intents and runtime state of local pods. */
+    DISK_HISTORY,   /* Earlier versions of objects. */
+    DISK_REGISTERS, /* The voter's promises and accepted values, and the roster. */
     DISK_TABLES_COUNT,
 };
 
 const char *disk_table_name(enum disk_table table);
 
 struct disk_config {
-    const char *path; /* the data directory; made (mode 0700) when missing, its parent must exist */
-    uint64_t file_bytes_max; /* the file grows by itself up to this; 0: DISK_FILE_BYTES_DEFAULT */
+    const char *path; /* The data directory. Created with mode 0700; its parent must exist. */
+    uint64_t file_bytes_max; /* Growth limit; 0 selects DISK_FILE_BYTES_DEFAULT. */
 };
 
 struct disk;
 
-/* Takes the directory for this process, verifies everything in it, opens it. ERROR_EXISTS: another
- * process has it (the message names its pid); ERROR_CORRUPT: torn or foreign, the message says what
- * to do; ERROR_UNSUPPORTED: made by a newer Shoal. Reads the whole file once; forks a child for it
- * (a torn page must not kill the agent). */
+/* Locks the directory, verifies the whole file and opens it. Verification runs in a child process,
+ * so that a torn page cannot crash the agent. Fails with ERROR_EXISTS if another process holds the
+ * lock, ERROR_CORRUPT if the file is damaged or not a Shoal state, and ERROR_UNSUPPORTED if a newer
+ * Shoal wrote it. */
 int disk_open(const struct disk_config *config, struct disk **ret_disk, struct error *error);
-void disk_close(struct disk *disk); /* NULL is fine; no read or commit may be under way */
+void disk_close(struct disk *disk); /* Accepts NULL. No read or commit may be in progress. */
 
-/* An ordered list of changes; a later one to the same key wins. */
+/* An ordered list of changes. The last change to a key wins. */
 struct disk_batch;
 struct disk_batch *disk_batch_new(void);
 void disk_batch_free(struct disk_batch *batch);
 void disk_batch_clear(struct disk_batch *batch);
 size_t disk_batch_count(const struct disk_batch *batch);
 size_t disk_batch_bytes(const struct disk_batch *batch);
-/* Copies key (1 to DISK_KEY_BYTES_MAX bytes) and value. A change beyond a limit is not taken and
- * makes disk_commit() refuse the whole batch with ERROR_LIMIT. */
+/* Copies the key (1 to DISK_KEY_BYTES_MAX bytes) and value. A change that exceeds a limit is
+ * dropped, and makes `disk_commit` reject the whole batch with ERROR_LIMIT. */
 void disk_batch_put(struct disk_batch *batch, enum disk_table table, struct bytes key,
                     struct bytes value);
 void disk_batch_delete(struct disk_batch *batch, enum disk_table table,
-                       struct bytes key); /* missing is fine */
+                       struct bytes key); /* The key need not exist. */
 
 /* Moves the changes of `later` to the end of `batch`, and clears `later`. */
 void disk_batch_absorb(struct disk_batch *batch, struct disk_batch *later);
-/* Drops the changes that would have no effect on `disk`: all but the last one of each key, and
- * deletions of keys that it lacks. A batch that waits for a full disk then stays smaller than the
- * state itself. O(n log n). */
+/* Drops changes that have no effect on `disk`: all but the last one for each key, and deletions of
+ * missing keys. This keeps a batch that waits for disk space smaller than the state itself. O(n log
+ * n). */
 void disk_batch_compact(struct disk_batch *batch, struct disk *disk);
 
-/* One transaction, synced. ERROR_NO_SPACE: disk or file_bytes_max full; ERROR_IO. On -1 nothing of
- * it is applied. */
+/* Applies the batch in one synced transaction, or not at all. Fails with ERROR_NO_SPACE if the disk
+ * is full or `file_bytes_max` is reached, or with ERROR_IO. */
 int disk_commit(struct disk *disk, const struct disk_batch *batch, struct error *error);
-/* The disk is full and commits live on a reserve of some MiB that the file holds: only what makes
- * room should be written now. */
+/* Returns true if the disk is full and commits are using the file's reserve of a few MiB. Only
+ * changes that free space should be written then. */
 bool disk_is_low(const struct disk *disk);
 
-/* Puts the value into `ret_value` (cleared first). ERROR_NOT_FOUND; ERROR_CORRUPT. */
+/* Replaces the contents of `ret_value` with the value. Fails with ERROR_NOT_FOUND or
+ * ERROR_CORRUPT. */
 int disk_get(struct disk *disk, enum disk_table table, struct bytes key, struct buf *ret_value,
              struct error *error);
 
-/* Calls `each` for every record in key order, from one consistent state; it returns false to stop.
- * `key` and `value` point into the file and are valid during the call; disk_get() inside is fine,
- * disk_commit() is not. ERROR_CORRUPT. */
+/* Calls `each` for every record of one snapshot, in key order, until it returns false. `key` and
+ * `value` are valid during the call. The callback may call `disk_get` but not `disk_commit`. Fails
+ * with ERROR_CORRUPT. */
 typedef bool (*disk_each_callback)(void *context, struct bytes key, struct bytes value);
 int disk_each(struct disk *disk, enum disk_table table, disk_each_callback each, void *context,
               struct error *error);
 size_t disk_count(struct disk *disk, enum disk_table table);
 
 struct disk_usage {
-    uint64_t file_bytes;     /* size of the file */
-    uint64_t used_bytes;     /* thereof holding live data */
-    uint64_t file_bytes_max; /* as configured */
-    uint64_t commits;        /* since it was made */
+    uint64_t file_bytes;     /* Size of the file. */
+    uint64_t used_bytes;     /* The part that holds live data. */
+    uint64_t file_bytes_max; /* The configured limit. */
+    uint64_t commits;        /* Since the file was created. */
 };
 void disk_usage(struct disk *disk, struct disk_usage *ret_usage);
 
-/* A consistent, compacted copy of the state at the moment of the call, as a new file `path`
- * (ERROR_EXISTS if there): put into an empty data directory as "state.mdb", it is the node's state
- * again. */
+/* Writes a consistent, compacted snapshot to the new file `path`, or fails with ERROR_EXISTS.
+ * Placing it in an empty data directory as "state.mdb" restores the node's state. */
 int disk_backup(struct disk *disk, const char *path, struct error *error);
 
-/* Verifies a backup, of this or an older format, and opens it for reading DISK_META and
- * DISK_OBJECTS only. Nothing is written or locked. ERROR_NOT_FOUND; ERROR_CORRUPT and
- * ERROR_UNSUPPORTED as disk_open(). */
+/* Verifies a backup in this or an older format, and opens its DISK_META and DISK_OBJECTS read-only,
+ * without locking. Fails with ERROR_NOT_FOUND, or with ERROR_CORRUPT or ERROR_UNSUPPORTED like
+ * `disk_open`. */
 int disk_open_backup(const char *path, struct disk **ret_disk, struct error *error);
 
-/* What is made different in a copy before it takes its place. */
+/* Changes to apply to a copy of the state during backup or restore. */
 struct disk_edit {
-    uint32_t tables_emptied;          /* bit i: table i is left out */
-    const struct disk_batch *changes; /* may be NULL */
+    uint32_t tables_emptied;          /* Bit i empties table i. */
+    const struct disk_batch *changes; /* May be NULL. */
 };
-/* disk_backup() of an edited state: of what is deleted no byte is in the file. */
+/* Like `disk_backup`, but applies `edit`. No trace of the deleted data remains in the file. */
 int disk_backup_edited(struct disk *disk, const char *path, const struct disk_edit *edit,
                        struct error *error);
 
 struct disk_restore {
-    const char *file; /* a backup, of this or an older format */
-    bool force;       /* a state that is there is kept as "state.mdb.before-restore" */
+    const char *file; /* A backup in this or an older format. */
+    bool force;       /* Keeps an existing state as "state.mdb.before-restore". */
     struct disk_edit edit;
 };
 
-/* Verifies a backup and makes it the state of the data directory (made when missing), all at once
- * or not at all. ERROR_EXISTS: the directory is in use, or has a state and no `force`;
- * ERROR_CORRUPT and ERROR_UNSUPPORTED as disk_open(); ERROR_NO_SPACE; ERROR_NOT_FOUND: there is no
- * such file. */
+/* Verifies a backup and atomically installs it in the data directory, which is created if needed.
+ * Fails with ERROR_EXISTS if the directory is in use, or has a state and `force` is not set. Other
+ * errors are ERROR_NOT_FOUND, ERROR_NO_SPACE, and ERROR_CORRUPT or ERROR_UNSUPPORTED like
+ * `disk_open`. */
 int disk_restore_backup(const char *directory, const struct disk_restore *restore,
                         struct error *error);
 
