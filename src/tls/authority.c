@@ -1,4 +1,5 @@
-/* X.509 by OpenSSL. Allocation failures and wrong parameters are errors of this program. */
+/* Builds X.509 certificates with OpenSSL. Allocation failures and invalid parameters are
+ * asserted. */
 #include "tls/authority.h"
 
 #include <openssl/core_names.h>
@@ -15,9 +16,9 @@
 #include "base/memory.h"
 
 #define DAY_S UINT64_C(86400)
-/* The authority is valid from before it was made: clocks of clients may be behind. */
+/* The CA's validity is backdated by this much, because client clocks may be behind. */
 #define EARLY_S (30 * DAY_S)
-/* Of a certificate's serial number: random ones are to have at least 64 bits (CA/B Forum 7.1). */
+/* Random serial numbers need at least 64 bits (CA/B Forum 7.1). */
 #define SERIAL_BYTES 16
 /* Upper bound of a subject's common name (RFC 5280, ub-common-name). */
 #define COMMON_NAME_CHARS_MAX 64
@@ -28,9 +29,10 @@ struct tls_authority {
     uint64_t created_wall_s;
 };
 
-/* ---- the key */
+/* ---- The CA key */
 
-/* A number below the order of the curve: the first hash of the seed that is one. */
+/* Derives the private scalar: the first hash of the seed that is nonzero and below the curve's
+ * order. */
 static BIGNUM *derive_scalar(const uint8_t seed[static TLS_SEED_BYTES], const BIGNUM *order)
 {
     static const char label[] = "shoal authority 1";
@@ -40,8 +42,8 @@ static BIGNUM *derive_scalar(const uint8_t seed[static TLS_SEED_BYTES], const BI
     ASSERT(scalar != NULL);
     memcpy(input, label, sizeof(label));
     memcpy(input + sizeof(label), seed, TLS_SEED_BYTES);
-    for (uint8_t attempt = 0;; attempt++) { /* one in 2^32 is too large */
-        input[sizeof(label) - 1] = attempt; /* in place of the NUL */
+    for (uint8_t attempt = 0;; attempt++) { /* One hash in 2^32 is too large. */
+        input[sizeof(label) - 1] = attempt; /* Replaces the label's NUL. */
         ASSERT(EVP_Digest(input, sizeof(input), hash, &hash_bytes, EVP_sha256(), NULL) == 1);
         ASSERT(BN_bin2bn(hash, (int)hash_bytes, scalar) != NULL);
         if (!BN_is_zero(scalar) && BN_cmp(scalar, order) < 0)
@@ -69,7 +71,7 @@ static EVP_PKEY *make_key(const BIGNUM *scalar, const uint8_t *point, size_t poi
     return key;
 }
 
-/* P-256, which every client knows; Ed25519 is still missing in some. */
+/* Uses P-256, because some clients still lack Ed25519. */
 static EVP_PKEY *derive_key(const uint8_t seed[static TLS_SEED_BYTES])
 {
     uint8_t point[1 + 2 * 32];
@@ -86,7 +88,7 @@ static EVP_PKEY *derive_key(const uint8_t seed[static TLS_SEED_BYTES])
     return key;
 }
 
-/* ---- certificates */
+/* ---- Certificates */
 
 static void add_extension(X509 *certificate, X509 *issuer, int id, const char *value)
 {
@@ -116,15 +118,15 @@ static X509 *begin_certificate(EVP_PKEY *key, const char *subject, uint64_t from
 
 static void set_serial(X509 *certificate, uint8_t serial[static SERIAL_BYTES])
 {
-    serial[0] = (serial[0] & 0x7f) | 0x40; /* positive, and of one length */
+    serial[0] = (serial[0] & 0x7f) | 0x40; /* Make it positive and of fixed length. */
     BIGNUM *number = BN_bin2bn(serial, SERIAL_BYTES, NULL);
     ASSERT(number != NULL &&
            BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate)) != NULL);
     BN_free(number);
 }
 
-/* Clients may trust the certificate that any member showed them: all say the same, but for the
- * random part of the signature. */
+/* Builds the CA certificate. It is identical on all nodes except for the randomized signature, so
+ * clients can trust the copy from any node. */
 static X509 *make_authority(EVP_PKEY *key, uint64_t created_wall_s)
 {
     unsigned char *encoded = NULL;
@@ -150,7 +152,7 @@ static X509 *make_authority(EVP_PKEY *key, uint64_t created_wall_s)
 
 uint64_t tls_authority_begin_s(uint64_t created_wall_s, uint64_t now_wall_s)
 {
-    const uint64_t fallback_wall_s = 1704067200; /* 2024-01-01, before any cluster */
+    const uint64_t fallback_wall_s = 1704067200; /* 2024-01-01, before any cluster existed. */
     bool is_wrong = created_wall_s < fallback_wall_s || created_wall_s > now_wall_s + EARLY_S;
     return is_wrong && now_wall_s >= fallback_wall_s ? fallback_wall_s : created_wall_s;
 }
@@ -159,7 +161,7 @@ struct tls_authority *tls_authority_new(const uint8_t seed[static TLS_SEED_BYTES
                                         uint64_t created_wall_s)
 {
     struct tls_authority *authority = MEM_NEW(struct tls_authority);
-    /* The machine's openssl.cnf may name modules, which a static program cannot load. */
+    /* The host's openssl.cnf may name modules, which a static executable cannot load. */
     ASSERT(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
     authority->created_wall_s = created_wall_s > EARLY_S ? created_wall_s : EARLY_S;
     authority->key = derive_key(seed);
@@ -201,14 +203,14 @@ void tls_authority_text(const struct tls_authority *authority, struct buf *text)
 {
     struct buf pem = BUF_INIT;
     tls_authority_pem(authority, &pem);
-    unsigned char *encoded = mem_alloc(pem.size_bytes / 3 + 2, 4); /* and a NUL */
+    unsigned char *encoded = mem_alloc(pem.size_bytes / 3 + 2, 4); /* Includes space for the NUL. */
     int length = EVP_EncodeBlock(encoded, pem.data, (int)pem.size_bytes);
     buf_append(text, encoded, (size_t)length);
     mem_free(encoded);
     buf_fini(&pem);
 }
 
-/* ---- a member's certificate */
+/* ---- Node certificates */
 
 static void add_name(GENERAL_NAMES *names, int type, const void *data, size_t size_bytes)
 {

@@ -8,14 +8,14 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
-/* OpenSSL's security level 2, below which the Ingress cannot use a key. */
+/* OpenSSL's security level 2, the minimum that the ingress proxy accepts. */
 #define SECURITY_BITS_MIN 112
 /* As in Go's crypto/tls. One signature with a larger RSA key takes too long. */
 #define KEY_BITS_MAX 8192
 
-static char passphrase[] = ""; /* else OpenSSL asks for one at the terminal */
+static char passphrase[] = ""; /* Keeps OpenSSL from prompting on the terminal. */
 
-/* Returns NULL for an algorithm that TLS 1.3 does not sign with. */
+/* Returns NULL for an algorithm that TLS 1.3 cannot sign with. */
 static const char *key_type(const EVP_PKEY *public_key)
 {
     static const char *const types[] = {"RSA", "RSA-PSS", "EC", "ED25519", "ED448"};
@@ -25,8 +25,8 @@ static const char *key_type(const EVP_PKEY *public_key)
     return NULL;
 }
 
-/* An RSA key has four and a half numbers of the size of its modulus. The rest is for explicit
- * curve parameters. */
+/* Decodes a key of bounded size. An RSA key is 4.5 times the size of its modulus, and the extra 512
+ * bytes allow for explicit curve parameters. */
 static EVP_PKEY *decode_key(const char *text, const char *type, int bits)
 {
     BIO *bio = BIO_new_mem_buf(text, -1);
@@ -56,12 +56,12 @@ static const char *key_problem(const X509 *certificate, const char *text, EVP_PK
     if (type == NULL || EVP_PKEY_get_bits(public_key) > KEY_BITS_MAX)
         return "the certificate needs an ECDSA, EdDSA or RSA key of at most 8192 bits";
     if (strstr(text, "PRIVATE KEY-----") == NULL)
-        return "tls.key holds no private key in PEM";
+        return "tls.key contains no PEM private key";
     if (strstr(text, "ENCRYPTED") != NULL)
         return "tls.key is encrypted; remove its passphrase";
     *ret_key = decode_key(text, type, EVP_PKEY_get_bits(public_key));
     if (*ret_key == NULL || X509_check_private_key(certificate, *ret_key) != 1)
-        return "tls.key does not belong to tls.crt";
+        return "tls.key does not match tls.crt";
     if (EVP_PKEY_get_security_bits(*ret_key) < SECURITY_BITS_MIN)
         return "tls.key is too weak; RSA needs 2048 bits";
     return NULL;
@@ -83,7 +83,7 @@ static int check(const X509 *certificate, const char *text, uint64_t now_wall_s,
 {
     time_t now_s = (time_t)now_wall_s;
     if (certificate == NULL)
-        return error_set(error, ERROR_INVALID, "tls.crt holds no certificate in PEM");
+        return error_set(error, ERROR_INVALID, "tls.crt contains no PEM certificate");
     EVP_PKEY *key = tls_certificate_read_key(certificate, text, error);
     if (key == NULL)
         return -1;

@@ -7,12 +7,12 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* One record of TLS holds so much. */
+/* Maximum plaintext size of a TLS record. */
 #define RECORD_BYTES 16384
 
 struct tls_session {
     SSL *ssl;
-    BIO *arrived, *leaving; /* owned by `ssl` */
+    BIO *arrived, *leaving; /* Owned by `ssl`. */
 };
 
 static struct tls_session *session_new(SSL_CTX *context)
@@ -31,7 +31,7 @@ struct tls_session *tls_session_new_client(void)
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     ASSERT(context != NULL);
     struct tls_session *session = session_new(context);
-    SSL_CTX_free(context); /* the session holds it */
+    SSL_CTX_free(context); /* The session holds a reference. */
     SSL_set_verify(session->ssl, SSL_VERIFY_NONE, NULL);
     SSL_set_connect_state(session->ssl);
     return session;
@@ -53,7 +53,7 @@ void tls_session_put(struct tls_session *session, struct bytes sealed)
                (int)sealed.size_bytes);
 }
 
-/* What a call that did not succeed means; the thread's queue of errors is empty afterwards. */
+/* Maps a failed SSL call to a state, and clears the thread's error queue. */
 static enum tls_state state_after(const struct tls_session *session, int result)
 {
     int error = SSL_get_error(session->ssl, result);

@@ -62,9 +62,9 @@ START_TEST(says_why_a_certificate_cannot_be_used)
     expect(&good.chain, &good.key, NULL);
     expect(&old.chain, &old.key, "expired");
     expect(&weak.chain, &weak.key, "too weak");
-    expect(&good.chain, &old.key, "does not belong");
-    expect(&good.key, &good.key, "no certificate");
-    expect(&good.chain, &none, "no private key");
+    expect(&good.chain, &old.key, "does not match");
+    expect(&good.key, &good.key, "no PEM certificate");
+    expect(&good.chain, &none, "no PEM private key");
     buf_fini(&good.chain);
     buf_fini(&good.key);
     buf_fini(&old.chain);

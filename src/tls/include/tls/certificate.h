@@ -1,4 +1,4 @@
-/* Certificates that users bring. */
+/* Validates user-supplied certificates and keys. */
 #ifndef SHOAL_TLS_CERTIFICATE_H
 #define SHOAL_TLS_CERTIFICATE_H
 
@@ -9,13 +9,13 @@
 typedef struct evp_pkey_st EVP_PKEY;
 typedef struct x509_st X509;
 
-/* Returns the private key (PEM) of the certificate, which the caller frees, or NULL with
- * ERROR_INVALID. Keys that could stall the process are rejected before they are decoded: encrypted
- * ones, very large ones, and those of other algorithms than RSA, ECDSA and EdDSA. */
+/* Parses the certificate's private key (PEM). The caller frees the result. Returns NULL with
+ * ERROR_INVALID on failure. Keys that could stall the process are rejected before decoding:
+ * encrypted keys, very large keys, and algorithms other than RSA, ECDSA and EdDSA. */
 EVP_PKEY *tls_certificate_read_key(const X509 *certificate, const char *key, struct error *error);
 
-/* ERROR_INVALID says why a server cannot use this chain with this key (PEM), or that clients will
- * not trust it any more. */
+/* Fails with ERROR_INVALID if a server cannot use this chain and key (PEM), or if the certificate
+ * has expired. */
 int tls_certificate_check(const char *chain, const char *key, uint64_t now_wall_s,
                           struct error *error);
 

@@ -1,7 +1,5 @@
-/*
- * The client side of a TLS connection, without any I/O: encrypted bytes from the server go in, and
- * encrypted bytes for it come out.
- */
+/* The client side of a TLS connection, without I/O. The caller moves the encrypted bytes in and
+ * out. */
 #ifndef SHOAL_TLS_SESSION_H
 #define SHOAL_TLS_SESSION_H
 
@@ -12,26 +10,27 @@
 struct tls_session;
 
 enum tls_state {
-    TLS_WAITING, /* for more bytes of the peer */
-    TLS_OPEN,    /* the handshake is done */
-    TLS_ENDED,   /* the peer has said that it sends no more */
-    TLS_FAILED,  /* this is no TLS, or none that both understand; an alert may have to be sent */
+    TLS_WAITING, /* More bytes are needed from the peer. */
+    TLS_OPEN,    /* The handshake is complete. */
+    TLS_ENDED,   /* The peer sent close_notify. */
+    TLS_FAILED,  /* Protocol error; an alert may be waiting to be sent. */
 };
 
-/* The client's side, whoever the server is: its certificate is not looked at, so this is for
- * questions whose answers need no trust. */
+/* Creates a client that does not verify the server's certificate. Use it only where the response
+ * need not be trusted. */
 struct tls_session *tls_session_new_client(void);
-void tls_session_free(struct tls_session *session); /* NULL is fine */
+void tls_session_free(struct tls_session *session); /* Accepts NULL. */
 
-/* Sealed bytes that have arrived; they are kept until the next call of shake or read. */
+/* Buffers received ciphertext for the next handshake or read call. */
 void tls_session_put(struct tls_session *session, struct bytes sealed);
-/* Goes on with the handshake, as far as the bytes reach. */
+/* Advances the handshake as far as the buffered input allows. */
 enum tls_state tls_session_shake(struct tls_session *session);
-/* Opens what has arrived and appends it to `plain`: TLS_OPEN, TLS_ENDED or TLS_FAILED. */
+/* Decrypts the buffered input and appends it to `plain`. Returns TLS_OPEN, TLS_ENDED or
+ * TLS_FAILED. */
 enum tls_state tls_session_read(struct tls_session *session, struct buf *plain);
-/* Seals `plain`. False: the connection has failed. */
+/* Encrypts `plain`. Returns false if the connection has failed. */
 bool tls_session_write(struct tls_session *session, struct bytes plain);
-/* Moves the sealed bytes for the peer to the end of `sealed`. */
+/* Moves the pending ciphertext for the peer to the end of `sealed`. */
 void tls_session_take(struct tls_session *session, struct buf *sealed);
 
 #endif
