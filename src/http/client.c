@@ -8,12 +8,12 @@
 
 #define READ_BYTES ((size_t)64 << 10)
 
-/* Invariant: `piece` holds what the last read brought of the body, not yet given out. */
+/* Invariant: `piece` holds the body bytes that have been read but not yet returned. */
 struct http_exchange {
     struct line line;
     struct http_response response;
     struct buf piece;
-    bool ended; /* the connection has nothing more */
+    bool ended; /* The connection has reached EOF. */
     uint8_t input[READ_BYTES];
 };
 
@@ -45,7 +45,7 @@ static int send_request(struct http_exchange *exchange, const struct http_reques
     return result;
 }
 
-/* Reads once from the connection into the parser. */
+/* Reads once from the connection and feeds the parser. */
 static int step(struct http_exchange *exchange, struct error *error)
 {
     ssize_t size = line_read(&exchange->line, exchange->input, sizeof(exchange->input), error);
@@ -101,7 +101,7 @@ enum address_scope http_scope(const struct http_exchange *exchange)
     return address_scope_of(&exchange->line.address);
 }
 
-/* Fills `piece`, unless the body has ended. */
+/* Reads until `piece` has data or the body is complete. */
 static int fill(struct http_exchange *exchange, struct error *error)
 {
     while (exchange->piece.size_bytes == 0 && !exchange->response.complete && !exchange->ended)
@@ -115,7 +115,7 @@ int http_read(struct http_exchange *exchange, struct bytes *ret_piece, struct er
     if (fill(exchange, error) < 0)
         return -1;
     *ret_piece = (struct bytes){exchange->piece.data, exchange->piece.size_bytes};
-    exchange->piece.size_bytes = 0; /* the bytes stay until the next one comes */
+    exchange->piece.size_bytes = 0; /* The bytes stay valid until the next read. */
     return 0;
 }
 
@@ -127,7 +127,7 @@ int http_read_all(struct http_exchange *exchange, size_t size_bytes_max, struct 
         if (http_read(exchange, &piece, error) < 0)
             return -1;
         if (piece.size_bytes > size_bytes_max - body->size_bytes)
-            return error_set(error, ERROR_LIMIT, "the answer is longer than %zu bytes",
+            return error_set(error, ERROR_LIMIT, "the response is longer than %zu bytes",
                              size_bytes_max);
         buf_append(body, piece.data, piece.size_bytes);
     } while (piece.size_bytes > 0);

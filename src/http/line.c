@@ -14,10 +14,10 @@
 
 #include "base/assert.h"
 
-/* For each address of a host: the next one is tried after that. */
+/* Connect timeout for each address of a host. */
 #define CONNECT_MS_MAX 10000
 
-/* ---- patience */
+/* ---- Waiting */
 
 static uint64_t now_ms(void)
 {
@@ -32,14 +32,14 @@ int patience_wait(const struct patience *patience, int fd, short events, struct 
     while (true) {
         struct pollfd polled = {.fd = fd, .events = events};
         if (patience->cancelled != NULL && atomic_load(patience->cancelled))
-            return error_set(error, ERROR_DENIED, "given up");
+            return error_set(error, ERROR_DENIED, "canceled");
         int ready = poll(&polled, 1, HTTP_CANCEL_MS);
         if (ready > 0)
             return 0;
         if (ready < 0 && errno != EINTR)
             return error_set_errno(error, errno, "poll");
         if (now_ms() >= end_ms)
-            return error_set(error, ERROR_TIMEOUT, "it has been silent for %u s",
+            return error_set(error, ERROR_TIMEOUT, "no data received for %u s",
                              patience->silence_ms_max / 1000);
     }
 }
@@ -91,7 +91,7 @@ static int dial(struct line *line, const struct address *address, uint16_t port,
         return 0;
     (void)close(line->fd);
     line->fd = -1;
-    return error->code == ERROR_TIMEOUT ? error_set(error, ERROR_TIMEOUT, "it does not answer")
+    return error->code == ERROR_TIMEOUT ? error_set(error, ERROR_TIMEOUT, "connection timed out")
                                         : -1;
 }
 
@@ -141,7 +141,7 @@ static int connect_any(const struct http_request *request, struct line *line, st
 
 /* ---- TLS */
 
-/* What an SSL function that did not succeed waits for; -1: it failed. */
+/* Waits until an SSL call can be retried. Returns -1 if the call has failed. */
 static int tls_wait(struct line *line, int result, struct error *error)
 {
     int kind = SSL_get_error(line->ssl, result);
@@ -152,7 +152,7 @@ static int tls_wait(struct line *line, int result, struct error *error)
     long verdict = SSL_get_verify_result(line->ssl);
     const char *text = ERR_reason_error_string(ERR_peek_error());
     if (verdict != X509_V_OK)
-        (void)error_set(error, ERROR_DENIED, "its certificate is not trusted: %s",
+        (void)error_set(error, ERROR_DENIED, "the server's certificate is not trusted: %s",
                         X509_verify_cert_error_string(verdict));
     else
         (void)error_set(error, ERROR_UNAVAILABLE, "TLS: %s",
@@ -167,7 +167,7 @@ static int set_name(struct line *line, const char *host)
     struct error ignored = ERROR_INIT;
     if (address_parse(host, 0, &ignored_address, &ignored) == 0)
         return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(line->ssl), host);
-    /* SSL_set_tlsext_host_name() without its cast, which drops a const: the name is copied. */
+    /* Equivalent to SSL_set_tlsext_host_name(), whose cast drops const. The name is copied. */
     return SSL_ctrl(line->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
                     (void *)(uintptr_t)host) == 1 &&
            SSL_set1_host(line->ssl, host) == 1;
@@ -178,12 +178,12 @@ static int start_tls(const struct http_request *request, struct line *line, stru
     ASSERT(request->tls != NULL);
     if (request->tls->verifies && !request->tls->has_roots)
         return error_set(error, ERROR_DENIED,
-                         "there are no CA roots to verify it with: SSL_CERT_FILE names a file "
-                         "without any");
+                         "cannot verify the certificate: SSL_CERT_FILE contains no CA roots");
     line->ssl = SSL_new(request->tls->context);
     ASSERT(line->ssl != NULL && SSL_set_fd(line->ssl, line->fd) == 1);
     if (set_name(line, request->url->host) != 1)
-        return error_set(error, ERROR_INVALID, "\"%s\" cannot be verified", request->url->host);
+        return error_set(error, ERROR_INVALID, "cannot verify the host name \"%s\"",
+                         request->url->host);
     int result = 0;
     while ((result = SSL_connect(line->ssl)) != 1)
         if (tls_wait(line, result, error) < 0)
@@ -191,7 +191,7 @@ static int start_tls(const struct http_request *request, struct line *line, stru
     return 0;
 }
 
-/* ---- the line */
+/* ---- Connections */
 
 int line_open(const struct http_request *request, struct line *ret_line, struct error *error)
 {
@@ -230,7 +230,7 @@ static ssize_t write_some(struct line *line, const uint8_t *data, size_t size_by
         return size;
     if (errno == EAGAIN || errno == EINTR)
         return patience_wait(&line->patience, line->fd, POLLOUT, error);
-    return error_set(error, ERROR_UNAVAILABLE, "the connection broke: %s", strerror(errno));
+    return error_set(error, ERROR_UNAVAILABLE, "connection lost: %s", strerror(errno));
 }
 
 int line_write(struct line *line, const void *data, size_t size_bytes, struct error *error)
@@ -264,7 +264,7 @@ ssize_t line_read(struct line *line, void *data, size_t size_bytes, struct error
         if (size >= 0)
             return size;
         if (errno != EAGAIN && errno != EINTR)
-            return error_set(error, ERROR_UNAVAILABLE, "the connection broke: %s", strerror(errno));
+            return error_set(error, ERROR_UNAVAILABLE, "connection lost: %s", strerror(errno));
         if (patience_wait(&line->patience, line->fd, POLLIN, error) < 0)
             return -1;
     }

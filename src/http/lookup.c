@@ -1,5 +1,4 @@
-/* Names to addresses by c-ares (libc's resolver cannot be linked statically), in a thread that may
- * wait. */
+/* Blocking name resolution with c-ares, because libc's resolver cannot be linked statically. */
 #include <ares.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -52,7 +51,7 @@ static void on_answer(void *context, int status, int timeouts, struct ares_addri
     ares_freeaddrinfo(result);
 }
 
-/* One turn of c-ares: waits for its sockets, at most HTTP_CANCEL_MS. */
+/* Waits up to HTTP_CANCEL_MS for the c-ares sockets, and processes them. */
 static void turn(ares_channel channel)
 {
     ares_socket_t sockets[ARES_GETSOCK_MAXNUM];
@@ -66,7 +65,7 @@ static void turn(ares_channel channel)
             polled[count++] = (struct pollfd){.fd = sockets[i], .events = (short)events};
     }
     (void)poll(polled, count, HTTP_CANCEL_MS);
-    ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD); /* retries and time-outs */
+    ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD); /* Handles retries and timeouts. */
     for (nfds_t i = 0; i < count; i++)
         if (polled[i].revents != 0)
             ares_process_fd(channel,
@@ -81,18 +80,18 @@ static int ask(ares_channel channel, const char *host, const struct patience *pa
     ares_getaddrinfo(channel, host, NULL, &hints, on_answer, answer);
     for (int turns = 0; !answer->done; turns++) {
         if (patience->cancelled != NULL && atomic_load(patience->cancelled))
-            return error_set(error, ERROR_DENIED, "given up");
+            return error_set(error, ERROR_DENIED, "canceled");
         if (turns > LOOKUP_MS_MAX / HTTP_CANCEL_MS)
-            return error_set(error, ERROR_TIMEOUT, "the DNS does not say where \"%s\" is", host);
+            return error_set(error, ERROR_TIMEOUT, "DNS lookup of \"%s\" timed out", host);
         turn(channel);
     }
     if (answer->count > 0)
         return 0;
     if (answer->status == ARES_ENOTFOUND || answer->status == ARES_ENODATA ||
         answer->status == ARES_SUCCESS)
-        return error_set(error, ERROR_NOT_FOUND, "there is no host \"%s\"", host);
+        return error_set(error, ERROR_NOT_FOUND, "host \"%s\" not found", host);
     return error_set(error, answer->status == ARES_ETIMEOUT ? ERROR_TIMEOUT : ERROR_UNAVAILABLE,
-                     "cannot look up \"%s\": %s", host, ares_strerror(answer->status));
+                     "cannot resolve \"%s\": %s", host, ares_strerror(answer->status));
 }
 
 int lookup(const char *host, const struct patience *patience,
@@ -102,7 +101,7 @@ int lookup(const char *host, const struct patience *patience,
     struct answer answer = {.addresses = addresses};
     struct error ignored = ERROR_INIT;
     ares_channel channel;
-    char lookups[] = "fb"; /* /etc/hosts, then DNS */
+    char lookups[] = "fb"; /* /etc/hosts, then DNS. */
     struct ares_options options = {.timeout = LOOKUP_TRY_MS, .tries = 3, .lookups = lookups};
     if (address_parse(host, 0, &addresses[0], &ignored) == 0) {
         *ret_count = 1;
@@ -111,10 +110,10 @@ int lookup(const char *host, const struct patience *patience,
     int status = ares_init_options(&channel, &options,
                                    ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS);
     if (status != ARES_SUCCESS)
-        return error_set(error, ERROR_UNAVAILABLE, "cannot look up \"%s\": %s", host,
+        return error_set(error, ERROR_UNAVAILABLE, "cannot resolve \"%s\": %s", host,
                          ares_strerror(status));
     int result = ask(channel, host, patience, &answer, error);
-    ares_destroy(channel); /* calls on_answer if that is still due */
+    ares_destroy(channel); /* Calls `on_answer` if the query is still pending. */
     if (result == 0)
         *ret_count = answer.count;
     return result;

@@ -47,7 +47,7 @@ static void take_head(struct http_response *response, const struct http_head *he
 {
     response->status = (int)head->status;
     response->upgraded = head->upgrades;
-    if (head->status < 200) /* an interim response: the real one follows */
+    if (head->status < 200) /* An interim response; the final one follows. */
         return;
     for (size_t i = 0; i < head->fields_count && i < HTTP_HEADERS_MAX; i++) {
         const struct http_field *field = &head->fields[i];
@@ -60,7 +60,7 @@ static void take_head(struct http_response *response, const struct http_head *he
     response->keep_alive = !head->closes;
 }
 
-/* Takes the bytes of one head off the front of `data`. */
+/* Consumes the bytes of one response head from `data`. */
 static int feed_head(struct http_response *response, struct bytes *data, struct error *error)
 {
     struct http_head head;
@@ -72,11 +72,11 @@ static int feed_head(struct http_response *response, struct bytes *data, struct 
         (struct bytes){response->head.data, response->head.size_bytes}, &head);
     if (verdict == HTTP_REFUSED)
         return error_set(error, ERROR_CORRUPT,
-                         "this is not HTTP: the headers are malformed or too large");
+                         "invalid HTTP response: the headers are malformed or too large");
     if (verdict == HTTP_COMPLETE) {
         if (head.upgrades && !response->may_upgrade)
             return error_set(error, ERROR_CORRUPT,
-                             "this is not HTTP: the server switched protocols");
+                             "invalid HTTP response: unexpected protocol switch");
         take_head(response, &head);
         size_bytes = head.size_bytes - before_bytes;
         buf_clear(&response->head);
@@ -98,10 +98,10 @@ static int feed_body(struct http_response *response, struct bytes data, struct e
         response->on_body(response->context, piece);
     buf_fini(&decoded);
     if (!good)
-        return error_set(error, ERROR_CORRUPT, "this is not HTTP: a chunk is malformed");
+        return error_set(error, ERROR_CORRUPT, "invalid HTTP response: a chunk is malformed");
     response->complete = response->body.done;
     if (used_bytes < data.size_bytes)
-        return error_set(error, ERROR_CORRUPT, "it says more than it was asked");
+        return error_set(error, ERROR_CORRUPT, "unexpected data after the response");
     return 0;
 }
 
@@ -122,6 +122,7 @@ int http_response_eof(struct http_response *response, struct error *error)
     response->keep_alive = false;
     if (response->complete)
         return 0;
-    return error_set(error, ERROR_UNAVAILABLE, "it closed the connection %s",
-                     response->head_complete ? "in the middle of its answer" : "without an answer");
+    return error_set(error, ERROR_UNAVAILABLE, "the server closed the connection %s",
+                     response->head_complete ? "in the middle of the response"
+                                             : "without a response");
 }

@@ -10,11 +10,11 @@
 #include "line.h"
 #include "roots.h"
 
-/* Where distributions keep the roots as one file, the same list as Go's crypto/x509 has. */
+/* The CA bundle paths of common distributions, as in Go's crypto/x509. */
 static const char *const roots_files[] = {
     "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Arch, Gentoo */
     "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* RHEL, Fedora */
-    "/etc/pki/tls/certs/ca-bundle.crt",                  /* older ones */
+    "/etc/pki/tls/certs/ca-bundle.crt",                  /* Older RHEL, Fedora */
     "/etc/ssl/ca-bundle.pem",                            /* SUSE */
     "/etc/ssl/cert.pem",                                 /* Alpine */
 };
@@ -61,7 +61,7 @@ static int load_own(struct http_tls *tls, const struct http_tls_options *options
 {
     if (options->ca_file != NULL) {
         if (SSL_CTX_load_verify_file(tls->context, options->ca_file) != 1)
-            return error_set(error, ERROR_INVALID, "cannot read certificates of %s: %s",
+            return error_set(error, ERROR_INVALID, "cannot read certificates from %s: %s",
                              options->ca_file, reason());
         tls->has_roots = true;
     }
@@ -78,7 +78,7 @@ static int load_own(struct http_tls *tls, const struct http_tls_options *options
 int http_tls_new(const struct http_tls_options *options, struct http_tls **ret_tls,
                  struct error *error)
 {
-    /* The machine's openssl.cnf may name modules, which a static program cannot load. */
+    /* The host's openssl.cnf may name modules, which a static executable cannot load. */
     ASSERT(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
     struct http_tls *tls = MEM_NEW(struct http_tls);
     tls->verifies = !options->skip_verify;

@@ -18,7 +18,7 @@ static int invalid(const char *text, const char *why, struct error *error)
     for (; i < sizeof(shown) - 1 && text[i] != '\0'; i++)
         shown[i] = text[i] >= ' ' && text[i] <= '~' ? text[i] : '?';
     shown[i] = '\0';
-    return error_set(error, ERROR_INVALID, "the address \"%s\" %s", shown, why);
+    return error_set(error, ERROR_INVALID, "the URL \"%s\" %s", shown, why);
 }
 
 static int parse_port(const char *text, const char *whole, struct http_url *url,
@@ -26,10 +26,10 @@ static int parse_port(const char *text, const char *whole, struct http_url *url,
 {
     char *end = NULL;
     if (text[0] == '\0')
-        return 0; /* "host:" means the scheme's own (RFC 3986 3.2.3) */
+        return 0; /* "host:" means the default port (RFC 3986 3.2.3). */
     unsigned long port = strtoul(text, &end, 10);
     if (!isdigit((unsigned char)text[0]) || *end != '\0' || port == 0 || port > UINT16_MAX)
-        return invalid(whole, "has no valid port", error);
+        return invalid(whole, "has an invalid port", error);
     url->port = (uint16_t)port;
     return 0;
 }
@@ -50,21 +50,21 @@ static int parse_authority(const char *text, const char *whole, struct http_url 
                            struct error *error)
 {
     if (strchr(text, '@') != NULL)
-        return invalid(whole, "contains a user name, which does not belong there", error);
+        return invalid(whole, "must not contain a user name", error);
     bool brackets = text[0] == '[';
     const char *host = text + brackets;
     size_t host_bytes = strcspn(host, brackets ? "]" : ":");
     const char *rest = host + host_bytes;
     if (brackets && *rest != ']')
-        return invalid(whole, "has no valid host", error);
+        return invalid(whole, "has an invalid host", error);
     rest += brackets;
     if (host_bytes >= sizeof(url->host) || (*rest != '\0' && *rest != ':'))
-        return invalid(whole, "has no valid host", error);
+        return invalid(whole, "has an invalid host", error);
     for (size_t i = 0; i < host_bytes; i++)
         url->host[i] = (char)tolower((unsigned char)host[i]);
     url->host[host_bytes] = '\0';
     if (!host_is_valid(url->host, brackets))
-        return invalid(whole, "has no valid host", error);
+        return invalid(whole, "has an invalid host", error);
     return parse_port(*rest == ':' ? rest + 1 : rest, whole, url, error);
 }
 
@@ -73,7 +73,7 @@ static int set_target(struct http_url *url, const char *directory, size_t direct
 {
     size_t rest_bytes = strcspn(rest, "#");
     if (directory_bytes + rest_bytes >= sizeof(url->target))
-        return error_set(error, ERROR_LIMIT, "an address is longer than %d bytes",
+        return error_set(error, ERROR_LIMIT, "the URL is longer than %d bytes",
                          HTTP_TARGET_BYTES_MAX);
     char target[HTTP_TARGET_BYTES_MAX];
     memcpy(target, directory, directory_bytes);
@@ -83,7 +83,7 @@ static int set_target(struct http_url *url, const char *directory, size_t direct
     return 0;
 }
 
-/* What follows "scheme:". */
+/* Parses the part after "scheme:". */
 static int parse_rest(const char *rest, const char *whole, struct http_url *url,
                       struct error *error)
 {
@@ -91,7 +91,7 @@ static int parse_rest(const char *rest, const char *whole, struct http_url *url,
     rest += 2;
     size_t size_bytes = strcspn(rest, "/?#");
     if (size_bytes >= sizeof(authority))
-        return invalid(whole, "has no valid host", error);
+        return invalid(whole, "has an invalid host", error);
     memcpy(authority, rest, size_bytes);
     authority[size_bytes] = '\0';
     rest += size_bytes;
@@ -105,7 +105,7 @@ static int check_characters(const char *text, struct error *error)
 {
     for (const char *c = text; *c != '\0'; c++)
         if (*c <= ' ' || *c > '~')
-            return invalid(text, "contains a character that has no place there", error);
+            return invalid(text, "contains an invalid character", error);
     return 0;
 }
 
@@ -123,7 +123,7 @@ int http_url_parse(const char *text, struct http_url *ret_url, struct error *err
     return 0;
 }
 
-/* Is this an absolute address, with a scheme? */
+/* Returns true if the reference starts with a scheme. */
 static bool has_scheme(const char *text)
 {
     size_t i = 0;

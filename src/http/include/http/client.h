@@ -1,12 +1,10 @@
-/*
- * One GET or POST over TCP or TLS, for worker threads: the calls block, but never longer than the
- * silence that is allowed, and end within HTTP_CANCEL_MS after `cancelled` was set. Each exchange
- * has a connection of its own. The process ignores SIGPIPE.
+/* A blocking HTTP client for worker threads: one GET or POST per TCP or TLS connection. Calls are
+ * bounded by an idle timeout, and return within HTTP_CANCEL_MS after `cancelled` is set. The
+ * process must ignore SIGPIPE.
  *
- * A server may name other hosts (redirects, token services). Where such a name leads is the
- * server's choice and not ours, so `scopes` says which addresses of this machine or link may be
- * reached: without it a hostile registry could have the agent talk to a cloud's metadata service.
- */
+ * A server can point to other hosts, through redirects or token services. `scopes` limits which
+ * loopback and link-local addresses may be contacted. Otherwise, a hostile registry could direct
+ * the agent to a cloud's metadata service. */
 #ifndef SHOAL_HTTP_CLIENT_H
 #define SHOAL_HTTP_CLIENT_H
 
@@ -26,43 +24,44 @@
 
 struct http_request {
     const struct http_url *url;
-    const char *headers;   /* lines that end with CRLF; Host and the like are added; or NULL */
-    const char *form;      /* the body of a POST; NULL: a GET */
-    const char *form_type; /* NULL: application/x-www-form-urlencoded */
+    const char *headers;   /* Extra CRLF-terminated lines, or NULL. Host is added automatically. */
+    const char *form;      /* The POST body, or NULL for a GET. */
+    const char *form_type; /* Defaults to application/x-www-form-urlencoded. */
     const struct http_tls *tls;
-    unsigned int scopes;           /* allowed ones, or'ed */
-    const struct address *address; /* connect here; NULL: look up the URL's host and use its port */
-    int connected_fd;        /* a connection to use, from now on the exchange's; 0: makes its own */
-    uint32_t silence_ms_max; /* 0: HTTP_SILENCE_MS */
-    const atomic_bool *cancelled; /* or NULL */
+    unsigned int scopes;           /* Bitmask of allowed address scopes. */
+    const struct address *address; /* Connects here instead of resolving the URL's host, if set. */
+    int connected_fd;             /* An existing connection, which the exchange takes over, or 0. */
+    uint32_t silence_ms_max;      /* 0 selects HTTP_IDLE_TIMEOUT_MS. */
+    const atomic_bool *cancelled; /* May be NULL. */
 };
 #define HTTP_SILENCE_MS 30000
 
 struct http_exchange;
 
-/* Looks up the URL's host, and returns its first IPv4 address, or else its first address, with the
- * URL's port. Errors as for http_begin(). */
+/* Resolves the URL's host and returns its first IPv4 address, or else its first address, with the
+ * URL's port. Fails like `http_begin`. */
 int http_resolve(const struct http_url *url, const atomic_bool *cancelled,
                  struct address *ret_address, struct error *error);
 
-/* Returns when the head of the answer is there, whatever its status. ERROR_UNAVAILABLE: nobody
- * answers, or the connection broke; ERROR_TIMEOUT; ERROR_DENIED: a certificate that does not
- * verify, an address out of scope, or cancelled; ERROR_NOT_FOUND: no such host; ERROR_CORRUPT: that
- * is not HTTP. */
+/* Sends the request and returns once the response headers have arrived, whatever the status. Fails
+ * with ERROR_UNAVAILABLE for a connection failure, ERROR_TIMEOUT, ERROR_NOT_FOUND for an unknown
+ * host, or ERROR_CORRUPT for invalid HTTP. ERROR_DENIED means an untrusted certificate, an address
+ * out of scope, or cancellation. */
 int http_begin(const struct http_request *request, struct http_exchange **ret_exchange,
                struct error *error);
 int http_status(const struct http_exchange *exchange);
-/* For the body: another silence than for the head. */
+/* Changes the idle timeout for the body. */
 void http_set_silence(struct http_exchange *exchange, uint32_t silence_ms_max);
-/* As http_response_header(). */
+/* See `http_response_header`. */
 const char *http_header(const struct http_exchange *exchange, const char *name, size_t nth);
-enum address_scope http_scope(const struct http_exchange *exchange); /* of the server's address */
-/* The next piece of the body, valid until the next call; size 0 at its end. An answer that is cut
- * short is ERROR_UNAVAILABLE. */
+/* Scope of the server's address. */
+enum address_scope http_scope(const struct http_exchange *exchange);
+/* Reads the next piece of the body, which is valid until the next call and empty at the end. Fails
+ * with ERROR_UNAVAILABLE if the response is truncated. */
 int http_read(struct http_exchange *exchange, struct bytes *ret_piece, struct error *error);
-/* The whole body, at most `size_bytes_max`, else ERROR_LIMIT. */
+/* Reads the whole body. Fails with ERROR_LIMIT if it exceeds `size_bytes_max`. */
 int http_read_all(struct http_exchange *exchange, size_t size_bytes_max, struct buf *body,
                   struct error *error);
-void http_end(struct http_exchange *exchange); /* NULL is fine */
+void http_end(struct http_exchange *exchange); /* Accepts NULL. */
 
 #endif

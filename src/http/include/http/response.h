@@ -1,7 +1,4 @@
-/*
- * Responses of HTTP/1.1, from bytes in any pieces: status, headers, and the body as it comes. No
- * I/O.
- */
+/* An incremental HTTP/1.1 response parser that streams the body. It does no I/O. */
 #ifndef SHOAL_HTTP_RESPONSE_H
 #define SHOAL_HTTP_RESPONSE_H
 
@@ -12,7 +9,7 @@
 #include "base/error.h"
 #include "proxy/framing.h"
 
-#define HTTP_HEADERS_MAX 96 /* more are left out */
+#define HTTP_HEADERS_MAX 96 /* Further headers are ignored. */
 
 struct http_header {
     char *name;
@@ -20,33 +17,36 @@ struct http_header {
 };
 
 struct http_response {
-    struct buf head; /* until it is complete; at most HTTP_HEAD_BYTES_MAX and one piece */
+    struct buf head; /* Buffers the head; at most HTTP_HEAD_BYTES_MAX plus one piece. */
     struct http_framing body;
-    /* Filled in as it comes. */
+    /* These fields are set as the response arrives. */
     int status;
-    struct http_header headers[HTTP_HEADERS_MAX]; /* in their order */
+    struct http_header headers[HTTP_HEADERS_MAX]; /* In order of arrival. */
     size_t headers_count;
     bool head_complete;
     bool complete;
-    bool keep_alive; /* when complete */
-    /* The body: may be called with what belongs to a failure, too: see `status`. */
+    bool keep_alive; /* Valid once `complete` is set. */
+    /* Receives the body, including that of an error response. Check `status`. */
     void (*on_body)(void *context, struct bytes data);
     void *context;
-    /* The request asked for another protocol: after a 101 all that comes goes to on_body. */
+    /* Set `may_upgrade` if the request asked for an upgrade. After a 101, all input goes to
+     * `on_body`. */
     bool may_upgrade, upgraded;
 };
 
 void http_response_init(struct http_response *response);
 void http_response_fini(struct http_response *response);
-/* Forgets everything but on_body and context; ready for the next. */
+/* Resets the parser for the next response. Keeps `on_body` and `context`. */
 void http_response_clear(struct http_response *response);
-/* The value of the header called `name` (in any case), the `nth` of them from 0; NULL: none. Lives
- * until http_response_clear(). */
+/* Returns the value of the `nth` (from 0) header with this case-insensitive name, or NULL. It is
+ * valid until `http_response_clear`. */
 const char *http_response_header(const struct http_response *response, const char *name,
                                  size_t nth);
-/* Bytes behind a complete response are an error: nothing was asked. ERROR_CORRUPT. */
+/* Parses more input. Fails with ERROR_CORRUPT for invalid HTTP or data after the end of the
+ * response. */
 int http_response_feed(struct http_response *response, struct bytes data, struct error *error);
-/* The stream has ended: fine for a response without length, else ERROR_UNAVAILABLE. */
+/* Signals the end of the stream. This completes a response without a length. Any other incomplete
+ * response fails with ERROR_UNAVAILABLE. */
 int http_response_eof(struct http_response *response, struct error *error);
 
 #endif

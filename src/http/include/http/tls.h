@@ -1,4 +1,4 @@
-/* TLS of a client: whom it trusts, and who it is. */
+/* Client TLS configuration: trusted roots and the client certificate. */
 #ifndef SHOAL_HTTP_TLS_H
 #define SHOAL_HTTP_TLS_H
 
@@ -8,18 +8,18 @@
 
 struct http_tls;
 
-/* All NULL and false: the roots that the machine trusts (of SSL_CERT_FILE, else of its
- * distribution, else those built in), no certificate of our own. */
+/* A zeroed struct uses no client certificate and the host's roots: those in SSL_CERT_FILE, or else
+ * the distribution's, or else the embedded ones. */
 struct http_tls_options {
-    const char *ca_file; /* PEM; trusted besides the machine's roots */
+    const char *ca_file; /* PEM; trusted in addition to the host's roots. */
     const char *cert_file, *key_file;
-    bool skip_verify; /* anybody may be at the other end */
+    bool skip_verify; /* Disables verification of the server. */
 };
 
-/* Reads files: 10 ms for the usual 140 roots. An SSL_CERT_FILE without any is no error here but at
- * the first connection. */
+/* Loads the certificates, which takes 10 ms for a typical 140 roots. An SSL_CERT_FILE without
+ * certificates fails on the first connection, not here. */
 int http_tls_new(const struct http_tls_options *options, struct http_tls **ret_tls,
                  struct error *error);
-void http_tls_free(struct http_tls *tls); /* NULL is fine; no exchange may use it any more */
+void http_tls_free(struct http_tls *tls); /* Accepts NULL. No exchange may still be using it. */
 
 #endif
