@@ -1,4 +1,4 @@
-/* A volume that begins with the data of another one. */
+/* Creates a volume as a copy of another one. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -16,9 +16,9 @@ static int make_folder(const char *path)
 static int explain(int errnum, const char *name, struct error *error)
 {
     return errnum == ENOSPC ? error_set(error, ERROR_NO_SPACE,
-                                        "its copy would leave less than %d%% of the disk free",
+                                        "the copy would leave less than %d%% of the disk free",
                                         VOLUME_FREE_PERCENT_MIN)
-                            : error_set_errno(error, errnum, "copy to volume %s", name);
+                            : error_set_errno(error, errnum, "cannot copy to volume %s", name);
 }
 
 static int copy(const char *from, const char *to, const char *name, const atomic_bool *cancelled,
@@ -26,11 +26,12 @@ static int copy(const char *from, const char *to, const char *name, const atomic
 {
     struct buf links = BUF_INIT;
     buf_printf(&links, "%s-links", to);
-    struct dirtree_copying copying = {.from_fd = open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
-                                      .to_fd = make_folder(to),
-                                      .links_fd = make_folder(buf_text(&links)),
-                                      .free_percent_min = VOLUME_FREE_PERCENT_MIN,
-                                      .cancelled = cancelled};
+    struct dirtree_copying copying = {.from_fd =
+                                               open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
+                                           .to_fd = make_folder(to),
+                                           .links_fd = make_folder(buf_text(&links)),
+                                           .free_percent_min = VOLUME_FREE_PERCENT_MIN,
+                                           .cancelled = cancelled};
     bool copied = copying.from_fd >= 0 && copying.to_fd >= 0 && copying.links_fd >= 0 &&
                   dirtree_copy(&copying) == 0;
     int result = copied ? 0 : explain(errno, name, error);

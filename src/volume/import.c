@@ -21,10 +21,11 @@ static int receive(const struct volume_arrival *arrival, const char *path, int t
     struct buf links = BUF_INIT;
     buf_printf(&links, "%s-links", path);
     const struct dirtree_receiving receiving = {.read = arrival->read,
-                                                .context = arrival->context,
-                                                .to_fd = to_fd,
-                                                .links_fd = make_directory(buf_text(&links), error),
-                                                .free_percent_min = VOLUME_FREE_PERCENT_MIN};
+                                                      .context = arrival->context,
+                                                      .to_fd = to_fd,
+                                                      .links_fd =
+                                                          make_directory(buf_text(&links), error),
+                                                      .free_percent_min = VOLUME_FREE_PERCENT_MIN};
     buf_fini(&links);
     if (receiving.links_fd < 0)
         return -1;
@@ -77,7 +78,7 @@ uint64_t volume_available_bytes(const char *data_dir)
     buf_fini(&path);
     if (!known)
         return 0;
-    if (disk.f_blocks == 0) /* a tmpfs without a limit */
+    if (disk.f_blocks == 0) /* A tmpfs without a size limit. */
         return INT64_MAX;
     uint64_t reserved_count = disk.f_blocks / 100 * VOLUME_FREE_PERCENT_MIN;
     return disk.f_bavail > reserved_count ? (disk.f_bavail - reserved_count) * disk.f_frsize : 0;

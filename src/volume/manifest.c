@@ -9,7 +9,7 @@
 #include "base/jsontext.h"
 #include "volume_internal.h"
 
-/* JSON numbers do not hold 64 bits, so these are hexadecimal strings. */
+/* IDs are hex strings, because JSON numbers cannot hold 64 bits. */
 static uint64_t decode_id(const json_t *json)
 {
     return strtoull(json_text(json), NULL, 16);
@@ -22,7 +22,7 @@ static json_t *encode_id(uint64_t id)
     return json_string(text);
 }
 
-/* A string that does not fit is dropped, because half of a name could match another. */
+/* Drops a string that does not fit, because a truncated name could match another. */
 static void decode_text(const json_t *json, char *text, size_t size_bytes)
 {
     if (strlen(json_text(json)) < size_bytes)

@@ -1,5 +1,5 @@
-/* A receipt is the target of a symbolic link. That is written atomically, and needs no free block:
- * a full disk is a common reason to move a volume. */
+/* A receipt is stored as the target of a symbolic link, which is written atomically and needs no
+ * free block. A full disk is a common reason to move a volume. */
 #include "volume/receipt.h"
 
 #include <errno.h>
@@ -31,7 +31,9 @@ static int open_volume(const char *data_dir, const char *name)
 
 static int finish(int fd, bool succeeded, const char *name, struct error *error)
 {
-    int result = succeeded ? 0 : error_set_errno(error, errno, "the receipt of volume %s", name);
+    int result =
+        succeeded ? 0
+                  : error_set_errno(error, errno, "cannot update the receipt of volume %s", name);
     if (fd >= 0)
         (void)close(fd);
     return result;

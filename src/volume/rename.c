@@ -1,4 +1,4 @@
-/* Gives volumes other names. No data is replaced or removed. */
+/* Renames volumes. No data is replaced or removed. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -19,7 +19,7 @@ bool volume_has_data(int dir_fd, const char *name)
     return fstatat(dir_fd, path, &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* The kernel never renames a directory over one that has entries. */
+/* The kernel never renames a directory over a nonempty one. */
 int volume_rename_aside(int from_fd, const char *from, int volumes_fd, const char *name)
 {
     for (unsigned i = 1; i <= OLD_COPIES_MAX; i++) {

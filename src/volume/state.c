@@ -4,7 +4,7 @@
 
 bool volume_is_deleted(const struct volume_manifest *manifest, const struct volume_facts *facts)
 {
-    /* If the deleted version is not the one that was seen, a change to Retain may be missing. */
+    /* If the deleted version is not the last one seen, a change to Retain may have been missed. */
     bool policy_is_delete = !manifest->retain && manifest->policy_version != 0 &&
                             manifest->policy_version == facts->pv.deleted_version;
     return facts->claim.deleted && !facts->claim.exists && facts->pv.version == 0 &&
@@ -13,15 +13,16 @@ bool volume_is_deleted(const struct volume_manifest *manifest, const struct volu
 
 bool volume_is_moved(const struct volume_manifest *manifest, const struct volume_facts *facts)
 {
-    /* A PVC that is bound to a former identity of this disk has its data here. */
+    /* A PVC that is bound to a former node ID of this disk has its data here. */
     bool is_elsewhere = facts->binding.node != 0 && facts->binding.node != facts->self &&
                         !volume_manifest_has_node(manifest, facts->binding.node);
     return facts->claim.exists && facts->binding.names_volume && facts->binding.confirms_receipt &&
            is_elsewhere && !manifest->stale && !facts->in_use;
 }
 
-/* Only an edit of a version that said Retain undoes it. A PersistentVolume that was created again,
- * was restored from a backup, or belongs to the PVC that has adopted the volume does not. */
+/* Records the reclaim policy. Retain is undone only by an edit of the version that set it. It is
+ * not undone by a PersistentVolume that was recreated, restored from a backup, or belongs to a PVC
+ * that adopted the volume. */
 static void note_policy(struct volume_manifest *manifest, const struct volume_facts *facts)
 {
     if (facts->pv.version == 0)
@@ -44,8 +45,8 @@ static struct volume_verdict orphaned(const char *reason)
     return (struct volume_verdict){.state = VOLUME_ORPHANED, .reason = reason};
 }
 
-/* Returns why this node must not take the volume over from the node that it is bound to, or NULL
- * if that node is a former identity of this disk. */
+/* Returns why this node must not take over the volume from the node that it is bound to, or NULL if
+ * that node is a former ID of this disk. */
 static const char *find_obstacle(const struct volume_manifest *manifest,
                                  const struct volume_facts *facts)
 {

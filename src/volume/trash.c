@@ -13,7 +13,7 @@
 #include "base/memory.h"
 #include "volume_internal.h"
 
-/* In an entry of the trash: a symbolic link to "AGE_SECONDS-KIND". A short link needs no free
+/* The proof in a trash entry is a symbolic link to "AGE_SECONDS-KIND". A short link needs no free
  * block, so the trash also works on a full disk. */
 #define PROOF           "proof"
 #define PROOF_BYTES_MAX 48
@@ -67,7 +67,8 @@ static int write_proof(int trash_fd, const char *entry, const char *text)
     return result;
 }
 
-/* A PVC of the same name and UID may be created later, and then starts empty. */
+/* Removes the creation record, because a PVC with the same name and UID may be created later and
+ * must start empty. */
 static void forget_made(const char *data_dir, const char *name)
 {
     struct error missing = ERROR_INIT;
@@ -78,7 +79,8 @@ static void forget_made(const char *data_dir, const char *name)
     (void)close(fd);
 }
 
-/* The proof is written last. After a crash before that, volume_rescue_trash starts over. */
+/* The proof is written last. After a crash before that, `volume_rescue_trash` restores the
+ * volume. */
 int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now_seconds,
                   struct error *error)
 {
@@ -126,7 +128,7 @@ static int age_entry(int trash_fd, const char *entry, uint64_t elapsed_seconds)
     (void)snprintf(aged, sizeof(aged), "%" PRIu64 "-%s", age_seconds, kind);
     if (age_seconds < VOLUME_TRASH_SECONDS)
         return write_proof(trash_fd, entry, aged);
-    /* The proof goes last, so that half of the data is never taken for a volume. */
+    /* Remove the proof last, so that partial data is never restored as a volume. */
     (void)snprintf(data, sizeof(data), "%s/" DATA, entry);
     return dirtree_remove(trash_fd, data) < 0 ? -1 : dirtree_remove(trash_fd, entry);
 }
@@ -137,7 +139,8 @@ static int is_entry(const struct dirent *entry)
     return volume_parse_discarded(entry->d_name, &since_seconds) != NULL;
 }
 
-/* Calls `visit`, which returns -1 with errno set, for each entry of the trash, newest first. */
+/* Calls `visit` for each trash entry, newest first. `visit` returns -1 with errno set on
+ * failure. */
 static int each_entry(const char *data_dir, int (*visit)(int, const char *, uint64_t),
                       uint64_t argument, struct error *error)
 {

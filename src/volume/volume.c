@@ -13,7 +13,7 @@
 #include "dirtree/dirtree.h"
 #include "volume_internal.h"
 
-/* Among the records of volumes that were made: they may lack some. No volume has this name. */
+/* Marks the creation records as incomplete. No volume can have this name. */
 #define INCOMPLETE ".incomplete"
 
 static void close_fd(int fd)
@@ -44,12 +44,12 @@ bool volume_is_name(const char *name)
            strlen(name) < VOLUME_NAME_BYTES_MAX;
 }
 
-/* ---- making */
+/* ---- Creating */
 
 static int write_about(int volume_fd, struct bytes about)
 {
     int fd = openat(volume_fd, ABOUT ".new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    errno = fd >= 0 ? ENOSPC : errno; /* a short write sets none */
+    errno = fd >= 0 ? ENOSPC : errno; /* A short write does not set errno. */
     bool written = fd >= 0 &&
                    write(fd, about.data, about.size_bytes) == (ssize_t)about.size_bytes &&
                    fsync(fd) == 0;
@@ -116,7 +116,7 @@ int volume_note_made(const char *data_dir, const char *name, struct error *error
 
 static int make_data(int volume_fd)
 {
-    /* The mode is set apart from the umask. */
+    /* Set the mode explicitly to bypass the umask. */
     return mkdirat(volume_fd, DATA, 0777) == 0 && fchmodat(volume_fd, DATA, 0777, 0) == 0 ? 0 : -1;
 }
 
@@ -139,7 +139,7 @@ static int make(int volumes_fd, const char *name, struct bytes about, bool made,
 int volume_make(const char *data_dir, const char *name, struct bytes about, struct error *error)
 {
     if (!volume_is_name(name))
-        return error_set(error, ERROR_INVALID, "no name for a volume: %s", name);
+        return error_set(error, ERROR_INVALID, "invalid volume name: %s", name);
     int fd = volume_open_below(data_dir, VOLUMES, true, error);
     bool made = volume_was_made(data_dir, name);
     int result = fd < 0 ? -1 : make(fd, name, about, made, error);
@@ -160,7 +160,7 @@ bool volume_find(const char *data_dir, const char *name, struct buf *path)
     return there;
 }
 
-/* ---- looking */
+/* ---- Listing */
 
 static struct bytes read_about(int volumes_fd, const char *name,
                                uint8_t data[static VOLUME_ABOUT_BYTES_MAX])
@@ -186,7 +186,7 @@ struct bytes volume_about(const char *data_dir, const char *name,
     return about;
 }
 
-/* Takes the descriptor over. */
+/* Takes ownership of `fd`. */
 static DIR *list(int fd, struct error *error)
 {
     DIR *dir = fdopendir(fd);
@@ -218,12 +218,12 @@ int volume_each(const char *data_dir, volume_visit visit, void *context, struct 
     return 0;
 }
 
-/* ---- from machine to machine */
+/* ---- Receiving from another node */
 
 int volume_receive(const char *data_dir, const char *name, struct buf *path, struct error *error)
 {
     if (!volume_is_name(name))
-        return error_set(error, ERROR_INVALID, "no name for a volume: %s", name);
+        return error_set(error, ERROR_INVALID, "invalid volume name: %s", name);
     int fd = volume_open_below(data_dir, VOLUMES, true, error);
     int incoming_fd = fd < 0 ? -1 : open_folder(fd, INCOMING, true);
     int place_fd = incoming_fd < 0 || dirtree_remove(incoming_fd, name) < 0
@@ -240,7 +240,7 @@ int volume_receive(const char *data_dir, const char *name, struct buf *path, str
     return result;
 }
 
-/* Everything that came is on the disk before it gets its name. */
+/* Syncs all received data before it renames it into place. */
 static int accept(int volumes_fd, const char *name, struct bytes about)
 {
     char from[VOLUME_NAME_BYTES_MAX + 32];
@@ -262,7 +262,7 @@ static int accept(int volumes_fd, const char *name, struct bytes about)
 int volume_accept(const char *data_dir, const char *name, struct bytes about, struct error *error)
 {
     if (!volume_is_name(name))
-        return error_set(error, ERROR_INVALID, "no name for a volume: %s", name);
+        return error_set(error, ERROR_INVALID, "invalid volume name: %s", name);
     int fd = volume_open_below(data_dir, VOLUMES, false, error);
     int result = fd < 0 ? -1 : accept(fd, name, about);
     if (fd >= 0 && result < 0)
@@ -276,11 +276,11 @@ void volume_forget_received(const char *data_dir)
     struct error missing = ERROR_INIT;
     int fd = volume_open_below(data_dir, VOLUMES, false, &missing);
     if (fd >= 0)
-        (void)dirtree_remove(fd, INCOMING); /* what stays is removed the next time */
+        (void)dirtree_remove(fd, INCOMING); /* Leftovers are removed the next time. */
     close_fd(fd);
 }
 
-/* ---- the trash */
+/* ---- The trash */
 
 const char *volume_parse_discarded(const char *entry, uint64_t *ret_since_seconds)
 {

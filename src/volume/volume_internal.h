@@ -13,17 +13,17 @@
 #define DATA     "data"
 
 /* ---- volume.c */
-/* Opens the directory `name` of the data directory, which is created if `make` is set. */
+/* Opens the subdirectory `name` of the data directory, and creates it first if `create` is set. */
 int volume_open_below(const char *data_dir, const char *name, bool make, struct error *error);
 int volume_set_about(const char *data_dir, const char *name, struct bytes about,
                      struct error *error);
-/* Returns the volume's name in an entry "TIME-NAME" of the trash, or NULL for any other string. */
+/* Returns the volume name from a trash entry "TIME-NAME", or NULL for any other string. */
 const char *volume_parse_discarded(const char *entry, uint64_t *ret_since_seconds);
 
-/* ---- rename.c; these return -1 with errno set */
+/* ---- rename.c. On failure, these return -1 with errno set. */
 /* Renames `from` in `from_fd` to the first free name of the form "NAME-old-NUMBER". */
 int volume_rename_aside(int from_fd, const char *from, int volumes_fd, const char *name);
-/* Frees the name. Data that has it becomes an orphaned volume. */
+/* Frees the name. Any data under it becomes an orphaned volume. */
 int volume_vacate(int volumes_fd, const char *name);
 bool volume_has_data(int dir_fd, const char *name);
 

@@ -1,24 +1,24 @@
-/* Volumes that arrive from another node. */
+/* Imports a volume that is streamed from another node. */
 #ifndef SHOAL_VOLUME_IMPORT_H
 #define SHOAL_VOLUME_IMPORT_H
 
 #include "volume/volume.h"
 
 struct volume_arrival {
-    /* The stream, as in struct dirtree_receiving. */
+    /* Reads the stream, as in `struct dirtree_receiving`. */
     int (*read)(void *context, struct bytes *ret_piece, struct error *error);
     void *context;
     struct bytes about;
-    const atomic_bool *cancelled; /* may be NULL */
+    const atomic_bool *cancelled; /* May be NULL. */
 };
 
-/* Receives the data, syncs it, reads it back, and compares its digest with the sender's. Only then
- * it becomes the volume, durably, and an older copy is kept as an orphaned volume. After a failure
- * the volume is as it was. ERROR_NO_SPACE: too little of the disk would be free. ERROR_CORRUPT: the
- * digests differ. */
+/* Receives the data, syncs it, reads it back and compares its digest with the sender's. Only then
+ * does the data durably become the volume; an older copy is kept as an orphaned volume. A failure
+ * leaves the volume unchanged. Fails with ERROR_NO_SPACE if too little disk space would remain, or
+ * ERROR_CORRUPT if the digests differ. */
 int volume_import(const char *data_dir, const char *name, const struct volume_arrival *arrival,
                   uint64_t *ret_digest, struct error *error);
-/* Returns how many bytes of volumes this node can still accept. */
+/* Returns how many bytes of volume data this node can still accept. */
 uint64_t volume_available_bytes(const char *data_dir);
 
 #endif

@@ -1,5 +1,5 @@
-/* The manifest of a volume: whose data it is. It is stored as JSON in the file `about` beside the
- * data, so it survives the loss of the node's state. */
+/* A volume's manifest records which PVC the data belongs to. It is stored as JSON in the file
+ * `about` next to the data, so it survives the loss of the node's state. */
 #ifndef SHOAL_VOLUME_MANIFEST_H
 #define SHOAL_VOLUME_MANIFEST_H
 
@@ -10,26 +10,26 @@
 #include "base/error.h"
 
 #define VOLUME_CLAIM_BYTES_MAX 384
-/* The number of times that a node can lose its state between a backup and its restoration. */
+/* How many times a node can lose its state between a backup and its restore. */
 #define VOLUME_NODES_MAX 8
 
-/* Earlier versions of Shoal wrote only `claim`, `uid` and `retain`. What is missing is zero. */
+/* Earlier versions of Shoal wrote only "claim", "uid" and "retain". Missing fields are zero. */
 struct volume_manifest {
-    char claim[VOLUME_CLAIM_BYTES_MAX]; /* the PVC's key: persistentvolumeclaims/NAMESPACE/NAME */
-    char uid[40];                       /* the PVC's UID */
-    char size[32];                      /* the PVC's storage request */
-    bool retain;                        /* the reclaim policy is Retain */
-    uint64_t policy_version;            /* of the PersistentVolume that was seen last */
-    /* The identities under which this disk has had the PVC's data, oldest first. */
+    char claim[VOLUME_CLAIM_BYTES_MAX]; /* The PVC's key: persistentvolumeclaims/NAMESPACE/NAME. */
+    char uid[40];                       /* The PVC's UID. */
+    char size[32];                      /* The PVC's storage request. */
+    bool retain;                        /* The reclaim policy is Retain. */
+    uint64_t policy_version;            /* Last seen version of the PersistentVolume. */
+    /* The node IDs under which this disk has held the PVC's data, oldest first. */
     uint64_t nodes[VOLUME_NODES_MAX];
-    uint64_t inode;        /* of the data directory; a copy of the files has another */
-    uint64_t moved_digest; /* of the move that brought the data here */
-    /* The PVC has had other data since this copy was in use. Only an operator can bind or delete
-     * such a copy. */
+    uint64_t inode;        /* Inode of the data directory, to detect copies. */
+    uint64_t moved_digest; /* Digest of the move that brought the data here. */
+    /* The PVC has used other data since this copy. Only an administrator can bind or delete a stale
+     * copy. */
     bool stale;
 };
 
-/* Anything that is not a manifest yields an empty one. */
+/* Invalid input yields an empty manifest. */
 void volume_manifest_decode(struct bytes text, struct volume_manifest *ret_manifest);
 void volume_manifest_read(const char *data_dir, const char *name,
                           struct volume_manifest *ret_manifest);
@@ -38,7 +38,7 @@ int volume_manifest_write(const char *data_dir, const char *name,
                           const struct volume_manifest *manifest, struct error *error);
 bool volume_manifest_equal(const struct volume_manifest *a, const struct volume_manifest *b);
 bool volume_manifest_has_node(const struct volume_manifest *manifest, uint64_t node);
-/* Drops the oldest node if the list is full. */
+/* Adds a node, and drops the oldest one if the list is full. */
 void volume_manifest_add_node(struct volume_manifest *manifest, uint64_t node);
 
 #endif

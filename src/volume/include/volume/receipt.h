@@ -1,8 +1,7 @@
-/*
- * The receipt that a node keeps when it has sent a volume to another node: DATA_DIR/volumes/NAME/
- * receipt. It says that the data has not been used since it was read with this digest. Together
- * with a binding that shows the move as complete, it proves that the copy here is no longer needed.
- */
+/* A node writes a receipt, DATA_DIR/volumes/NAME/receipt, after it sends a volume to another node.
+ * The receipt states that the data has not been used since it was read with this digest. Together
+ * with a binding that shows the move as complete, it proves that the local copy is no longer
+ * needed. */
 #ifndef SHOAL_VOLUME_RECEIPT_H
 #define SHOAL_VOLUME_RECEIPT_H
 
@@ -12,18 +11,18 @@
 #include "base/error.h"
 
 struct volume_receipt {
-    uint64_t digest;   /* dirtree/stream.h */
-    uint32_t revision; /* of the binding that asked for the move */
+    uint64_t digest;   /* See dirtree/stream.h. */
+    uint32_t revision; /* Revision of the binding that requested the move. */
 };
 
-/* Stores the receipt durably. The volume must not have one. */
+/* Stores the receipt durably. The volume must not have one already. */
 int volume_receipt_write(const char *data_dir, const char *name,
                          const struct volume_receipt *receipt, struct error *error);
-/* False: there is none. Cheap. */
+/* Returns false if there is no receipt. Does not block for long. */
 bool volume_receipt_read(const char *data_dir, const char *name,
                          struct volume_receipt *ret_receipt);
-/* Removes the receipt durably. Must succeed before the data is used or replaced. Cheap if there is
- * none. */
+/* Removes the receipt durably. This must succeed before the data is used or replaced. It is fast if
+ * there is no receipt. */
 int volume_receipt_revoke(const char *data_dir, const char *name, struct error *error);
 
 #endif

@@ -1,66 +1,67 @@
-/* Decides what a volume on this node's disk is, from its manifest and from what the node knows
- * about the cluster (docs/adr/0061). These functions do no I/O. */
+/* Determines the state of a local volume from its manifest and the node's view of the cluster
+ * (docs/adr/0061). These functions do no I/O. */
 #ifndef SHOAL_VOLUME_STATE_H
 #define SHOAL_VOLUME_STATE_H
 
 #include "volume/manifest.h"
 
 enum volume_presence {
-    VOLUME_NODE_UNSURE, /* this node has not been in the cluster for long enough to know */
-    VOLUME_NODE_UP,     /* it has been running at the same time as this node */
+    VOLUME_NODE_UNSURE, /* This node has not been in the cluster long enough to know. */
+    VOLUME_NODE_UP,     /* That node has been running at the same time as this one. */
     VOLUME_NODE_GONE,
 };
 
-/* The PVC is the one that the volume is bound to on this node, or else the one in the manifest.
- * All zero means that nothing is known, which never permits a deletion. */
+/* What the node knows about a volume. The PVC is the one bound to the volume on this node, or else
+ * the one in the manifest. A zeroed struct means that nothing is known, which never permits a
+ * deletion. */
 struct volume_facts {
-    uint64_t self;  /* this node's identity */
-    uint64_t inode; /* of the data directory */
-    bool in_use;    /* a pod on this node mounts it */
+    uint64_t self;  /* This node's ID. */
+    uint64_t inode; /* Inode of the data directory. */
+    bool in_use;    /* A pod on this node mounts the volume. */
     struct {
         bool exists;
-        bool deleted; /* this node has the tombstone of its UID */
-        bool is_copy; /* it has a dataSource */
+        bool deleted; /* This node has a tombstone for the PVC's UID. */
+        bool is_copy; /* The PVC has a dataSource. */
     } claim;
     struct {
-        uint64_t node; /* 0: the PVC is not bound */
+        uint64_t node; /* 0 if the PVC is not bound. */
         bool names_volume;
-        bool names_host;               /* `node` had the name that this node has */
-        enum volume_presence presence; /* of `node` */
+        bool names_host;               /* `node` had the same name as this node. */
+        enum volume_presence presence; /* Presence of `node`. */
         uint64_t moving_to;
-        uint64_t moved_digest; /* of the last completed move */
-        bool confirms_receipt; /* it shows that the move in this copy's receipt was verified */
+        uint64_t moved_digest; /* Digest of the last completed move. */
+        bool confirms_receipt; /* The move in this copy's receipt was verified. */
     } binding;
     struct {
-        uint64_t version; /* 0: there is no PersistentVolume */
+        uint64_t version; /* 0 if there is no PersistentVolume. */
         bool retains;
-        bool edited;              /* its spec has changed since it was created */
-        uint64_t deleted_version; /* the version that its tombstone replaced; 0: no tombstone */
+        bool edited;              /* Its spec has changed since it was created. */
+        uint64_t deleted_version; /* The version that its tombstone replaced, or 0. */
     } pv;
 };
 
 enum volume_state {
-    VOLUME_BOUND,     /* a PVC has its data here */
-    VOLUME_INCOMING,  /* a complete copy that is about to be bound */
-    VOLUME_RELEASED,  /* the PVC is deleted, but its PersistentVolume or a pod remains */
-    VOLUME_UNDECIDED, /* bound to a former identity of this disk, which may still be running */
-    VOLUME_RECOVERED, /* bound to a former identity that is gone: this node binds it again */
-    VOLUME_DELETED,   /* volume_proof_of_tombstone succeeds */
-    VOLUME_MOVED,     /* volume_proof_of_move succeeds */
-    VOLUME_ORPHANED,  /* anything else */
+    VOLUME_BOUND,     /* A PVC has its data here. */
+    VOLUME_INCOMING,  /* A complete copy that is about to be bound. */
+    VOLUME_RELEASED,  /* The PVC is deleted, but its PersistentVolume or a pod remains. */
+    VOLUME_UNDECIDED, /* Bound to a former node ID of this disk that may still be running. */
+    VOLUME_RECOVERED, /* Bound to a former node ID that is gone; this node rebinds it. */
+    VOLUME_DELETED,   /* `volume_proof_of_tombstone` succeeds. */
+    VOLUME_MOVED,     /* `volume_proof_of_move` succeeds. */
+    VOLUME_ORPHANED,  /* Any other case. */
 };
 
 struct volume_verdict {
     enum volume_state state;
-    const char *reason; /* why it is orphaned, for people; a string literal, never NULL */
-    bool is_displaced;  /* its PVC is bound to other data, so no pod may keep using it */
+    const char *reason; /* Why the volume is orphaned. A string literal, never NULL. */
+    bool is_displaced;  /* The PVC is bound to other data, so pods must stop using this. */
 };
 
-/* Adds what `facts` reveal to `manifest`, and returns what the volume is. The caller stores the
- * manifest if it has changed. */
+/* Updates `manifest` from `facts` and returns the volume's state. The caller stores the manifest if
+ * it has changed. */
 struct volume_verdict volume_assess(struct volume_manifest *manifest,
                                     const struct volume_facts *facts);
-/* "Bound", "Orphaned" and so on. */
+/* Returns a name such as "Bound" or "Orphaned". */
 const char *volume_state_name(enum volume_state state);
 
 #endif
