@@ -15,7 +15,8 @@ static const char *skip_blanks(const char *text)
     return text + strspn(text, " \t");
 }
 
-/* A token or a quoted string (RFC 9110 5.6.4) into `value`; NULL: neither, or too long. */
+/* Reads a token or quoted string (RFC 9110 5.6.4) into `value`. Returns NULL if it is invalid or
+ * too long. */
 static const char *read_value(const char *text, char value[static CHALLENGE_TEXT_BYTES_MAX])
 {
     size_t size_bytes = 0;
@@ -46,8 +47,8 @@ static void keep(struct challenge *challenge, const char *name, size_t name_byte
             memcpy(fields[i].text, value, strlen(value) + 1);
 }
 
-/* challenge = scheme [ 1*SP ( token68 / #( name "=" value ) ) ]: a word before "=" is a parameter,
- * any other begins a challenge. */
+/* challenge = scheme [ 1*SP ( token68 / #( name "=" value ) ) ]. A word before "=" is a parameter,
+ * and any other word starts a challenge. */
 bool challenge_find(const char *value, const char *scheme, struct challenge *ret_challenge)
 {
     struct challenge challenge = {.realm = ""};
@@ -67,7 +68,7 @@ bool challenge_find(const char *value, const char *scheme, struct challenge *ret
                 return false;
             if (found)
                 keep(&challenge, word, word_bytes, text);
-            value += strcspn(value, ", \t"); /* the padding of a token68 */
+            value += strcspn(value, ", \t"); /* Skip the padding of a token68. */
             continue;
         }
         if (found)

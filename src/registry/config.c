@@ -14,14 +14,14 @@
 #define HUB_ADDRESS "https://registry-1.docker.io"
 
 struct config {
-    json_t *root;   /* registries.yaml, checked; or NULL */
-    json_t *docker; /* config.json, or NULL */
-    json_t *logins; /* of Secrets: an array of the same, or NULL */
+    json_t *root;   /* Validated registries.yaml, or NULL. */
+    json_t *docker; /* Docker's config.json, or NULL. */
+    json_t *logins; /* Array of config.json objects from Secrets, or NULL. */
 };
 
-/* ---- reading */
+/* ---- Reading the files */
 
-/* 0 with an empty buffer if the file is not there. */
+/* A missing file is not an error, and leaves the buffer empty. */
 static int read_file(const char *path, struct buf *text, struct error *error)
 {
     char piece[4096];
@@ -34,14 +34,14 @@ static int read_file(const char *path, struct buf *text, struct error *error)
     int result = ferror(file) != 0 ? error_set_errno(error, errno, "%s", path) : 0;
     (void)fclose(file);
     if (result == 0 && text->overflowed)
-        result = error_set(error, ERROR_LIMIT, "%s has more than %zu bytes", path, FILE_BYTES_MAX);
+        result = error_set(error, ERROR_LIMIT, "%s is larger than %zu bytes", path, FILE_BYTES_MAX);
     return result;
 }
 
-/* Every key that may stand there; what is not understood is refused, or a typing error in a
- * password would show as "access denied". */
+/* The allowed keys. Unknown keys are rejected, because a typo would otherwise show up as "access
+ * denied". */
 struct rule {
-    const char *path; /* "*" is any key */
+    const char *path; /* "*" matches any key. */
     json_type type;
 };
 
@@ -68,7 +68,7 @@ static bool has_type(const json_t *value, json_type type)
     return type == JSON_TRUE ? json_is_boolean(value) : json_typeof(value) == type;
 }
 
-/* `pattern` is the path of `object` with its own keys; recursion ends with the rules' depth. */
+/* Validates `object`, whose rule path is `pattern`. The depth of the rules bounds the recursion. */
 static int check(const json_t *object, const char *pattern, struct error *error)
 {
     const char *key = NULL;
@@ -85,10 +85,9 @@ static int check(const json_t *object, const char *pattern, struct error *error)
                 found = &rules[i];
         }
         if (found == NULL)
-            return error_set(error, ERROR_INVALID, "%s%.100s is not known here", pattern, key);
+            return error_set(error, ERROR_INVALID, "%s%.100s is not a known key", pattern, key);
         if (!has_type(value, found->type))
-            return error_set(error, ERROR_INVALID, "%s%.100s has a value of the wrong kind",
-                             pattern, key);
+            return error_set(error, ERROR_INVALID, "%s%.100s has the wrong type", pattern, key);
         (void)snprintf(path, sizeof(path), "%s.", found->path);
         if (json_is_object(value) && check(value, path, error) < 0)
             return -1;
@@ -109,7 +108,7 @@ static int read_yaml(const char *path, json_t **ret_root, struct error *error)
             const json_t *root = documents.items[0].json;
             result = json_is_object(root) ? check(root, "", error)
                                           : error_set(error, ERROR_INVALID,
-                                                      "it is not a map of mirrors and configs");
+                                                      "expected a map with mirrors and configs");
             if (result == 0)
                 *ret_root = json_deep_copy(root);
             spec_documents_fini(&documents);
@@ -129,7 +128,7 @@ static int read_docker(const char *path, json_t **ret_root, struct error *error)
     if (result == 0 && text.size_bytes > 0) {
         *ret_root = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
         if (*ret_root == NULL)
-            result = error_set(error, ERROR_INVALID, "%s is not JSON", path);
+            result = error_set(error, ERROR_INVALID, "%s is not valid JSON", path);
     }
     buf_fini(&text);
     return result;
@@ -159,9 +158,9 @@ void config_free(struct config *config)
     mem_free(config);
 }
 
-/* ---- where to ask */
+/* ---- Endpoints */
 
-/* On this machine a registry usually has no certificate: containerd and docker assume the same. */
+/* A registry on localhost usually has no certificate. containerd and Docker assume the same. */
 static bool is_localhost(const char *host)
 {
     size_t size_bytes = host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":");
@@ -173,7 +172,7 @@ static int add_endpoint(const char *address, struct http_url *endpoints, size_t 
                         struct error *error)
 {
     if (*count == CONFIG_ENDPOINTS_MAX)
-        return error_set(error, ERROR_LIMIT, "a registry has at most %d endpoints",
+        return error_set(error, ERROR_LIMIT, "a registry can have at most %d endpoints",
                          CONFIG_ENDPOINTS_MAX - 1);
     struct http_url *url = &endpoints[*count];
     if (http_url_parse(address, url, error) < 0)
@@ -207,7 +206,7 @@ int config_endpoints(const struct config *config, const char *host,
     size_t mirrors_count = count;
     (void)snprintf(own, sizeof(own), "%s://%s", listed && is_localhost(host) ? "http" : "https",
                    host);
-    /* With a plain-HTTP endpoint of the same address the encrypted one need not be tried. */
+    /* If a mirror has the same address, such as over plain HTTP, do not add the HTTPS endpoint. */
     struct http_url url;
     if (http_url_parse(registry_is_hub(host) ? HUB_ADDRESS : own, &url, error) < 0)
         return -1;
@@ -224,7 +223,7 @@ int config_endpoints(const struct config *config, const char *host,
     return 0;
 }
 
-/* ---- who we are */
+/* ---- Credentials and TLS */
 
 void config_credentials(const struct config *config, const char *authority, const char *repository,
                         struct credentials_list *ret_list)

@@ -24,10 +24,10 @@ void credentials_fini(struct credentials *credentials)
     *credentials = (struct credentials){.user = NULL};
 }
 
-/* ---- which keys fit */
+/* ---- Matching keys */
 
-/* Copies a host with '/' for '.', so that FNM_PATHNAME keeps a '*' within one label. False: too
- * long. */
+/* Copies a host with '.' replaced by '/', so that FNM_PATHNAME keeps '*' within one label. Returns
+ * false if it is too long. */
 static bool split_labels(const char *host, size_t size_bytes,
                          char labels[static HTTP_AUTHORITY_BYTES_MAX])
 {
@@ -52,7 +52,7 @@ static bool host_fits(const char *host, size_t size_bytes, const char *authority
            (registry_is_hub(name) && registry_is_hub(authority));
 }
 
-/* Returns the length of the key's path, or -1 if the key means another place. */
+/* Returns the length of the key's path, or -1 if the key does not match. */
 static int path_that_fits(const char *key, const char *authority, const char *repository)
 {
     const char *scheme = strstr(key, "://");
@@ -62,7 +62,7 @@ static int path_that_fits(const char *key, const char *authority, const char *re
     size_t path_bytes = strlen(path);
     while (path_bytes > 0 && path[path_bytes - 1] == '/')
         path_bytes--;
-    /* Docker's own keys end with the version of the protocol. */
+    /* Docker's own keys end with the protocol version. */
     if (path_bytes == 2 && (memcmp(path, "v1", 2) == 0 || memcmp(path, "v2", 2) == 0))
         path_bytes = 0;
     bool below =
@@ -83,9 +83,9 @@ const json_t *registry_find_host(const json_t *hosts, const char *authority)
     return NULL;
 }
 
-/* ---- what they say */
+/* ---- Parsing entries */
 
-/* base64 of "user:password" */
+/* Decodes a base64 "user:password" pair. */
 static void take_pair(const char *encoded, struct credentials *credentials)
 {
     size_t encoded_bytes = strlen(encoded);
@@ -96,7 +96,7 @@ static void take_pair(const char *encoded, struct credentials *credentials)
     const char *colon = size > 0 ? strchr((char *)text, ':') : NULL;
     if (colon != NULL) {
         credentials->user = mem_strndup((char *)text, (size_t)(colon - (char *)text));
-        credentials->password = mem_strdup(colon + 1); /* the padding decodes to NULs */
+        credentials->password = mem_strdup(colon + 1); /* The padding decodes to NULs. */
     }
     mem_free(text);
 }
@@ -140,7 +140,7 @@ void credentials_add(struct credentials_list *list, const json_t *hosts, const c
             continue;
         struct credentials credentials = credentials_of(entry);
         if (credentials.user == NULL && credentials.identity_token == NULL) {
-            credentials_fini(&credentials); /* only certificates, say */
+            credentials_fini(&credentials); /* For example, an entry with only certificates. */
             continue;
         }
         size_t at = list->count++;

@@ -9,10 +9,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define REDIRECTS_MAX 5 /* registry -> region -> object store is the longest usual way */
-/* 401 -> token -> 401 because it has just expired -> token. */
+#define REDIRECTS_MAX 5 /* The longest common chain is registry -> region -> object store. */
+/* Allows a second token in case the first one has just expired. */
 #define AUTHORIZATIONS_MAX 2
-/* A server that asks for a longer pause is left alone until the next try of the pod. */
+/* If the server asks for a longer delay, the pull fails until the pod's next attempt. */
 #define RETRY_AFTER_S_MAX 30
 #define BUSY_TRIES_MAX    3
 #define REASON_BYTES_MAX  ((size_t)64 << 10)
@@ -43,9 +43,10 @@ void endpoint_fini(struct endpoint *endpoint)
     mem_free(endpoint->repository);
 }
 
-/* ---- refusals in words */
+/* ---- Error responses */
 
-/* The server's own reason (OCI distribution spec 1.1, "Error Codes"), fit for a terminal. */
+/* Reads the server's error message (OCI distribution spec 1.1, "Error Codes") as printable
+ * ASCII. */
 static void read_reason(struct http_exchange *exchange, char reason[static 256])
 {
     struct buf body;
@@ -57,7 +58,8 @@ static void read_reason(struct http_exchange *exchange, char reason[static 256])
     const json_t *first = json_array_get(json_object_get(root, "errors"), 0);
     const char *text = json_string_value(json_object_get(first, "message"));
     if (text == NULL)
-        text = json_string_value(json_object_get(root, "details")); /* Docker Hub's token service */
+        /* Used by Docker Hub's token service. */
+        text = json_string_value(json_object_get(root, "details"));
     for (; text != NULL && text[size_bytes] != '\0' && size_bytes < 200; size_bytes++)
         reason[size_bytes] =
             text[size_bytes] >= ' ' && text[size_bytes] <= '~' ? text[size_bytes] : '?';
@@ -73,18 +75,18 @@ int endpoint_explain(struct http_exchange *exchange, const char *authority, stru
         enum error_code code;
         const char *text;
     } meanings[] = {
-        {401, ERROR_DENIED, "does not accept who we are"},
-        {403, ERROR_DENIED, "denies access"},
-        {404, ERROR_NOT_FOUND, "does not have it"},
-        {429, ERROR_UNAVAILABLE, "has had too many requests"},
-        {500, ERROR_UNAVAILABLE, "fails"},
-        {502, ERROR_UNAVAILABLE, "does not reach what is behind it"},
-        {503, ERROR_UNAVAILABLE, "is overloaded or being serviced"},
+        {401, ERROR_DENIED, "rejected the credentials"},
+        {403, ERROR_DENIED, "denied access"},
+        {404, ERROR_NOT_FOUND, "does not have the image"},
+        {429, ERROR_UNAVAILABLE, "is rate limiting requests"},
+        {500, ERROR_UNAVAILABLE, "had an internal error"},
+        {502, ERROR_UNAVAILABLE, "cannot reach its upstream server"},
+        {503, ERROR_UNAVAILABLE, "is overloaded or under maintenance"},
     };
     char reason[256];
     int status = http_status(exchange);
     enum error_code code = status >= 500 ? ERROR_UNAVAILABLE : ERROR_CORRUPT;
-    const char *text = "gives an answer that no registry gives";
+    const char *text = "sent an unexpected response";
     for (size_t i = 0; i < sizeof(meanings) / sizeof(meanings[0]); i++)
         if (meanings[i].status == status) {
             code = meanings[i].code;
@@ -95,10 +97,10 @@ int endpoint_explain(struct http_exchange *exchange, const char *authority, stru
                      reason[0] != '\0' ? ": " : "", reason);
 }
 
-/* ---- one request and its redirects */
+/* ---- Requests and redirects */
 
-/* The next address of a redirect; false: this is none. `error` is set if it must not be followed.
- */
+/* Updates `url` for a redirect, or returns false if the response is not one. Sets `error` if the
+ * redirect must not be followed. */
 static bool next_address(const struct http_exchange *exchange, struct http_url *url,
                          struct error *error)
 {
@@ -110,15 +112,15 @@ static bool next_address(const struct http_exchange *exchange, struct http_url *
         return false;
     if (http_url_resolve(url, location, &next, error) == 0) {
         if (url->tls && !next.tls)
-            (void)error_set(error, ERROR_DENIED, "refused to follow it to %s without TLS",
+            (void)error_set(error, ERROR_DENIED, "cannot follow a redirect to %s without TLS",
                             next.host);
         *url = next;
     }
     return true;
 }
 
-/* The authorization is for the registry alone: object stores refuse requests that carry two, and
- * nobody else is to see it. */
+/* Sends the authorization only to the registry's own origin. Object stores reject requests with two
+ * credentials, and other hosts must not see it. */
 static int request_over_redirects(struct endpoint *endpoint, const struct http_url *first,
                                   const char *headers, const char *authorization,
                                   struct http_exchange **ret_exchange, bool *ret_left,
@@ -154,13 +156,14 @@ static int request_over_redirects(struct endpoint *endpoint, const struct http_u
         if (error->code != ERROR_NONE)
             return error_prefix(error, "%s", endpoint->authority);
     }
-    return error_set(error, ERROR_CORRUPT, "%s redirects more than %d times", endpoint->authority,
+    return error_set(error, ERROR_CORRUPT, "%s redirected more than %d times", endpoint->authority,
                      REDIRECTS_MAX);
 }
 
-/* ---- who we are */
+/* ---- Authorization */
 
-/* A copy of what the others use; the lock is held while a token is got, so that one is enough. */
+/* Returns a copy of the shared authorization. The lock is held during renewal, so threads share one
+ * token. */
 static char *current_authorization(struct endpoint *endpoint, unsigned int *ret_number)
 {
     pthread_mutex_lock(&endpoint->lock);
@@ -170,7 +173,8 @@ static char *current_authorization(struct endpoint *endpoint, unsigned int *ret_
     return copy;
 }
 
-/* `number` is that of the authorization which was refused. */
+/* Renews the authorization unless another thread already has. `number` identifies the rejected
+ * one. */
 static int renew_authorization(struct endpoint *endpoint, const struct http_exchange *refusal,
                                unsigned int number, struct error *error)
 {
@@ -189,14 +193,15 @@ static int renew_authorization(struct endpoint *endpoint, const struct http_exch
     return result;
 }
 
-/* ---- until there is an answer */
+/* ---- Retries */
 
-/* Waits as long as a busy server asks for; false: it does not say, or too long. */
+/* Waits for the Retry-After delay of a busy server. Returns false if there is none or it is too
+ * long. */
 static bool wait_for_server(const struct endpoint *endpoint, const struct http_exchange *exchange)
 {
     const struct timespec piece = {.tv_nsec = HTTP_CANCEL_MS * 1000000L};
     const char *text = http_header(exchange, "Retry-After", 0);
-    unsigned long pause_s = text != NULL ? strtoul(text, NULL, 10) : 0; /* a date reads as 0 */
+    unsigned long pause_s = text != NULL ? strtoul(text, NULL, 10) : 0; /* A date parses as 0. */
     int status = http_status(exchange);
     if ((status != 429 && status != 503) || pause_s == 0 || pause_s > RETRY_AFTER_S_MAX)
         return false;
@@ -251,6 +256,6 @@ int endpoint_get(struct endpoint *endpoint, const char *path, const char *header
     int size = snprintf(url.target + prefix_bytes, sizeof(url.target) - prefix_bytes, "/%s/%s",
                         endpoint->repository, path);
     if (size < 0 || (size_t)size >= sizeof(url.target) - prefix_bytes)
-        return error_set(error, ERROR_LIMIT, "the address of the image is too long");
+        return error_set(error, ERROR_LIMIT, "the image URL is too long");
     return get(endpoint, &url, headers, ret_exchange, error);
 }

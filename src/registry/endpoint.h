@@ -1,5 +1,5 @@
-/* One address of a registry: answers its challenges, follows its redirects, and says in words why
- * it refuses. Used by several threads at once. */
+/* One endpoint of a registry. Handles authentication challenges, redirects and error responses.
+ * Thread-safe. */
 #ifndef SHOAL_REGISTRY_ENDPOINT_H
 #define SHOAL_REGISTRY_ENDPOINT_H
 
@@ -9,39 +9,37 @@
 #include "http/client.h"
 
 struct endpoint {
-    struct http_url url; /* its target is the prefix: "/v2" */
+    struct http_url url; /* The target is the API prefix, such as "/v2". */
     char authority[HTTP_AUTHORITY_BYTES_MAX];
-    bool listed; /* in registries.yaml: only then may it have a loopback or link-local address */
+    bool listed; /* Listed in registries.yaml, which allows loopback and link-local addresses. */
     char *repository; /* "library/nginx" */
     struct http_tls *tls;
     struct credentials credentials;
     const atomic_bool *cancelled;
     pthread_mutex_t lock;
-    /* Both guarded by the lock. */
-    char *authorization; /* a header line that was accepted or has just been issued; or NULL */
-    unsigned int authorizations_count; /* how many there have been */
+    /* The lock guards both fields. */
+    char *authorization;               /* The current Authorization header line, or NULL. */
+    unsigned int authorizations_count; /* Incremented on each renewal. */
 };
 
-/* Takes `credentials` in any case. */
+/* Takes ownership of `credentials`, even on failure. */
 int endpoint_init(struct endpoint *endpoint, const struct http_url *url, const char *repository,
                   const struct config *config, struct credentials *credentials,
                   const atomic_bool *cancelled, struct error *error);
 void endpoint_fini(struct endpoint *endpoint);
 
-/*
- * GETs "<prefix>/<repository>/<path>" with these header lines. Only an answer with 200 or 206 is a
- * success. ERROR_NOT_FOUND, ERROR_DENIED (who we are does not suffice), ERROR_UNAVAILABLE (a
- * failing or overloaded server), ERROR_CORRUPT (what no registry says); or as http_begin().
- */
+/* Sends a GET for "<prefix>/<repository>/<path>" with these header lines. Only status 200 or 206 is
+ * a success. Fails with ERROR_NOT_FOUND, ERROR_DENIED (unauthorized), ERROR_UNAVAILABLE (server
+ * error or overload), ERROR_CORRUPT (unexpected response), or like `http_begin`. */
 int endpoint_get(struct endpoint *endpoint, const char *path, const char *headers,
                  struct http_exchange **ret_exchange, struct error *error);
 
-/* token.c: gets a token for the challenge of an answer, or shows the password; `ret_authorization`
- * is a header line. ERROR_DENIED: nothing that we have fits. */
+/* token.c: builds the Authorization header line for a response's challenge, with a token or a
+ * password. Fails with ERROR_DENIED if no credentials apply. */
 int token_answer(const struct endpoint *endpoint, const struct http_exchange *refusal,
-                 char **ret_authorization, struct error *error);
+                   char **ret_authorization, struct error *error);
 
-/* Turns a refusal into an error with the server's own words. */
+/* Converts an error response into an error that includes the server's message. */
 int endpoint_explain(struct http_exchange *exchange, const char *authority, struct error *error);
 
 #endif

@@ -7,27 +7,27 @@
 #include "base/memory.h"
 #include "endpoint.h"
 
-/* What image_store_pull() can read; the server may have other forms of the same image. */
+/* The manifest types that `image_store_pull` supports. */
 #define MANIFEST_HEADERS                                                                           \
     "Accept: application/vnd.oci.image.index.v1+json, "                                            \
     "application/vnd.oci.image.manifest.v1+json, "                                                 \
     "application/vnd.docker.distribution.manifest.list.v2+json, "                                  \
     "application/vnd.docker.distribution.manifest.v2+json\r\n"
 
-/* Each address once for each of the credentials that fit it. */
+/* Each address appears once per matching credential. */
 #define ENDPOINTS_MAX (2 * CONFIG_ENDPOINTS_MAX)
 
 struct registry {
     struct config *config;
-    struct endpoint endpoints[ENDPOINTS_MAX]; /* mirrors, then the registry itself */
+    struct endpoint endpoints[ENDPOINTS_MAX]; /* Mirrors, then the registry itself. */
     size_t endpoints_count;
-    atomic_size_t preferred; /* the one that answered last */
+    atomic_size_t preferred; /* The endpoint that succeeded last. */
     struct image_source source;
 };
 
-/* ---- one endpoint after the other */
+/* ---- Trying each endpoint */
 
-/* Puts what an earlier endpoint said behind what this one says: "...; mirror m: ...". */
+/* Appends an earlier endpoint's error to this one's: "...; mirror m: ...". */
 static void add_reason(struct error *error, const struct error *earlier)
 {
     struct error both = *error;
@@ -37,8 +37,8 @@ static void add_reason(struct error *error, const struct error *earlier)
     *error = both;
 }
 
-/* Calls `get` for each endpoint, from the preferred one on, until one succeeds or `ended` says that
- * another would not do better. */
+/* Calls `get` for each endpoint, starting with the preferred one, until one succeeds or `*ended` is
+ * set. */
 static int try_each(struct registry *registry,
                     int (*get)(struct endpoint *endpoint, void *context, struct error *error),
                     const bool *ended, void *context, struct error *error)
@@ -59,7 +59,7 @@ static int try_each(struct registry *registry,
     return -1;
 }
 
-/* ---- manifests */
+/* ---- Manifests */
 
 struct manifest_request {
     const char *path;
@@ -89,16 +89,16 @@ static int manifest(void *context, const struct image_reference *reference, stru
     return try_each(context, get_manifest, &never, (void *)(uintptr_t)&request, error);
 }
 
-/* ---- blobs */
+/* ---- Blobs */
 
 struct blob_request {
     const char *digest;
     uint64_t offset_bytes;
     const struct image_sink *sink;
-    bool begun; /* some bytes have been handed on: the caller knows where to go on */
+    bool begun; /* Some bytes were delivered, so the caller must resume from there. */
 };
 
-/* Where the body begins: at `offset_bytes`, or at 0 if the server does not know ranges. */
+/* Finds the body's start offset: `offset_bytes`, or 0 if the server does not support ranges. */
 static int find_start(const struct http_exchange *exchange, uint64_t offset_bytes,
                       uint64_t *ret_start_bytes, struct error *error)
 {
@@ -107,7 +107,7 @@ static int find_start(const struct http_exchange *exchange, uint64_t offset_byte
     if (http_status(exchange) == 206 &&
         (range == NULL || sscanf(range, "bytes %llu-", &start_bytes) != 1 ||
          start_bytes > offset_bytes))
-        return error_set(error, ERROR_CORRUPT, "it sends another part than it was asked for");
+        return error_set(error, ERROR_CORRUPT, "the server sent the wrong byte range");
     *ret_start_bytes = start_bytes;
     return 0;
 }
@@ -160,17 +160,17 @@ static int blob(void *context, const struct image_reference *reference, const ch
     struct blob_request request = {
         .digest = digest, .offset_bytes = offset_bytes, .sink = sink, .begun = false};
     (void)size_bytes;
-    (void)reference; /* every endpoint has the repository */
+    (void)reference; /* Each endpoint stores the repository. */
     size_t first = atomic_load(&registry->preferred);
     int result = try_each(registry, get_blob, &request.begun, &request, error);
-    if (result < 0 && request.begun) /* another one may be up */
+    if (result < 0 && request.begun) /* Try another endpoint next time. */
         atomic_store(&registry->preferred, (first + 1) % registry->endpoints_count);
     return result;
 }
 
-/* ---- life */
+/* ---- Lifecycle */
 
-/* One endpoint for each of the credentials, or one without any. */
+/* Adds one endpoint per matching credential, or an anonymous one. */
 static int open_address(struct registry *registry, const struct http_url *url, bool listed,
                         const char *repository, const atomic_bool *cancelled, struct error *error)
 {
@@ -212,8 +212,7 @@ int registry_new(const struct registry_options *options, const char *reference,
         return -1;
     char *slash = strchr(parsed.name, '/');
     if (slash == NULL)
-        return error_set(error, ERROR_INVALID,
-                         "a digest alone does not say which registry has the image");
+        return error_set(error, ERROR_INVALID, "a digest alone does not identify a registry");
     *slash = '\0';
     struct registry *registry = MEM_NEW(struct registry);
     registry->source =

@@ -1,5 +1,5 @@
-/* Who we are: a password (RFC 7617), or a token that a service gives for it (docker's "Token
- * Authentication Specification" and its OAuth2 form for identity tokens). */
+/* Registry authentication, with a password (RFC 7617) or a bearer token (Docker's "Token
+ * Authentication Specification", and its OAuth2 variant for identity tokens). */
 #include <ctype.h>
 #include <jansson.h>
 #include <openssl/evp.h>
@@ -26,7 +26,7 @@ static char *basic_header(const struct credentials *credentials)
     return (char *)buf_take(&header, &size_bytes);
 }
 
-/* Appends `text` for a query or form (RFC 3986 2.3). */
+/* Appends `text`, percent-encoded for a query or form (RFC 3986 2.3). */
 static void append_encoded(struct buf *out, const char *text)
 {
     for (; *text != '\0'; text++)
@@ -59,7 +59,7 @@ static int parse_token(const struct buf *body, char **ret_authorization, struct 
         token = json_string_value(json_object_get(root, "access_token"));
     bool valid = token != NULL && token[0] != '\0';
     for (const char *c = token; valid && *c != '\0'; c++)
-        valid = *c > ' ' && *c <= '~'; /* it becomes a header */
+        valid = *c > ' ' && *c <= '~'; /* The token goes into a header. */
     if (valid) {
         struct buf header = BUF_INIT;
         size_t size_bytes = 0;
@@ -67,7 +67,7 @@ static int parse_token(const struct buf *body, char **ret_authorization, struct 
         *ret_authorization = (char *)buf_take(&header, &size_bytes);
     }
     json_decref(root);
-    return valid ? 0 : error_set(error, ERROR_CORRUPT, "the token service answers without a token");
+    return valid ? 0 : error_set(error, ERROR_CORRUPT, "the token service returned no token");
 }
 
 static int fetch(const struct endpoint *endpoint, const struct http_request *request,
@@ -92,8 +92,8 @@ static int fetch(const struct endpoint *endpoint, const struct http_request *req
     return result;
 }
 
-/* The password goes to the service that the registry names: the protocol is so. It never goes there
- * in the clear if the registry itself is encrypted. */
+/* Gets a bearer token. As the protocol requires, the password goes to the service that the registry
+ * names, but never in cleartext if the registry itself uses TLS. */
 static int bearer(const struct endpoint *endpoint, enum address_scope scope,
                   const struct challenge *challenge, char **ret_authorization, struct error *error)
 {
@@ -118,7 +118,8 @@ static int bearer(const struct endpoint *endpoint, enum address_scope scope,
     }
     int result = http_url_parse(buf_text(&text), &url, error);
     if (result == 0 && endpoint->url.tls && !url.tls)
-        result = error_set(error, ERROR_DENIED, "%s wants a token from %s without TLS: refused",
+        result = error_set(error, ERROR_DENIED,
+                           "%s requires a token from %s without TLS, which is not allowed",
                            endpoint->authority, url.host);
     if (result == 0)
         result = fetch(endpoint, &request, ret_authorization, error);
@@ -139,18 +140,17 @@ static bool find_challenge(const struct http_exchange *refusal, const char *sche
 }
 
 int token_answer(const struct endpoint *endpoint, const struct http_exchange *refusal,
-                 char **ret_authorization, struct error *error)
+                   char **ret_authorization, struct error *error)
 {
     struct challenge challenge;
     if (find_challenge(refusal, "Bearer", &challenge) && challenge.realm[0] != '\0')
         return bearer(endpoint, http_scope(refusal), &challenge, ret_authorization, error);
     if (!find_challenge(refusal, "Basic", &challenge))
-        return error_set(error, ERROR_DENIED,
-                         "%s wants to know who we are in a way that is not supported",
+        return error_set(error, ERROR_DENIED, "%s requires an unsupported authentication scheme",
                          endpoint->authority);
     if (endpoint->credentials.user == NULL)
         return error_set(error, ERROR_DENIED,
-                         "%s wants a user name and a password: put them into registries.yaml",
+                         "%s requires a user name and password: add them to registries.yaml",
                          endpoint->authority);
     *ret_authorization = basic_header(&endpoint->credentials);
     return 0;

@@ -27,7 +27,7 @@ case_an_image_comes_from_a_registry_or_says_why_not() {
     expect_soon 20 "the pod runs" one_is_ready
     expect_soon 10 "the other says why it does not" eval \
         "machine_exec m2 shoal describe pod missing | grep -E 'ErrImagePull|ImagePullBackOff'"
-    expect_match "the reason" "$REGISTRY_HOST does not have it" "$(machine_exec m2 shoal describe pod missing)"
+    expect_match "the reason" "$REGISTRY_HOST does not have the image" "$(machine_exec m2 shoal describe pod missing)"
     machine_exec m1 shoal delete pod good missing
     machine_signal m6 registry KILL
     then_clean

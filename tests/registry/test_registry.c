@@ -262,11 +262,11 @@ static const struct {
 } refusals[] = {
     {"HTTP/1.1 404 No\r\n\r\n{\"errors\":[{\"message\":\"manifest \\u001bunknown\"}]}",
      ERROR_NOT_FOUND, "manifest ?unknown"},
-    {"HTTP/1.1 403 No\r\n\r\n", ERROR_DENIED, "denies"},
-    {"HTTP/1.1 429 Busy\r\nRetry-After: 600\r\n\r\n", ERROR_UNAVAILABLE, "too many"},
+    {"HTTP/1.1 403 No\r\n\r\n", ERROR_DENIED, "denied"},
+    {"HTTP/1.1 429 Busy\r\nRetry-After: 600\r\n\r\n", ERROR_UNAVAILABLE, "rate limiting"},
     {"HTTP/1.1 500 Oh\r\n\r\n", ERROR_UNAVAILABLE, "status 500"},
     {"HTTP/1.1 418 Tea\r\n\r\n", ERROR_CORRUPT, "status 418"},
-    {"HTTP/1.1 401 Who\r\n\r\n", ERROR_DENIED, "who we are"},
+    {"HTTP/1.1 401 Who\r\n\r\n", ERROR_DENIED, "unsupported authentication"},
     {"HTTP/1.1 401 Who\r\nWWW-Authenticate: Basic realm=x\r\n\r\n", ERROR_DENIED,
      "registries.yaml"},
     {"HTTP/1.1 302 There\r\nLocation: http://169.254.169.254/latest/meta-data\r\n\r\n",
@@ -275,10 +275,10 @@ static const struct {
     {"HTTP/1.1 401 Who\r\nWWW-Authenticate: Bearer realm=\"http://[fe80::1]/\"\r\n\r\n",
      ERROR_DENIED, "fe80::1"},
     {"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nshort", ERROR_UNAVAILABLE, "middle"},
-    {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", ERROR_CORRUPT, "not HTTP"},
-    {"SSH-2.0-x\r\n", ERROR_CORRUPT, "not HTTP"},
+    {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", ERROR_CORRUPT, "invalid HTTP"},
+    {"SSH-2.0-x\r\n", ERROR_CORRUPT, "invalid HTTP"},
     {"", ERROR_UNAVAILABLE, "closed"},
-    {NULL, ERROR_DENIED, "given up"},
+    {NULL, ERROR_DENIED, "canceled"},
 };
 
 START_TEST(refusals_have_a_reason)
@@ -352,10 +352,10 @@ END_TEST
 static const struct {
     const char *text, *part;
 } configs[] = {
-    {"mirrors: {x: {endpoints: []}}\n", "mirrors.*.endpoints is not known"},
-    {"configs: {x: {auth: {username: 5}}}\n", "wrong kind"},
+    {"mirrors: {x: {endpoints: []}}\n", "mirrors.*.endpoints is not a known key"},
+    {"configs: {x: {auth: {username: 5}}}\n", "wrong type"},
     {"configs: {x: {auth: \n", "registry-"},
-    {"- a\n", "not a map"},
+    {"- a\n", "expected a map"},
     {"mirrors: {'*': {endpoint: ['registry.lan']}}\n", "http://"},
     {"configs: {'127.0.0.1:%d': {tls: {ca_file: /nowhere}}}\n", "/nowhere"},
 };
