@@ -12,7 +12,7 @@
 /* Kubernetes' default tolerationSeconds for both taints. */
 #define ONCE_PATIENCE_S 300
 
-/* ---- how long */
+/* ---- toleration time */
 
 /* As in Kubernetes, the first toleration that matches the taint counts. */
 static const struct spec_toleration *find_toleration(const struct spec_workload *spec,
@@ -30,7 +30,7 @@ static uint32_t patience_of(const struct control_workload *workload)
         find_toleration(workload->spec, "node.kubernetes.io/unreachable");
     if (toleration == NULL)
         toleration = find_toleration(workload->spec, "node.kubernetes.io/not-ready");
-    if (workload->controller->everywhere) /* nothing would replace its pod */
+    if (workload->controller->everywhere) /* No other node could replace the pod. */
         return 0;
     if (toleration == NULL)
         return workload->once.applies ? ONCE_PATIENCE_S : 0;
@@ -126,7 +126,7 @@ static void stop_deleted(const struct scene *scene, const struct control_workloa
     }
 }
 
-/* ---- which claims are awaited */
+/* ---- awaited assignments */
 
 struct absent {
     struct held held;
@@ -157,7 +157,7 @@ static bool note_started(void *context, const struct store_claim_brief *claim)
     return !*found;
 }
 
-/* Returns false if the pod would be stopped anyway, were its node reachable. */
+/* Returns false if the pod would be stopped even if its node were reachable. */
 static bool is_wanted(const struct scene *scene, const struct control_workload *workload,
                       const struct absent *absent)
 {
@@ -170,7 +170,7 @@ static bool is_wanted(const struct scene *scene, const struct control_workload *
     if (is_replaced || absent->held.state == WIRE_CLAIM_STATE_STOPPING ||
         absences_was_deleted(scene->view->store, workload, absent->ordinal, absent->held.pod_uid))
         return false;
-    if (spec == NULL) /* not decoded at the moment; the next evaluation decides */
+    if (spec == NULL) /* The spec is not decoded; the next reconciliation decides. */
         return true;
     bool is_rolled = absent->held.template_hash != workload->template_hash &&
                      !controller->names_fixed && !spec->strategy.recreate && !spec->paused;

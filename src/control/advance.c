@@ -1,14 +1,11 @@
-/*
- * Carries out what the controller wishes for slots whose pods have old templates, for this node's
- * own pods. A holder whose disk is stuck waits: it could not start what it would stop the old one
- * for.
- */
+/* Replaces local pods of old templates, as the workload's controller requests. A node whose disk is
+ * stuck waits, because it could not start the replacement. */
 #include "control_internal.h"
 #include "where.h"
 
-/* A pod of a newer version than is known here (its record was lost with the disk, or has not come
- * yet) is not old until this node has caught up with its peers: the generation of a slot never
- * falls (design 10, 8). A version that nobody knows then is lost, and its pods go. */
+/* Returns true if the pod must be replaced. A pod may be newer than any version known here, because
+ * the record was lost with the disk or has not arrived. A slot's generation must never decrease, so
+ * such a pod counts as old only after this node has caught up with its peers. */
 static bool is_old(const struct scene *scene, const struct control_workload *workload,
                    const struct held *own)
 {
@@ -31,19 +28,19 @@ static void stop_old(const struct scene *scene, const struct control_workload *w
         pod_stop(scene, pod, "the template changed", !workload->spec->strategy.recreate);
 }
 
-/* Where two old pods stand side by side, the newer one was to replace the older, which would have
- * stopped if the newer had ever been available. */
+/* Stops an old pod that never became available. Of two old pods in one slot, the newer was meant to
+ * replace the older, which would have stopped had the newer ever been available. */
 static void stop_failed(const struct scene *scene, const struct control_workload *workload,
                         const struct slot_claims *slot, const struct held *own)
 {
     bool idle = is_old(scene, workload, own) && !own->available && !held_finished(own);
     struct control_pod *pod = idle ? pod_find(scene->control, own->pod_uid) : NULL;
     if (pod != NULL && (slot->old_node != 0 || own->object_generation > slot->idle_first))
-        pod_stop(scene, pod, "a newer version replaces it before it was ever available", false);
+        pod_stop(scene, pod, "replaced by a newer version before it became available", false);
 }
 
-/* Its pod has to leave this node. Where only one may run at a time, it stops first; its heirs do
- * the rest. */
+/* Moves a pod off this node. If only one pod may run at a time, the pod stops first and a successor
+ * fills the slot. */
 static void move_slot(const struct scene *scene, struct control_workload *workload,
                       struct candidates *candidates, uint32_t ordinal,
                       const struct slot_claims *slot)
@@ -53,11 +50,11 @@ static void move_slot(const struct scene *scene, struct control_workload *worklo
     spec_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
                           &unavailable);
     if (pod != NULL && pod->given_boot_ms != 0)
-        return; /* to one node, or to none (balance.c) */
+        return; /* Already offered to one specific node (balance.c). */
     if (surge > 0 && !workload->controller->names_fixed && !workload->controller->everywhere)
         offer_elsewhere(scene, workload, candidates, ordinal);
     else if (pod != NULL)
-        pod_stop(scene, pod, "its node leaves the cluster", false);
+        pod_stop(scene, pod, "the node is leaving the cluster", false);
 }
 
 static void stop_ended(const struct scene *scene, const struct held *own, const char *why)

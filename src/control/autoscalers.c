@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 
-/* The longest window of a proposal. */
+/* The longest stabilization window. */
 #define HISTORY_KEPT_MS 3600000
 
 struct use_entry {
@@ -131,7 +131,8 @@ void autoscalers_hear(struct autoscalers *autoscalers, uint64_t node,
 bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
                          boot_ms_t now_boot_ms, uint64_t *ret_requests_milli)
 {
-    struct rates_by_object rates = autoscalers->rates; /* the head is one pointer */
+    /* Copy the head, which is one pointer, to drop const. */
+    struct rates_by_object rates = autoscalers->rates;
     struct rate_entry probe = rate_probe(object_uid, 0);
     struct rate_entry *entry = RB_NFIND(rates_by_object, &rates, &probe);
     bool heard = false;
@@ -149,7 +150,8 @@ bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t ob
 bool autoscalers_use_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
                         boot_ms_t now_boot_ms, struct wire_pod_use *ret_use)
 {
-    struct uses_by_pod uses = autoscalers->uses; /* the head is one pointer; finding only reads */
+    /* Copy the head to drop const; RB_FIND only reads. */
+    struct uses_by_pod uses = autoscalers->uses;
     struct use_entry probe = {.heard_boot_ms = 0};
     memcpy(probe.use.pod_uid, pod_uid, sizeof(probe.use.pod_uid));
     const struct use_entry *entry = RB_FIND(uses_by_pod, &uses, &probe);

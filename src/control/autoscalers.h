@@ -1,9 +1,6 @@
-/*
- * What this node knows for the autoscalers whose turn is its own: what pods use and which requests
- * proxies pass on, as their nodes tell, and what was proposed and changed lately. Forgotten when it
- * is not renewed, and lost with the node: the next one in the chain begins anew
- * (proto/placement.md 8).
- */
+/* Metrics and history for the autoscalers that this node coordinates: pod usage and request rates
+ * as reported by other nodes, and recent proposals and changes. Entries expire unless refreshed.
+ * Nothing is replicated, so a new coordinator starts empty (proto/placement.md 8). */
 #ifndef SHOAL_CONTROL_AUTOSCALERS_H
 #define SHOAL_CONTROL_AUTOSCALERS_H
 
@@ -11,11 +8,11 @@
 #include "scaling.h"
 #include "wire/wire.h"
 
-/* Of this many pods; what others tell beyond is not kept. */
+/* Maximum number of pods with stored usage. Further reports are dropped. */
 #define USES_MAX 65536
-/* Of this many objects and nodes, likewise. */
+/* Maximum number of stored (object, node) request rates. */
 #define RATES_MAX 65536
-/* Two of three datagrams may get lost. */
+/* Tolerates the loss of two out of three datagrams. */
 #define USE_KEPT_MS (3 * SCALING_STEP_MS)
 
 struct use_entry;
@@ -25,10 +22,10 @@ RB_HEAD(uses_by_pod, use_entry);
 RB_HEAD(rates_by_object, rate_entry);
 RB_HEAD(autoscalers_by_uid, autoscaler_entry);
 
-/* Zeroed: empty. */
+/* A zeroed struct is empty. */
 struct autoscalers {
     struct uses_by_pod uses;
-    struct rates_by_object rates; /* of one object those of all nodes */
+    struct rates_by_object rates; /* Ordered by object, then by node. */
     size_t uses_count, rates_count;
     struct autoscalers_by_uid entries;
 };
@@ -36,17 +33,17 @@ struct autoscalers {
 void autoscalers_fini(struct autoscalers *autoscalers);
 void autoscalers_hear(struct autoscalers *autoscalers, uint64_t node,
                       const struct wire_usage *usage, boot_ms_t now_boot_ms);
-/* False: it is not known, or not any more. */
+/* Returns false if the pod's usage is unknown or has expired. */
 bool autoscalers_use_of(const struct autoscalers *autoscalers, const uint8_t pod_uid[static 16],
                         boot_ms_t now_boot_ms, struct wire_pod_use *ret_use);
-/* Requests a second for the Ingress or Service through all proxies, in thousandths. False: nobody
- * has told any lately. */
+/* Sums the request rate of an Ingress or Service over all proxies, in thousandths of a request per
+ * second. Returns false if there is no recent report. */
 bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
                          boot_ms_t now_boot_ms, uint64_t *ret_requests_milli);
-/* Of one autoscaler; begins with an empty one. */
+/* Returns the autoscaler's history, creating an empty one if necessary. */
 struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
                                             const uint8_t uid[static 16], boot_ms_t now_boot_ms);
-/* Drops what is old. O(all). */
+/* Drops expired entries. O(entries). */
 void autoscalers_tidy(struct autoscalers *autoscalers, boot_ms_t now_boot_ms);
 
 #endif

@@ -1,13 +1,11 @@
-/*
- * A machine that joins or comes back gets work. A node whose load is above the mean gives pods to
- * it, one at a time: it marks its claim (`moves`) and offers the slot to that node, which takes it
- * only as long as it stays below the mean itself. So no more pods move than it should have, though
- * nobody counts for all, and none moves on. The new pod starts first.
+/* Rebalances pods onto nodes that join or return. A node whose load is above the mean hands over
+ * one pod at a time: it sets `moves` on the assignment and offers the slot to the new node, which
+ * accepts only while its own load stays below the mean. This limits the number of moves without a
+ * central count, and no pod moves twice. The new pod starts first.
  *
- * Only pods that lose nothing by it move: of Deployments that may have one pod more for a moment,
- * without data in volumes, and not with the annotation `shoal.dev/rebalance: never`. Replicas stay
- * as spread as they were.
- */
+ * Only pods that can move without harm do so: those of Deployments that allow a surge, have no data
+ * in volumes, and lack the annotation `shoal.dev/rebalance: never`. A move never worsens the spread
+ * of replicas. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,17 +14,17 @@
 #include "control_internal.h"
 #include "where.h"
 
-/* After members came or went: a machine that restarts takes its pods again first. */
+/* Delay after a membership change, so that a restarted node can resume its own pods first. */
 #define BEGIN_MS 3000
-/* Between two pods that a node gives away. */
+/* Interval between two pods that a node hands over. */
 #define STEP_MS 300
-/* A machine counts as new for so long. Later differences even out with the next rollouts. */
+/* How long a node counts as new. Later imbalances even out with the next rollouts. */
 #define SPAN_MS 30000
-/* Pods looked at in a step; each costs a look at all nodes at most. */
+/* Pods examined per step. Each costs at most one pass over all nodes. */
 #define LOOKS_MAX 16
-/* The other node answers within that, or has its share. */
+/* If the other node does not accept within this time, it has enough pods. */
 #define ANSWER_MS 1000
-/* The new pod is Ready within that, or the old one stays. */
+/* If the new pod is not Ready within this time, the old one stays. */
 #define READY_MS 60000
 
 void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
@@ -36,7 +34,7 @@ void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
         control->balance.due_boot_ms = now_boot_ms + BEGIN_MS;
 }
 
-/* ---- who is new */
+/* ---- new nodes */
 
 static int compare_lives(const void *left, const void *right)
 {
@@ -60,9 +58,9 @@ static void note_newcomer(const struct scene *scene, uint64_t node)
         (struct newcomer){.node = node, .until_boot_ms = scene->view->now.boot_ms + SPAN_MS};
 }
 
-/* Those that this node finds when it starts are not new. Who went or restarted is: it may have lost
- * its pods, and be back at once. So is who was drained, and takes pods again. Members come in the
- * order of their ids. */
+/* Finds the new nodes. Nodes that are present at startup are not new. A node that disappeared or
+ * restarted is, because it may return at once without its pods, and so is an uncordoned node.
+ * Members are sorted by ID. */
 static void note_members(const struct scene *scene)
 {
     struct balance *balance = &scene->control->balance;
@@ -101,7 +99,7 @@ static bool any_is_new(const struct scene *scene)
     return false;
 }
 
-/* ---- loads, in parts per million of what there is */
+/* ---- load, in parts per million of capacity */
 
 enum dimension { CPU, MEMORY, PODS, DIMENSIONS_COUNT };
 
@@ -117,14 +115,14 @@ static uint64_t share_ppm(uint64_t used, uint64_t capacity)
     return capacity == 0 ? 1000000 : (uint64_t)((unsigned __int128)used * 1000000 / capacity);
 }
 
-/* Of what the cluster is short of most. */
+/* Loads in the resource that is scarcest in the cluster. */
 struct loads {
     enum dimension dimension;
     uint64_t mean_ppm, own_ppm, least_ppm;
-    const struct control_member *self, *least; /* the emptiest new one; NULL: there is none */
+    const struct control_member *self, *least; /* `least` is the least loaded new node, or NULL. */
 };
 
-/* What this node has booked is newer in its ledger. */
+/* Returns a member's allocated resources. For this node, the allocator is more current. */
 static struct wire_resources used_by(const struct scene *scene, const struct control_member *member)
 {
     const struct place_ledger *ledger = &scene->control->ledger;
@@ -181,7 +179,7 @@ static uint64_t pod_ppm(const struct loads *loads, const struct spec_requests *r
                      amount_of(&member->record->capacity, loads->dimension));
 }
 
-/* ---- giving */
+/* ---- offering pods */
 
 static bool may_move(const struct control_workload *workload)
 {
@@ -200,7 +198,8 @@ static bool is_same_zone(const struct control_member *a, const struct control_me
            (zone.size_bytes == 0 || memcmp(zone.data, other.data, zone.size_bytes) == 0);
 }
 
-/* The slot's chain has the other node, and there the pod is as good as here for its workload. */
+/* Returns true if `node` is in the slot's preference list and is at least as good a place for the
+ * pod as this node. */
 static bool suits(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
                   uint64_t node)
 {
@@ -282,7 +281,7 @@ void balance_run(const struct scene *scene)
     }
 }
 
-/* ---- taking */
+/* ---- accepting pods */
 
 bool balance_accepts(const struct scene *scene, const struct control_workload *workload)
 {
@@ -291,7 +290,7 @@ bool balance_accepts(const struct scene *scene, const struct control_workload *w
            loads.own_ppm + pod_ppm(&loads, &workload->spec->requests, loads.self) <= loads.mean_ppm;
 }
 
-/* ---- in the end */
+/* ---- timeouts */
 
 bool balance_is_over(const struct scene *scene, struct control_workload *workload,
                      struct control_pod *pod, bool is_followed)

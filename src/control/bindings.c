@@ -1,8 +1,6 @@
-/*
- * The first pod that uses a PersistentVolumeClaim binds it to its node: it asks a strong register,
- * and starts only when that says so (proto/placement.md 11). Everybody then knows the binding as an
- * object (spec/volume.h).
- */
+/* Binds PersistentVolumeClaims. The first pod that uses a PVC binds it to its node through a strong
+ * register, and starts only after the register confirms this (proto/placement.md 11). The binding
+ * is then published as an object (spec/volume.h). */
 #include <stdio.h>
 #include <string.h>
 
@@ -19,33 +17,34 @@
 #include "volumes.h"
 #include "where.h"
 
-/* Questions to registers that are out, or whose answers nobody has taken yet. A voter takes 256. */
+/* Maximum register requests that are outstanding or have an unread response. A voter accepts
+ * 256. */
 #define QUESTIONS_MAX 64
-/* After an answer that was none, and for pods that wait for another one's question. */
+/* Retry delay after an undecided response, and for pods that wait for another pod's request. */
 #define ASK_AGAIN_MS 1000
 #define LOOK_MS      50
-/* How often peers are asked for a claim that only its register knows, once a second and each time
- * with a majority of the voters in reach, before it counts as deleted and forgotten. */
+/* How often peers are queried for a PVC that only its register knows before the PVC counts as
+ * deleted. There is one query per second, and only while a majority of the voters is reachable. */
 #define FETCHES_MAX 10
 
-/* ---- questions to registers */
+/* ---- register requests */
 
 #define VALUE_BYTES_MAX 512
 
 struct control_question {
     TAILQ_ENTRY(control_question) link;
-    uint8_t subject_uid[16]; /* the claim, or the volume */
+    uint8_t subject_uid[16]; /* The PVC or the volume. */
     uint64_t number;
-    uint8_t workload_uid[16]; /* looks again when the answer has come */
+    uint8_t workload_uid[16]; /* The workload to reconcile when the response arrives. */
     bool answered;
-    bool decided; /* `value` is what the register says */
+    bool decided; /* `value` holds the register's value. */
     char value[VALUE_BYTES_MAX];
     size_t value_bytes;
-    uint64_t sequence; /* of the value */
+    uint64_t sequence; /* The sequence number of `value`. */
     boot_ms_t answered_boot_ms;
-    boot_ms_t kept_boot_ms; /* when the value was last written down for all; 0: it was not */
-    bool fetched;           /* peers were asked for the claim that the value names */
-    uint32_t fetches_count; /* for the answers before this one */
+    boot_ms_t kept_boot_ms; /* When the value was last published as an object; 0 if never. */
+    bool fetched;           /* Peers were queried for the PVC that the value names. */
+    uint32_t fetches_count; /* Queries sent for earlier responses. */
 };
 
 static struct control_question *question_of(const struct control *control,
@@ -73,8 +72,8 @@ void volumes_fini(struct control *control)
         drop(control, TAILQ_FIRST(&control->questions));
 }
 
-/* Writes `value`, which is taken, into the subject's register, if its value has that sequence (0:
- * if there is none). */
+/* Writes `value` to the subject's register if the current value has this `sequence` (0 if the
+ * register is empty). Takes ownership of `value`. */
 static void ask(const struct scene *scene, const struct control_workload *workload,
                 const struct store_object *subject, json_t *value, uint64_t sequence)
 {
@@ -125,7 +124,7 @@ void control_register_answered(struct control *control, const struct control_ans
 
 /* ---- binding */
 
-/* Says in the pod's claim why it does not start; once. */
+/* Publishes in the pod's assignment why it is not starting, unless the message is unchanged. */
 static void tell_waiting(const struct scene *scene, const struct control_pod *pod,
                          const char *reason, const char *message)
 {
@@ -140,16 +139,16 @@ static void tell_waiting(const struct scene *scene, const struct control_pod *po
     pod_publish(scene, &claim, NULL, 0);
 }
 
-/* What a pod does until all its claims are bound. */
+/* State for binding the PVCs of one pod. */
 struct binder {
     const struct scene *scene;
     struct control_workload *workload;
     const struct control_pod *pod;
-    boot_ms_t again_boot_ms; /* when to look again */
+    boot_ms_t again_boot_ms; /* When to retry. */
 };
 
-/* What the register of the subject says; a new reference. NULL: not known yet. `wanted` is written
- * if there is nothing, and is taken. */
+/* Returns a new reference to the value of the subject's register, or NULL if it is not known yet.
+ * Writes `wanted` if the register is empty. Takes ownership of `wanted`. */
 static json_t *consult(struct binder *binder, const struct store_object *subject, json_t *wanted)
 {
     struct control *control = binder->scene->control;
@@ -162,7 +161,7 @@ static json_t *consult(struct binder *binder, const struct store_object *subject
     }
     if (question != NULL && question->answered) {
         tell_waiting(binder->scene, binder->pod, "VolumeBinding",
-                     "its volume is bound when a majority of the members that vote can be reached");
+                     "cannot bind the volume until a majority of the voters is reachable");
         binder->again_boot_ms = question->answered_boot_ms + ASK_AGAIN_MS;
         if (now_boot_ms >= binder->again_boot_ms) {
             drop(control, question);
@@ -176,7 +175,7 @@ static json_t *consult(struct binder *binder, const struct store_object *subject
     return NULL;
 }
 
-/* Takes the register over from somebody who has no right to it any more. */
+/* Overwrites a register whose holder no longer has a right to it. */
 static void take_over(struct binder *binder, const struct store_object *subject, json_t *wanted)
 {
     struct control_question *question = question_of(binder->scene->control, subject->uid);
@@ -191,8 +190,9 @@ static void ask_later(struct binder *binder, const struct store_object *subject)
     binder->again_boot_ms = binder->scene->view->now.boot_ms + ASK_AGAIN_MS;
 }
 
-/* Whether the claim that a volume's register names has no use for the volume: it is deleted, it has
- * another volume, or it is a duplicate of `taker`, whose own register decides between the two. */
+/* Returns true if the PVC named in a volume's register no longer needs the volume: it was deleted,
+ * has another volume, or is a duplicate of `taker`. The register of `taker` decides between
+ * duplicates. */
 static bool has_let_go(const struct control_view *view, const json_t *holder, const char *volume,
                        const struct store_object *taker)
 {
@@ -214,7 +214,8 @@ static bool has_let_go(const struct control_view *view, const json_t *holder, co
     return volumes_binding(view, claim, &binding) && strcmp(binding.volume, volume) != 0;
 }
 
-/* A volume that exists gets one claim only. False: not yet, or it has another one. */
+/* Reserves an existing volume for exactly one PVC. Returns false if that is still pending or
+ * another PVC has the volume. */
 static bool hold_disk(struct binder *binder, const struct store_object *disk,
                       const struct store_object *claim)
 {
@@ -230,7 +231,7 @@ static bool hold_disk(struct binder *binder, const struct store_object *disk,
     if (holder != NULL && !holds && has_let_go(binder->scene->view, holder, volume.name, claim))
         take_over(binder, disk, json_incref(wanted));
     else if (holder != NULL && !holds)
-        ask_later(binder, disk); /* soon its claim's binding is known here, too */
+        ask_later(binder, disk); /* The other PVC's binding will arrive soon. */
     json_decref(holder);
     json_decref(wanted);
     return holds;
@@ -249,7 +250,7 @@ static void keep_binding(const struct scene *scene, const struct store_object *c
                           key.namespace_name, "spec", spec_binding_encode(binding)));
 }
 
-/* What this node wants the claim's register to say. */
+/* Returns the value that this node proposes for the PVC's register. */
 static json_t *wanted_binding(const struct scene *scene, const struct store_object *claim,
                               const struct store_object *disk)
 {
@@ -269,8 +270,8 @@ static json_t *wanted_binding(const struct scene *scene, const struct store_obje
     return spec_binding_encode(&binding);
 }
 
-/* Writes down for all what the claim's register says. False: that failed, for the store is full;
- * other pods of the claim do not try sooner, either. */
+/* Publishes the value of the PVC's register as an object. Returns false if the store is full. All
+ * pods of the PVC share the retry delay. */
 static bool keep_answer(struct binder *binder, const struct store_object *claim,
                         const struct spec_binding *binding)
 {
@@ -289,7 +290,7 @@ static bool keep_answer(struct binder *binder, const struct store_object *claim,
     return true;
 }
 
-/* The register names a duplicate of the claim, which may have data: that one becomes current. */
+/* Makes the duplicate that the register names the current PVC, because it may have data. */
 static void reinstate(struct binder *binder, const struct store_object *claim,
                       const struct spec_binding *binding)
 {
@@ -301,8 +302,9 @@ static void reinstate(struct binder *binder, const struct store_object *claim,
         binder->again_boot_ms = scene->view->now.boot_ms + LOOK_MS;
 }
 
-/* The register names a claim that this node has never seen. Either that claim or its deletion is on
- * its way, or both are forgotten. Returns false once no peer has known either for long enough. */
+/* Fetches a PVC that the register names but this node has never seen. Either the PVC or its
+ * deletion is in transit, or both are forgotten. Returns false once no peer has known either for
+ * long enough. */
 static bool seek_holder(struct binder *binder, const struct store_object *claim,
                         const struct spec_binding *binding, const struct store_object *disk)
 {
@@ -325,7 +327,7 @@ static bool seek_holder(struct binder *binder, const struct store_object *claim,
     return true;
 }
 
-/* True: the claim is bound, perhaps to another node. */
+/* Returns true if the PVC is bound, possibly to another node. */
 static bool bind_claim(struct binder *binder, const struct store_object *claim)
 {
     const struct scene *scene = binder->scene;
@@ -375,8 +377,9 @@ static bool note_terminating(void *context, const struct store_claim_brief *clai
     return !predecessor->found;
 }
 
-/* Recreate: the data may be on a server, where the slot's terminating pod on another node still
- * writes. The agent sees to pods of the same node (src/loop/writers.h). */
+/* Returns true if, under the Recreate strategy, the slot has a terminating pod on another node,
+ * which may still be writing to a shared server. The agent handles pods on the same node
+ * (src/loop/writers.h). */
 static bool waits_for_predecessor(const struct scene *scene,
                                   const struct control_workload *workload,
                                   const struct control_pod *pod, const struct spec_workload *spec)
@@ -396,11 +399,11 @@ bool volumes_ready(const struct scene *scene, struct control_workload *workload,
     const struct control_member *self = member_of(scene->view, scene->control->config.node);
     if (waits_for_predecessor(scene, workload, pod, spec)) {
         tell_waiting(scene, pod, "VolumeInUse",
-                     "the pod that it replaces is terminating on another node");
+                     "the previous pod is still terminating on another node");
         workload_due(scene->control, workload, scene->view->now.boot_ms + ASK_AGAIN_MS);
         return false;
     }
-    /* In the order of their names, so that two pods with the same claims do not get one each. */
+    /* Bind in name order, so that two pods with the same PVCs do not get one each. */
     for (size_t i = 0; i <= spec->claims_count && spec->claims_count > 0; i++) {
         struct volumes_place place;
         struct spec_binding binding;

@@ -1,4 +1,5 @@
-/* Which nodes a slot may run on, and in which order they are asked (proto/placement.md). */
+/* Builds a slot's preference list: the nodes that may run it, in the order they are tried
+ * (proto/placement.md). */
 #include <string.h>
 
 #include "base/memory.h"
@@ -21,7 +22,8 @@ const struct control_member *member_of(const struct control_view *view, uint64_t
     return NULL;
 }
 
-/* Nodes that said no to the slot at the current generation; few, since each is asked in turn. */
+/* Nodes that declined the slot at the current generation. There are few, because nodes are tried in
+ * turn. */
 struct decliners {
     const struct scene *scene;
     uint64_t generation;
@@ -32,7 +34,7 @@ struct decliners {
     boot_ms_t first_until_boot_ms;
 };
 
-/* This node knows better than its decline when it has got room since. */
+/* Returns true for a decline of this node that predates the last time it freed resources. */
 static bool is_outdated(const struct control *control, const struct wire_decline *decline,
                         boot_ms_t until_boot_ms)
 {
@@ -84,10 +86,10 @@ bool slot_declined(const struct scene *scene, const struct control_workload *wor
     return declined;
 }
 
-/* What applying one affinity rule to one slot counts for; see RUN_BYTES_MAX. */
+/* The cost of applying one affinity rule to one slot; see RUN_BYTES_MAX. */
 #define RULE_BYTES 16
 
-/* `whole`: also those that declined, or that rules about other pods exclude. */
+/* With `whole`, also includes nodes that declined or that inter-pod rules exclude. */
 static struct chain make_chain(const struct scene *scene, const struct control_workload *workload,
                                const struct spec_workload *spec, struct candidates *candidates,
                                uint32_t ordinal, bool whole)

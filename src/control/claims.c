@@ -1,4 +1,4 @@
-/* What is held of a workload's slots, as its controller sees it. */
+/* Summarizes the assignments of a workload's slots for its controller. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -132,7 +132,8 @@ static bool collect(void *context, const struct store_claim_brief *claim)
     return true;
 }
 
-/* The old pod was stopped for the new one, whose news came first: it serves no more. */
+/* Stops counting an old pod as serving if it was stopped for the new one. The new pod's update may
+ * arrive first. */
 static void forget_stopped(struct slot_claims *slot)
 {
     if (slot->instead && slot->current && slot->current_node != NODES_DIFFER &&

@@ -8,16 +8,17 @@
 #include "control_internal.h"
 #include "where.h"
 
-/* Claims of one workload often change in bursts; acting on each alone would be quadratic. */
+/* Assignments of a workload change in bursts. Reconciling after each change would be quadratic. */
 #define CLAIMS_COALESCE_MS     5
 #define CLAIMS_COALESCE_MS_MAX 250
-/* Members seldom come or go alone, and those that wait for a place wait anyway: the longer, the
- * more of them there are. At a microsecond a slot, looking at them takes two percent of the time at
- * most, however often members come and go. */
+/* Membership changes come in bursts, and pending slots are waiting anyway, so the delay grows with
+ * their number. At a microsecond per slot, reconciling takes at most 2% of the time, however often
+ * membership changes. */
 #define MEMBERS_COALESCE_MS     50
 #define MEMBERS_COALESCE_MS_MAX 5000
 #define MEMBERS_SLOTS_PER_MS    20
-/* A frozen workload is not told when the object that froze it is released or deleted. */
+/* A quarantined workload is polled, because it is not notified when the offending object is
+ * released or deleted. */
 #define FROZEN_RETRY_MS 5000
 
 struct control *control_new(const struct control_config *config)
@@ -25,7 +26,8 @@ struct control *control_new(const struct control_config *config)
     ASSERT(config->node != 0 && config->generation != 0);
     struct control *control = MEM_NEW(struct control);
     control->config = *config;
-    control->config.capacity = (struct wire_resources){.pods = 0}; /* the ledger has its own copy */
+    /* The allocator has its own copy. */
+    control->config.capacity = (struct wire_resources){.pods = 0};
     control->ledger_changed = true;
     prng_seed(&control->prng, config->seed);
     place_ledger_init(&control->ledger, &config->capacity);
@@ -64,7 +66,7 @@ void control_free(struct control *control)
     mem_free(control);
 }
 
-/* ---- marks */
+/* ---- change notifications */
 
 void control_object_changed(struct control *control, const uint8_t workload_uid[static 16],
                             const char *key, boot_ms_t now_boot_ms)
@@ -77,9 +79,9 @@ void control_name_changed(struct control *control, const char *key, boot_ms_t no
     workloads_name_due(control, key, now_boot_ms);
 }
 
-/* To look at a workload costs about a microsecond a slot, and each pod changes three times on its
- * way: what is large waits for more news, so that it takes no more than half a percent of the time.
- */
+/* Returns how long to batch assignment changes. Reconciling costs about a microsecond per slot, and
+ * each pod changes three times while starting, so large workloads wait longer to stay below 0.5% of
+ * the time. */
 static uint64_t coalesce_ms(const struct control_workload *workload)
 {
     uint64_t ms = CLAIMS_COALESCE_MS + (workload->slots_count + workload->nodes_count) / 5;
@@ -156,7 +158,7 @@ struct occupancy {
     const struct control_view *view;
     const struct control_workload *workload;
     uint64_t template_hash;
-    bool alone; /* no new pod starts beside an old one */
+    bool alone; /* No new pod may start next to an old one. */
     bool taken;
 };
 
@@ -172,7 +174,8 @@ static bool note_taken(void *context, const struct store_claim_brief *claim)
     return !occupancy->taken;
 }
 
-/* Unanswered, the peer goes on by itself after OFFER_RETRY_MS. */
+/* Accepts, declines or ignores an offer. If it is ignored, the peer continues after
+ * OFFER_RETRY_MS. */
 static void answer_offer(const struct scene *scene, struct control_workload *workload,
                          const struct wire_offer *offer)
 {
@@ -182,7 +185,7 @@ static void answer_offer(const struct scene *scene, struct control_workload *wor
         workload->generation != offer->object_generation ||
         offer->slot.ordinal >= workload->slots_count || self == NULL)
         return;
-    /* A slot that holds an old pod is offered by its holder, who has no room for the new one. */
+    /* A slot with an old pod is offered by its node when the new pod does not fit there. */
     uint32_t surge, unavailable;
     spec_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
                           &unavailable);
@@ -218,7 +221,7 @@ void control_offered(struct control *control, const struct control_view *view,
     size_t run_bytes = control->run_bytes;
     store_enter(view->store, workload->key);
     workload_refresh(&scene, workload);
-    control->run_bytes = run_bytes; /* decoding it once must not cost the offers behind this one */
+    control->run_bytes = run_bytes; /* Do not charge the one-time decoding to later offers. */
     answer_offer(&scene, workload, offer);
     workload_rest(control, workload);
     store_leave(view->store);
@@ -241,10 +244,10 @@ bool control_evict(struct control *control, const struct control_view *view,
     return true;
 }
 
-/* ---- the clockwork */
+/* ---- main loop */
 
-/* Frees a workload whose object is gone, once nothing runs for it anywhere; what was made under its
- * name since may begin then. */
+/* Frees a deleted workload once none of its pods runs on any node. A newer workload of the same
+ * name may then start. */
 static void forget_if_over(const struct scene *scene, struct control_workload *workload)
 {
     bool known = workload->hlc != 0 || workload->frozen ||
@@ -281,8 +284,7 @@ void control_run(struct control *control, const struct control_view *view,
         store_leave(view->store);
         if (workload->frozen)
             workload_due(control, workload, view->now.boot_ms + FROZEN_RETRY_MS);
-        /* What an evaluation asks for "now" comes in the next millisecond: time moves on, so this
-         * loop ends. */
+        /* Defer work that is due now by a millisecond, so that this loop terminates. */
         if (workload->due_boot_ms <= view->now.boot_ms) {
             workload_postpone(control, workload);
             workload_due(control, workload, view->now.boot_ms + 1);

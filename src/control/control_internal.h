@@ -1,4 +1,4 @@
-/* What the rooms of this module share. */
+/* Types and functions shared by the files of this module. */
 #ifndef SHOAL_CONTROL_INTERNAL_H
 #define SHOAL_CONTROL_INTERNAL_H
 
@@ -22,166 +22,172 @@
 #include "tasks.h"
 #include "volumes.h"
 
-/* Healing (design 5): the heir of rank r starts by itself after r times this of silence. */
+/* The successor of rank r takes over a vacant slot after r times this delay. */
 #define HEIR_STEP_MS 300
-/* An heir that holds more replicas of the workload than the first waits so much longer: the verdict
- * that a node is dead reaches the others within a second. */
+/* Extra delay for a successor that runs more replicas of the workload than the first successor
+ * does. All nodes learn of a node's death within a second. */
 #define HEIR_CROWDED_MS 1500
-/* A slot that never had a claim: the peer that took the write offers it; the heirs step in only
- * after this. */
+/* Successors wait this long for a slot that was never assigned, because the node that accepted the
+ * write offers it first. */
 #define FIRST_PLACEMENT_WAIT_MS 1000
-/* One claim round to the other candidates: long enough for a LAN round trip and the gossip hot path
- * (20 ms). */
+/* Time for an intent to reach the other candidates: a LAN round trip plus the gossip fast path (20
+ * ms). */
 #define CLAIM_ROUND_MS 100
-/* An offer that was neither claimed nor declined goes to the next candidate after this. */
+/* An unanswered offer goes to the next candidate after this time. */
 #define OFFER_RETRY_MS 300
-/* How long the peer that took a write keeps proposing its slots. */
+/* How long the node that accepted a write keeps offering its slots. */
 #define OFFER_SPAN_MS 10000
-/* Candidates of a slot that compete by load at first placement, and that hear of a claim first
- * (design 5). */
+/* The number of candidates that compete by load for a new slot and are notified of an assignment
+ * first. */
 #define TOP_CANDIDATES 4
-/* How long a decline stands: then the node is asked again. */
+/* How long a decline is valid. Afterward the node is a candidate again. */
 #define DECLINE_HOLD_MS 15000
-/* The same for pods that must not be together: they may go at any moment. */
+/* Validity of a decline due to inter-pod rules. The conflicting pods may leave at any time. */
 #define APART_HOLD_MS 1000
-/* The same for a node that could not start the pod. */
+/* Validity of a decline by a node that could not start the pod. */
 #define REFUSED_HOLD_MS 600000
-/* The same for one that evicted the pod: what fills a disk soon fills it again. */
+/* Validity of a decline by a node that evicted the pod. A pod that filled a disk soon fills it
+ * again. */
 #define FAILED_HOLD_MS 60000
-/* Declines of this node that it can take back before they are over; each costs a message to all. */
+/* The number of its own declines that this node can retract early. Each retraction is a
+ * broadcast. */
 #define DECLINES_REMEMBERED_MAX 64
-/* Replicas of one workload; a larger number is a reason for `describe`, not a reason to fall over.
- */
+/* Maximum replicas per workload. A larger count is reported by `describe` and is not fatal. */
 #define SLOTS_MAX 10000
-/* Of settled workloads so many keep their decoded specs: half a kilobyte each, of thousands that
- * mostly rest. Those that are not settled are looked at all the time and keep theirs: to decode one
- * costs more than a look. */
+/* The number of settled workloads whose decoded specs (about 500 bytes each) stay cached. Unsettled
+ * workloads always keep theirs, because decoding costs more than reconciling. */
 #define SPECS_RESTING_MAX 256
 
-/* 4 bytes: there may be 100,000 of them. */
+/* Kept at 4 bytes, because there may be 100,000 slots. */
 struct control_slot {
-    uint16_t past; /* what it ran last: slot_past() */
+    uint16_t past; /* The version that the slot last ran; see `slot_history`. */
     bool was_claimed;
-    bool past_kept; /* on the disk */
+    bool past_kept; /* The history entry is persisted. */
 };
 
 struct control_past {
-    uint64_t generation;    /* of the version; 0: not known */
-    uint64_t template_hash; /* 0: not one to keep */
+    uint64_t generation;    /* 0 if unknown. */
+    uint64_t template_hash; /* 0 if the template need not be remembered. */
 };
 
-/* One that is out. */
+/* An outstanding offer. */
 struct control_offer {
-    boot_ms_t offered_boot_ms; /* BOOT_MS_NEVER: none */
-    uint64_t node;             /* 0: none was ever made */
-    bool again;                /* the one before went to the same node */
+    boot_ms_t offered_boot_ms; /* BOOT_MS_NEVER if no offer is outstanding. */
+    uint64_t node;             /* 0 if no offer was ever sent. */
+    bool again;                /* The previous offer went to the same node. */
 };
 
 RB_HEAD(control_workload_pods, control_pod);
 
-/* Of nodes, soon after they had started a pod (deaths.c). */
+/* Nodes that died soon after starting a pod of the workload (deaths.c). */
 struct control_deaths {
     uint32_t count;
-    bool is_pinned;         /* by a volume, which shortens the pause */
-    uint64_t template_hash; /* they count for this template alone */
+    bool is_pinned;         /* A volume pins the pod to its node, which shortens the pause. */
+    uint64_t template_hash; /* The deaths count only for this template. */
     boot_ms_t noted_boot_ms;
 };
 
 struct control_workload {
-    uint32_t attempt_bytes; /* the cost of trying one of its pods on this node; see RUN_BYTES_MAX */
-    uint16_t next_offered, next_healed; /* slots at which interrupted passes continue */
+    uint32_t attempt_bytes; /* The cost of trying one pod on this node; see RUN_BYTES_MAX. */
+    uint16_t next_offered, next_healed; /* Slots at which interrupted passes continue. */
     RB_ENTRY(control_workload) by_uid;
     RB_ENTRY(control_workload) by_key;
     RB_ENTRY(control_workload) by_due;
     uint8_t uid[16];
     char *key;
-    const struct controller *controller; /* of the key's kind */
-    bool leased; /* its new pods need a lease on their names, and have no data that binds them */
-    struct control_workload_pods pods; /* ours, by uid */
-    uint64_t hlc, writer;      /* version of the object that `spec` was decoded from; 0: none yet */
-    wall_ms_t written_wall_ms; /* of that version */
+    const struct controller *controller; /* The controller for the workload's kind. */
+    bool leased; /* New pods need a lease on their names, and no volume binds them to a node. */
+    struct control_workload_pods pods; /* Local pods, by UID. */
+    uint64_t hlc, writer;      /* The object version that `spec` was decoded from; 0 if none yet. */
+    wall_ms_t written_wall_ms; /* When that version was written. */
     uint64_t generation;
-    bool deleted; /* no such object any more: our pods go */
+    bool deleted; /* The object no longer exists, so local pods are stopped. */
     bool spec_valid;
-    bool frozen;    /* by a quarantine: its pods stay, and none starts */
-    bool redecided; /* an autoscaler's decision on it has changed */
-    bool settled;  /* one pod of the current template in each slot: nothing to do till claims change
-                    */
-    bool complete; /* all pods ran the current template and were available, when it was looked at
-                      last */
-    uint64_t template_hash;   /* of the spec */
-    struct spec_pairs labels; /* of its pods, by the spec; one block */
-    uint64_t occupancy;       /* of the view that was looked at last */
-    int32_t priority;         /* by its PriorityClass */
-    bool preempts;            /* it may take the place of lower ones */
-    bool is_ruled;            /* the spec has required rules about pods, and stays */
+    bool frozen;    /* Quarantined: existing pods keep running and no new pod starts. */
+    bool redecided; /* An autoscaler's decision for this workload has changed. */
+    /* Each slot has one pod of the current template. Idle until assignments change. */
+    bool settled;
+    /* At the last reconciliation, all pods ran the current template and were available. */
+    bool complete;
+    uint64_t template_hash;
+    struct spec_pairs labels; /* The pod labels from the spec, in one allocation. */
+    uint64_t occupancy;       /* `workload_view.occupancy` at the last reconciliation. */
+    int32_t priority;         /* From the PriorityClass. */
+    bool preempts;            /* May preempt pods of lower priority. */
+    bool is_ruled; /* The spec has required inter-pod rules and is never evicted from the cache. */
     TAILQ_ENTRY(control_workload) ruled;
-    struct spec_workload *spec;            /* NULL: not valid, or let go (workload_rest) */
-    TAILQ_ENTRY(control_workload) resting; /* in `resting` while it is_resting */
+    /* NULL if invalid or evicted from the cache (see `workload_release_spec`). */
+    struct spec_workload *spec;
+    TAILQ_ENTRY(control_workload) resting; /* Links `control.idle` while `is_idle` is set. */
     bool is_resting;
-    struct control_run *run; /* of workloads that run to an end */
+    struct control_run *run; /* Only for run-to-completion workloads. */
     struct control_slot *slots;
     uint32_t slots_count;
-    uint32_t nodes_count;            /* of one that runs everywhere, when it was looked at last */
-    uint32_t slots_made_count;       /* slots in memory: the most that there ever were */
-    boot_ms_t *vacant_since_boot_ms; /* of each slot made; NULL: none is vacant */
+    /* For a per-node workload, the number of nodes at the last reconciliation. */
+    uint32_t nodes_count;
+    uint32_t slots_made_count;       /* Allocated slots; never shrinks. */
+    boot_ms_t *vacant_since_boot_ms; /* One per allocated slot; NULL if no slot is vacant. */
     struct control_past *pasts;
     uint32_t pasts_count, pasts_capacity;
-    struct control_offer *offers; /* of each slot; NULL: none is out */
+    struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
     boot_ms_t due_boot_ms;
-    boot_ms_t submitted_until_boot_ms; /* 0: the write was not ours */
-    boot_ms_t heal_since_boot_ms;      /* may_heal was false before: ranks count from here */
+    boot_ms_t submitted_until_boot_ms; /* 0 if another node accepted the write. */
+    /* When `may_heal` became true. Successor delays count from this time. */
+    boot_ms_t heal_since_boot_ms;
     struct control_deaths deaths;
-    uint32_t patience_s;    /* its pods wait this long for an unreachable node (absences.h) */
-    struct once_state once; /* of a Pod that must not run twice */
-    char *cron_lease;       /* of a Job whose CronJob forbids concurrent runs; else NULL */
-    bool runs_parallel;     /* its pods share that lease */
+    uint32_t patience_s;    /* How long pods wait for an unreachable node (absences.h). */
+    struct once_state once; /* Only for a run-once Pod. */
+    /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */
+    char *cron_lease;
+    bool runs_parallel; /* The Job's pods share `cron_lease`. */
 };
 
 struct control_pod {
     RB_ENTRY(control_pod) by_uid;
     RB_ENTRY(control_pod) of_workload;
-    struct control_workload *workload; /* lives as long as it has pods */
+    struct control_workload *workload; /* A workload is not freed while it has pods. */
     uint8_t uid[16];
     uint32_t ordinal;
     uint64_t grace_ms;
-    boot_ms_t intent_until_boot_ms; /* BOOT_MS_NEVER: started */
-    /* It starts when this is on the disk: its claim, and with it what that names. 0: it is. */
+    boot_ms_t intent_until_boot_ms; /* BOOT_MS_NEVER once the pod has started. */
+    /* The pod starts when this disk sequence number is reached, which makes its assignment and
+     * workload version durable. 0 if they already are. */
     uint64_t sequence;
-    TAILQ_ENTRY(control_pod) waiting; /* while sequence is not 0 */
+    TAILQ_ENTRY(control_pod) waiting; /* Linked while `sequence` is not 0. */
     bool stopping;
-    bool disrupted;            /* it stops by pod_disrupt */
-    boot_ms_t drained_boot_ms; /* it is told to stop then; BOOT_MS_NEVER: it was, or runs on */
-    bool finished;             /* succeeded or failed for good: holds no resources */
-    boot_ms_t
-        refused_boot_ms; /* since when it cannot be started here; 0: it can, as far as known */
+    bool disrupted; /* Stopped by `pod_disrupt`. */
+    /* When the drain ends and the pod is stopped; BOOT_MS_NEVER if not draining. */
+    boot_ms_t drained_boot_ms;
+    bool finished;             /* Succeeded or failed permanently; holds no resources. */
+    boot_ms_t refused_boot_ms; /* When the runtime rejected the pod; 0 if it has not. */
     boot_ms_t finished_boot_ms;
-    boot_ms_t given_boot_ms; /* another node was asked to take the slot (balance.c); 0: none */
-    boot_ms_t moves_after_boot_ms; /* 0: it is where it should be (moves.c) */
-    bool preempts; /* it starts when those are gone whose place it takes (preempt.c) */
-    boot_ms_t preempts_until_boot_ms; /* 0: they were not told yet */
-    bool replace; /* once gone, the same slot is claimed again here at once (stop-first rollout) */
-    struct control_lease *lease;     /* on its name; NULL: none was asked for */
-    struct control_lease *run_lease; /* shared by the pods of a parallel run; or NULL */
+    /* When the slot was offered to another node (balance.c); 0 if it was not. */
+    boot_ms_t given_boot_ms;
+    boot_ms_t moves_after_boot_ms; /* 0 if the pod does not need to move (moves.c). */
+    bool preempts; /* The pod starts once its preemption victims are gone (preempt.c). */
+    boot_ms_t preempts_until_boot_ms; /* 0 if the victims have not been stopped yet. */
+    bool replace; /* Assign the slot here again as soon as this pod is gone (stop-first rollout). */
+    struct control_lease *lease;     /* The lease on the pod's name; NULL if none was requested. */
+    struct control_lease *run_lease; /* The lease shared by the pods of a parallel Job, or NULL. */
     struct once_pod once;
 };
 
 /* See leases.c. */
 struct control_lease {
     TAILQ_ENTRY(control_lease) link;
-    struct control_pod *pod; /* NULL: it is gone, and the lease is given back */
+    struct control_pod *pod; /* NULL if the pod is gone and the lease is to be released. */
     uint8_t pod_uid[16];
     char *name;
-    uint64_t ticket; /* of the request that is out; 0: none */
+    uint64_t ticket; /* Identifies the outstanding request; 0 if there is none. */
     enum control_lease_outcome outcome;
-    uint64_t token;          /* of the last grant; 0: there was none */
-    boot_ms_t until_boot_ms; /* the pod may run until then; 0: not at all */
-    boot_ms_t told_boot_ms;  /* what the keeper was told of it */
-    boot_ms_t ask_boot_ms;   /* next */
-    boot_ms_t start_boot_ms; /* the pod does not start before this */
-    bool shared;             /* the holder is the Job, not the pod */
-    uint64_t again_ms;       /* after the last request, which failed; 0: it did not */
-    char holder[64];         /* the node that has it instead, cut */
+    uint64_t token;          /* From the last grant; 0 if never granted. */
+    boot_ms_t until_boot_ms; /* The pod may run until this time; 0 if it may not run. */
+    boot_ms_t told_boot_ms;  /* The expiry last sent to the shim. */
+    boot_ms_t ask_boot_ms;   /* When to send the next request. */
+    boot_ms_t start_boot_ms; /* The pod does not start before this time. */
+    bool shared;             /* The holder is the Job, not the pod. */
+    uint64_t again_ms;       /* The retry delay; 0 unless the last request failed. */
+    char holder[64];         /* The node that holds the lease instead; may be truncated. */
 };
 
 struct control_decline {
@@ -190,26 +196,26 @@ struct control_decline {
     boot_ms_t until_boot_ms;
 };
 
-/* Which members are new, and get pods (balance.c). */
+/* The number of recently joined nodes that are tracked for rebalancing (balance.c). */
 #define NEWCOMERS_MAX 16
 struct newcomer {
     uint64_t node;
     boot_ms_t until_boot_ms;
 };
-/* A member from one start, cordon or uncordon to the next. */
+/* A member's state, which changes with each restart, cordon and uncordon. */
 struct life {
     uint64_t node, generation;
     bool cordoned;
 };
 struct balance {
-    boot_ms_t due_boot_ms; /* when this node looks next whether it has too many pods */
-    uint8_t last_uid[16];  /* the pod that was looked at last */
-    struct life *known;    /* members, in the order of their ids */
+    boot_ms_t due_boot_ms; /* When this node next checks whether it has too many pods. */
+    uint8_t last_uid[16];  /* The last pod that was examined. */
+    struct life *known;    /* The known members, sorted by ID. */
     size_t known_count;
-    bool members_changed; /* since `known` was made */
-    bool has_begun;       /* this node has been here for a while */
+    bool members_changed; /* Members changed since `known` was built. */
+    bool has_begun;       /* This node's startup period is over. */
     struct newcomer newcomers[NEWCOMERS_MAX];
-    size_t newcomers_count; /* that ever came */
+    size_t newcomers_count; /* The total so far; `newcomers` is a ring buffer. */
 };
 
 RB_HEAD(control_workloads, control_workload);
@@ -223,47 +229,50 @@ TAILQ_HEAD(control_questions, control_question);
 TAILQ_HEAD(control_leases, control_lease);
 RB_HEAD(control_pods, control_pod);
 
-/* Bytes of objects that one control_run may decode and write before it leaves the rest to the next
- * run (docs/adr/0059). Other work is counted as the bytes that take as long. At least one task and
- * one workload are handled, however large. */
+/* Bytes of objects that one `control_run` may decode and write before it defers the rest
+ * (docs/adr/0059). Other work is charged as the number of bytes that would take as long. Each run
+ * handles at least one task and one workload, however large. */
 #define RUN_BYTES_MAX ((size_t)256 << 10)
-/* A workload whose vacant slots need more work than that continues after this pause. */
+/* A workload whose vacant slots exceed that budget continues after this pause. */
 #define SLOTS_PAUSE_MS 100
 
 struct control {
-    size_t run_bytes; /* since the current run began, or the last one ended; see RUN_BYTES_MAX */
+    /* Work done since the current run began or the last one ended; see RUN_BYTES_MAX. */
+    size_t run_bytes;
     struct control_config config;
     struct prng prng;
     struct place_ledger ledger;
     struct control_workloads workloads;
-    struct control_names names; /* the same, by key and uid */
+    struct control_names names; /* The same workloads, by key and UID. */
     struct control_due due;
-    struct control_resting resting; /* settled and with a spec; the last one looked at is last */
+    /* Settled workloads with a cached spec, least recently reconciled first. */
+    struct control_resting resting;
     size_t resting_count;
-    struct control_ruled ruled; /* workloads with required rules about pods (neighbours.h) */
+    struct control_ruled ruled; /* Workloads with required inter-pod rules (neighbours.h). */
     struct control_pods pods;
     size_t pods_count;
     uint64_t pods_made_count;
-    uint64_t looks_count; /* at workloads */
+    uint64_t looks_count;
     bool ledger_changed;
     struct balance balance;
-    bool may_await;                 /* some workload has or had a patience */
-    bool has_priorities;            /* some workload has or had another priority than 0 */
-    struct control_waiting waiting; /* pods whose claims are on their way to the disk, in order */
-    bool disk_missed;               /* something was left undone because the disk is stuck */
-    bool room_made;                 /* resources came free: pending slots are worth another try */
-    boot_ms_t room_boot_ms; /* when they last did: what we declined before no longer holds */
-    struct control_questions questions; /* to strong registers (volumes.c) */
+    bool may_await;      /* Some workload tolerates, or used to tolerate, an unreachable node. */
+    bool has_priorities; /* Some workload has or had a nonzero priority. */
+    struct control_waiting waiting; /* Pods whose assignments are being persisted, in order. */
+    bool disk_missed;               /* Work was skipped because the disk is stuck. */
+    bool room_made;                 /* Resources were freed, so pending slots should be retried. */
+    /* When resources were last freed. Earlier declines by this node no longer apply. */
+    boot_ms_t room_boot_ms;
+    struct control_questions questions; /* Requests to strong registers (bindings.c). */
     size_t questions_count;
     uint64_t questions_made_count;
     struct control_leases leases;
-    bool leases_left; /* one of them may have no pod any more */
+    bool leases_left; /* Some lease may have lost its pod. */
     uint64_t tickets_count;
     struct object_tasks tasks;
     struct autoscalers autoscalers;
     struct control_decline declines[DECLINES_REMEMBERED_MAX];
     size_t declines_count;
-    size_t declines_next; /* the oldest, once all places are taken */
+    size_t declines_next; /* Index of the oldest entry once `declines` is full. */
 };
 
 static inline struct bytes text_bytes(const char *text)
@@ -278,29 +287,29 @@ static inline bool is_text(struct bytes bytes, const char *text)
 
 struct candidates;
 
-/* One call's worth of context, to keep signatures short. */
+/* The inputs and outputs of one reconciliation. */
 struct scene {
     struct control *control;
     const struct control_view *view;
     const struct control_output *output;
 };
 
-/* A version of a workload: what a pod of it is made from. */
+/* A version of a workload, from which pods are created. */
 struct version {
     uint64_t generation;
-    const struct spec_workload *spec; /* the workload's own, or `decoded` */
-    struct bytes body;                /* canonical JSON; valid until the store changes */
-    struct spec_workload decoded;     /* owned */
+    const struct spec_workload *spec; /* Points to the workload's spec or to `decoded`. */
+    struct bytes body;                /* Canonical JSON; valid until the store changes. */
+    struct spec_workload decoded;     /* Owned. */
 };
 
-/* How a pod comes to be. */
+/* Options for assigning a slot to this node. */
 struct claim_terms {
-    uint32_t rank;              /* of this node in the slot's chain */
-    bool round;                 /* intent first, for one claim round; else it starts at once */
-    bool decline_if_full;       /* tell the others why not */
-    bool instead;               /* the pod that it follows here was stopped for it */
-    bool preempts;              /* there is no room yet: pods of lower priority go first */
-    const uint64_t *tell_first; /* nodes that hear of it before all others */
+    uint32_t rank; /* This node's position in the slot's preference list. */
+    bool round;    /* Publish an intent and wait for one round instead of starting immediately. */
+    bool decline_if_full; /* Publish a decline if the pod does not fit. */
+    bool instead;         /* The previous pod on this node was stopped for this one. */
+    bool preempts;        /* The pod does not fit until pods of lower priority have stopped. */
+    const uint64_t *tell_first; /* Nodes that are notified before all others. */
     size_t tell_first_count;
 };
 
@@ -308,166 +317,173 @@ struct claim_terms {
 struct control_workload *workload_find(const struct control *control, const uint8_t uid[static 16]);
 struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
                                          const char *key);
-/* Returns true, and makes the workload due again soon, if a pass over its slots has done enough
- * work since control.run_bytes had this value. */
+/* Returns true, and reschedules the workload, if a pass over its slots has used up its budget since
+ * `control.run_bytes` was `run_bytes_before`. */
 bool workload_must_pause(const struct scene *scene, struct control_workload *workload,
                          size_t run_bytes_before);
 void workload_free(struct control *control, struct control_workload *workload);
-/* Takes the newest version of its object; afterwards a valid spec is there, until it rests. */
+/* Loads the newest version of the workload's object. If the spec is valid, it stays decoded until
+ * `workload_release_spec`. */
 void workload_refresh(const struct scene *scene, struct control_workload *workload);
-/* What was to be done with it after workload_refresh is done: if it is settled, its spec is there
- * only until SPECS_RESTING_MAX others were looked at. */
+/* Ends the use of the spec after `workload_refresh`. A settled workload's spec stays cached until
+ * SPECS_IDLE_MAX other workloads have been reconciled. */
 void workload_rest(struct control *control, struct control_workload *workload);
-/* A node that runs a pod of the workload, or has not yet removed it; 0: none does. */
+/* Returns a node that runs a pod of the workload or has not yet removed one; 0 if there is none. */
 uint64_t workload_holder(const struct control_view *view, const struct control_workload *workload);
-/* The same for what was deleted under the workload's name before it was made. */
+/* Like `workload_holder`, but for deleted workloads that had the same name. */
 uint64_t workload_predecessor_holder(const struct control *control, const struct control_view *view,
                                      const struct control_workload *workload);
-/* The workload has as many slots as its spec says; if its controller dismisses pods in an order,
- * also those that still have some. Its spec is there. O(claims of the workload). */
+/* Sets the slot count from the spec, which must be decoded. If the controller scales down in order,
+ * slots that still have pods are included. O(assignments of the workload). */
 void workload_cover_claims(const struct scene *scene, struct control_workload *workload);
-/* At least so many slots are in memory. */
+/* Allocates at least `count` slots. */
 void workload_make_slots(struct control_workload *workload, uint32_t count);
-/* Not later than `boot_ms`. */
+/* Schedules a reconciliation no later than `boot_ms`. */
 void workload_due(struct control *control, struct control_workload *workload, boot_ms_t boot_ms);
 void workload_postpone(struct control *control,
-                       struct control_workload *workload); /* nothing due */
+                       /* Cancels the scheduled reconciliation. */
+                       struct control_workload *workload);
 struct control_workload *workloads_next_due(const struct control *control);
-/* All, in the order of their keys. */
+/* Iterate over all workloads in key order. */
 struct control_workload *workloads_first(const struct control *control);
 struct control_workload *workloads_after(const struct control_workload *workload);
-/* Those for which it matters who is there; how many slots they have. O(workloads). */
+/* Returns the total slots of the workloads that depend on membership. O(workloads). */
 uint64_t workloads_unsettled_slots(const struct control *control);
-/* Rules about other pods look at the nodes, too. */
+/* Schedules the unsettled workloads, and those with inter-pod rules, which also depend on
+ * membership. */
 void workloads_unsettled_due(struct control *control, boot_ms_t boot_ms);
 void workloads_name_due(struct control *control, const char *key, boot_ms_t boot_ms);
-/* Those with a vacant slot, or with pods of ours and something left to do, look again. */
+/* Schedules the workloads that have a vacant slot, or local pods and pending work. */
 void workloads_room_made(struct control *control, boot_ms_t boot_ms);
-/* Asserts that what rests is settled, has a spec, and is not too many. */
+/* Asserts that idle workloads are settled, have a spec, and are within the limit. */
 void workloads_validate(const struct control *control);
 
 /* ---- vacancies.c */
-/* BOOT_MS_NEVER: it is claimed, or was not looked at yet. */
+/* Returns BOOT_MS_NEVER if the slot is assigned or has not been reconciled yet. */
 boot_ms_t slot_vacant_since(const struct control_workload *workload, uint32_t ordinal);
 void slot_set_vacant_since(struct control_workload *workload, uint32_t ordinal, boot_ms_t boot_ms);
-/* Those of slots that were not there before are unknown. */
+/* Resizes the array of vacancy times. The times of new slots are unknown. */
 void vacancies_resize(struct control_workload *workload, uint32_t slots_made_before);
-/* Whether any slot is vacant; if none is, what knew of them goes. */
+/* Returns true if any slot is vacant. Otherwise frees the array of vacancy times. */
 bool vacancies_tidy(struct control_workload *workload);
 
 /* ---- pasts.c */
 struct control_past slot_past(const struct control_workload *workload, uint32_t ordinal);
 void slot_set_past(struct control_workload *workload, uint32_t ordinal, struct control_past past);
-/* Our claim is about to be released: what the slot ran goes to the disk before it leaves it. */
+/* Persists the version that the slot ran. Call this before releasing the local assignment. */
 void past_keep(const struct scene *scene, struct control_workload *workload,
                const struct wire_claim *claim);
-/* The workload is gone for good. */
+/* Deletes the slot history of a deleted workload. */
 void pasts_forget(const struct scene *scene, const struct control_workload *workload);
 
-/* ---- durable.c: what waits for this node's disk */
+/* ---- durable.c: waiting for this node's disk */
 void pod_await_disk(struct control *control, struct control_pod *pod, uint64_t sequence);
 void pod_forget_disk(struct control *control, struct control_pod *pod);
-/* Nothing gets to the disk: true, and what waits for that looks again when something does. */
+/* Returns true if disk writes are not completing. Waiting workloads are reconciled when they
+ * resume. */
 bool disk_is_stuck(const struct scene *scene);
 #define DISK_STUCK_REASON "the disk is full or slow"
 
-/* ---- failed.c: pods that failed for good and do not keep their slot */
-/* A claim in that state does not hold its slot: another pod takes it. */
+/* ---- failed.c: failed pods that give up their slots */
+/* Returns true if an assignment in this state gives up its slot to another pod. */
 bool slot_outlives(const struct control_workload *workload, enum wire_claim_state state);
-/* Our failed pods stay for a while to be seen; of each slot the last one. */
+/* Removes failed local pods. The last one of each slot stays visible for a while. */
 void failed_retire(const struct scene *scene, struct control_workload *workload);
 
 /* ---- tasks.c */
-/* Runs the controllers of objects that are due, OBJECTS_PER_RUN at most. */
+/* Runs the object controllers that are due, for at most OBJECTS_PER_RUN objects. */
 void tasks_run(const struct scene *scene);
-/* Writes an object that `owner` owns, as object_write (objects.h) does within a controller. */
+/* Writes an object owned by `owner`, as `object_write` (objects.h) does inside a controller. */
 void object_make(const struct scene *scene, const struct store_object *owner, json_t *document);
-/* The object's controllers look at it no later than that. */
+/* Schedules the object's controllers no later than `boot_ms`. */
 void tasks_look(struct control *control, const char *key, boot_ms_t boot_ms);
 
 /* ---- outcomes.c */
-/* Takes in what claims and the workload's progress object say by now; nothing for workloads without
- * an end. After workload_refresh. O(claims of it). */
+/* Updates the outcomes of a run-to-completion workload from its assignments and progress object.
+ * Does nothing for other workloads. Call after `workload_refresh`. O(assignments of the
+ * workload). */
 void run_refresh(const struct control_view *view, struct control_workload *workload);
 void run_show(const struct control_workload *workload, struct workload_view *view);
 void run_free(struct control_workload *workload);
-/* The cluster ended the pod, not its program. */
+/* Returns true if the cluster terminated the pod, as opposed to the pod exiting. */
 bool claim_is_evicted(const struct wire_claim *claim);
 
 /* ---- controllers/rollout.c */
 
-/* Says in the condition Progressing, if there is one, that a rollout has failed. */
+/* Marks the Progressing condition, if present, as failed when the rollout has failed. */
 void rollout_status(const struct control_view *view, const struct control_workload *workload,
                     json_t *status);
 
 /* ---- controllers/revisions.c */
 
-/* The workload with that uid owns the revision: an earlier one of its name may have left some. */
+/* Returns true if the workload with `uid` owns the revision. An earlier workload of the same name
+ * may have left revisions behind. */
 bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object);
-/* Sets the members of the status of an object that shows a version; false: it is another
- * object. */
+/* Fills in the status of a revision object. Returns false for any other object. */
 bool revision_status(const struct control_view *view, const struct store_object *object,
                      json_t *status);
-/* Sets status.revision of a workload whose versions are kept; nothing for others. */
+/* Sets status.revision if the workload keeps a revision history. */
 void revision_number(const struct control_view *view, const struct control_workload *workload,
                      json_t *status);
 
 /* ---- claims.c */
-/* Reads the claims of the workload's slots. `spec` must outlive the view. O(claims of it). */
+/* Builds a view of the workload's assignments. `spec` must outlive the view. O(assignments of the
+ * workload). */
 void workload_view_init(const struct control *control, const struct control_view *view,
                         const struct control_workload *workload, const struct spec_workload *spec,
                         struct workload_view *ret_view);
 void workload_view_fini(struct workload_view *view);
 
-/* A pod there has to go (struct held). */
+/* Returns true if pods with this spec must leave `node`. */
 bool claim_moves(const struct control_view *view, const struct spec_workload *spec, uint64_t node);
 
 /* ---- why.c */
-/* Why that node has no Ready pod of a workload that runs everywhere; `held`: what it has of it, if
- * anything. Returns `text`. */
+/* Writes why `node` has no Ready pod of a per-node workload. `pod_info` describes the node's pod,
+ * if it has one. Returns `text`. */
 const char *why_node(const struct control *control, const struct control_view *view,
                      const struct control_workload *workload, const struct held *held,
                      uint64_t node, char *text, size_t text_bytes_max);
 
-/* Why the node has no pod of the slot; false: it would take it. */
+/* Writes why the node has no pod for the slot. Returns false if the node would accept one. */
 bool why_not(const struct control_view *view, const struct control_workload *workload,
              const struct spec_workload *spec, const struct neighbours *neighbours,
              const struct wire_slot *slot, const struct control_member *member,
              char ret_reason[static PLACE_REASON_BYTES]);
-/* What it said to the slot at the workload's current generation; empty: nothing that stands. */
+/* Returns the reason of the node's decline of the slot at the current generation; empty if there is
+ * no valid decline. */
 struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
                           const struct wire_slot *slot, uint64_t node);
 /* Appends the node's name. */
 void why_name_node(const struct control_view *view, uint64_t node, struct buf *text);
 
-/* ---- everywhere.c: workloads with one pod on each node that they fit */
-/* Sets the nodes of the view, which are its slots, and the place of `self` among them. */
+/* ---- everywhere.c: workloads with one pod on each eligible node */
+/* Sets the view's nodes, one per slot, and the index of `self` among them. */
 void everywhere_init(const struct control_view *view, uint64_t self,
                      struct workload_view *ret_view);
-/* The slot of that node; slots_count: it should have no pod. O(log n). */
+/* Returns the node's slot, or `slots_count` if the node should have no pod. O(log n). */
 uint32_t everywhere_slot(const struct workload_view *view, uint64_t node);
-/* What becomes of this node's pod if it should have none: a new taint lets it run on unless its
- * effect is NoExecute; labels that no longer match stop it. */
+/* Decides what happens to the local pod when this node is no longer eligible. A label mismatch or a
+ * NoExecute taint stops the pod; other taints do not. */
 void everywhere_withdraw(const struct scene *scene, const struct workload_view *view,
                          struct slot_wish *wish);
-/* No other node can take this node's slot: if it is vacant, a pod starts at once, or the node says
- * why not and tries again. */
+/* Fills this node's slot if it is vacant. No other node can take the slot, so the pod starts
+ * immediately, or the node declines and retries. */
 void everywhere_fill(const struct scene *scene, struct control_workload *workload,
                      struct candidates *candidates, const struct slot_claims *slot,
                      const struct slot_wish *wish);
 
 /* ---- order.c */
 struct held held_of(const struct store_claim_brief *claim);
-/* True when `a` should keep the slot rather than `b` (design 6: current generation, Ready, earliest
- * start, rank). */
+/* Returns true if `a` should keep the slot rather than `b`. The criteria are, in order: current
+ * template, Ready, earliest start, rank. */
 bool held_better(const struct held *a, const struct held *b, uint64_t template_hash);
 bool held_finished(const struct held *held);
-/* An autoscaler's decision on what stands under the key has changed. */
+/* Reports that an autoscaler's decision for the workload with this key has changed. */
 void workloads_redecided(struct control *control, const char *key, boot_ms_t boot_ms);
-/* An autoscaler may have decided how many replicas the workload has. */
+/* Overrides the replica count in `spec` with an autoscaler's decision, if there is one. */
 void workload_join_decision(const struct store *store, const char *key, struct spec_workload *spec);
-/* Ready for min_ready_seconds; otherwise `ret_in_ms` says how long to wait
- * (UINT64_MAX: not by waiting). */
+/* Returns true if the pod has been Ready for `min_ready_seconds`. Otherwise sets `ret_in_ms` to the
+ * remaining time, or to UINT64_MAX if waiting will not help. */
 bool held_available(const struct held *held, uint32_t min_ready_seconds, wall_ms_t now_wall_ms,
                     uint64_t *ret_in_ms);
 
@@ -475,95 +491,98 @@ bool held_available(const struct held *held, uint32_t min_ready_seconds, wall_ms
 struct control_pod *pod_find(const struct control *control, const uint8_t uid[static 16]);
 struct control_pod *pod_new(struct control *control, struct control_workload *workload,
                             const struct wire_claim *claim);
-/* Returns what the disk must have reached for it to be there. */
+/* Publishes the assignment. Returns the disk sequence number at which it is durable. */
 uint64_t pod_publish(const struct scene *scene, struct wire_claim *claim,
                      const uint64_t *tell_first, size_t tell_first_count);
-/* What the runtime says goes into the claim. */
+/* Copies the runtime's status report into the assignment. */
 void pod_apply_status(const struct scene *scene, struct control_pod *pod, struct wire_claim *claim,
                       const struct wire_claim *status);
-/* It succeeded or failed for good: it holds no resources any more. */
+/* Releases the resources of a pod that succeeded or failed permanently. */
 void pod_finish(const struct scene *scene, struct control_pod *pod);
-/* Books and claims the slot for a new pod of the version; it starts when its time has come and the
- * claim is on the disk. False: no room, or the disk is stuck (declined, if so asked). */
+/* Reserves resources and assigns the slot to a new local pod of `version`. The pod starts when it
+ * is due and its assignment is durable. Returns false, after declining if requested, if the pod
+ * does not fit or the disk is stuck. */
 bool pod_claim(const struct scene *scene, struct control_workload *workload,
                const struct version *version, uint32_t ordinal, const struct claim_terms *terms);
-/* The same with the workload's current version. */
+/* Like `pod_assign`, with the workload's current version. */
 bool pod_claim_current(const struct scene *scene, struct control_workload *workload,
                        uint32_t ordinal, const struct claim_terms *terms);
 void pod_start(const struct scene *scene, struct control_workload *workload,
                struct control_pod *pod);
 void pod_stop(const struct scene *scene, struct control_pod *pod, const char *reason, bool replace);
-/* The same for a pod that is still wanted: it is deleted, evicted or preempted. Its claim has the
- * reason REASON_DISRUPTED, which rules of Jobs look for. */
+/* `pod_disrupt` stops a pod that is still wanted but was deleted, evicted or preempted. Its
+ * assignment gets this reason, which a Job's podFailurePolicy can match. */
 #define REASON_DISRUPTED "Disrupted"
 void pod_disrupt(const struct scene *scene, struct control_pod *pod, const char *reason);
 bool workload_has_pods(const struct control_workload *workload);
 void pods_status_flush(const struct scene *scene);
 void pods_validate(const struct control *control, const struct control_view *view);
 void pods_free(struct control *control);
-/* All our pods, in uid order; a pod may be freed by what is done to it. */
+/* Iterate over all local pods in UID order. The caller may free a pod while iterating. */
 struct control_pod *pods_first(const struct control *control);
 struct control_pod *pods_after(const struct control *control, const uint8_t uid[static 16]);
-/* Those of one workload, in uid order. */
+/* Iterate over the local pods of one workload in UID order. */
 struct control_pod *workload_pods_first(const struct control_workload *workload);
 struct control_pod *workload_pods_after(const struct control_workload *workload,
                                         const uint8_t uid[static 16]);
 
-/* ---- leases.c: of pods whose names are theirs alone */
-/* Whether the pod may start, or go on, by the lease on its name. */
+/* ---- leases.c: leases that keep two pods of one name from running at once */
+/* Returns true if the pod's leases allow it to start or keep running. */
 bool lease_allows(const struct scene *scene, const struct control_pod *pod);
-/* Returns how long the pod may go on until it must be asked to end, unless its lease is renewed;
- * UINT64_MAX: it has no lease. */
+/* Returns how long the pod may run before it must be stopped, unless its lease is renewed;
+ * UINT64_MAX if it has no lease. */
 uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod);
-/* The pod was found running. */
+/* Restores the lease of a pod that was found running. */
 void lease_adopt(const struct scene *scene, struct control_pod *pod,
                  const struct wire_claim *claim);
 /* Sets whether the workload's new pods need a lease. `body` is its current version. */
 void leases_note_spec(const struct scene *scene, struct control_workload *workload,
                       struct bytes body);
-/* Nothing of the pod runs any more. */
+/* Detaches the leases of a pod that is no longer running. */
 void lease_leave(struct control *control, struct control_pod *pod);
-/* Asks for leases on the names of the workload's pods here, renews them, and stops pods that are
- * about to lose theirs. */
+/* Acquires and renews leases for the workload's local pods, and stops pods whose leases are about
+ * to expire. */
 void leases_tend(const struct scene *scene, struct control_workload *workload);
-/* Those of pods that are gone. O(leases). */
+/* Releases the leases of pods that are gone. O(leases). */
 void leases_give_back(const struct scene *scene);
 void leases_free(struct control *control);
 
 /* ---- drain.c */
-/* Our pod has been marked as stopping: it is told so once its clients have gone elsewhere. */
+/* Stops a terminating local pod once its clients have moved elsewhere. */
 void pod_drain(const struct scene *scene, struct control_pod *pod, struct wire_claim *claim);
-/* Those of the workload whose time has come. */
+/* Stops the workload's pods whose drain time has expired. */
 void workload_end_drains(const struct scene *scene, struct control_workload *workload);
 
 /* ---- deaths.c */
-/* How many nodes died one after the other, each soon after it had started the current template. */
+/* Returns how many nodes died in a row, each soon after starting the current template. */
 uint32_t deaths_known(const struct control_workload *workload, boot_ms_t now_boot_ms);
-/* Until then no pod of the current template is started in the place of another. */
+/* Returns the time until which no replacement pod of the current template is started. */
 boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t now_boot_ms);
-/* A slot has come to be vacant: its node may have died. O(claims of the workload). */
+/* Checks whether a slot became vacant because its node died. O(assignments of the workload). */
 void deaths_note(const struct scene *scene, struct control_workload *workload);
-/* This node held the claim, and the pod did not survive. Returns whether the workload pauses. */
+/* Records that a pod assigned to this node did not survive the node's restart. Returns true if the
+ * workload is paused. */
 bool deaths_note_own(const struct scene *scene, struct control_workload *workload,
                      const struct wire_claim *claim);
 
 /* ---- slots.c */
-/* A Pod that was deleted and made again does not run twice: the new one waits until nothing is left
- * of the old one, or its node is dead. */
+/* Returns true if a recreated Pod must wait until the old pod is gone or its node is dead, so that
+ * the two never run at once. */
 bool workload_awaits_predecessor(const struct scene *scene,
                                  const struct control_workload *workload);
 void workload_evaluate(const struct scene *scene, struct control_workload *workload);
 
 /* ---- versions.c */
-/* False: there is no current version, or it makes no sense. Free with version_fini. */
+/* Returns false if there is no valid current version. Free the result with `version_fini`. */
 bool version_current(const struct control_view *view, const struct control_workload *workload,
                      struct version *ret_version);
-/* What a claim names by (generation, template hash). False: it is in no history here (any more). */
+/* Finds the version with this generation and template hash. Returns false if it is not in the local
+ * history. */
 bool version_of(const struct control_view *view, const struct control_workload *workload,
                 uint64_t generation, uint64_t template_hash, struct version *ret_version);
-/* The newest version with that template that is not older: what a new pod of an old template is
- * made from. A pod of the later version may have run here and lost the slot to one of the earlier.
- */
+/* Finds the newest version with this template and at least this generation, from which to create a
+ * pod of an old template. A pod of the later version may have run here and lost the slot to a pod
+ * of the earlier one. */
 bool version_newest_of(const struct control_view *view, const struct control_workload *workload,
                        uint64_t generation, uint64_t template_hash, struct version *ret_version);
 void version_fini(struct version *version);

@@ -40,7 +40,8 @@ void name_prefix(const struct spec_workload *spec, size_t more_chars, struct buf
 
 void name_suffix(const uint8_t uid[static 16], struct buf *name)
 {
-    static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789"; /* as in spec_revision_hash */
+    /* Same as in `model_revision_hash`. */
+    static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
     buf_append_byte(name, '-');
     for (int i = 0; i < NAME_SUFFIX_CHARS - 1; i++)
         buf_append_byte(name, (uint8_t)alphabet[uid[i] % (sizeof(alphabet) - 1)]);

@@ -1,13 +1,11 @@
-/*
- * The contract of workload controllers. A workload has slots, each of which holds one pod. A
- * controller says how many slots there are, what each of them should run now, and what users see of
- * the workload. It is a file of pure functions in controllers/, named in controller.c.
+/* The interface of workload controllers. A workload has slots, each of which holds one pod. A
+ * controller decides how many slots there are, what each should run now, and what status users see.
+ * Each controller is a file of pure functions, listed in controller.c.
  *
- * Everything else is shared by all of them and knows no kinds: which node takes a slot (chains,
- * offers), heirs of dead nodes, room, disk, surplus claims, restarts, the life of pods. That engine
- * runs on every node and acts for the node's own pods alone, so a controller never says who is to
- * do something: all nodes ask the same question of the same claims.
- */
+ * Everything else is shared and independent of the kind: placement, failover, capacity, surplus
+ * assignments, restarts and the pod lifecycle. That engine runs on every node and acts only on
+ * local pods. A controller therefore never chooses which node acts: all nodes evaluate the same
+ * functions on the same assignments. */
 #ifndef SHOAL_CONTROL_CONTROLLER_H
 #define SHOAL_CONTROL_CONTROLLER_H
 
@@ -19,26 +17,26 @@
 #include "spec/workload.h"
 #include "wire/wire.h"
 
-/* ---- what is held */
+/* ---- actual state */
 
-/* What became of the pods that a slot had so far, of workloads that run to an end. */
+/* The results of a slot's pods so far, for run-to-completion workloads. */
 struct slot_outcome {
     bool succeeded;
-    bool given_up; /* a rule of the Job's podFailurePolicy says so */
+    bool given_up; /* Set by a rule of the Job's podFailurePolicy. */
     uint32_t failures;
-    uint32_t ignored; /* further failures, which a rule does not count; as this node saw them */
-    wall_ms_t failed_wall_ms; /* when the last pod that failed had been made */
-    boot_ms_t failed_boot_ms; /* when this node heard of its end */
+    uint32_t ignored;         /* Failures that a rule ignores, as observed by this node. */
+    wall_ms_t failed_wall_ms; /* When the last failed pod was created. */
+    boot_ms_t failed_boot_ms; /* When this node learned of that failure. */
 };
 
-/* What matters of a claim. */
+/* The parts of an assignment that controllers use. */
 struct held {
     bool present;
     bool ready;
-    bool available; /* Ready for spec.minReadySeconds */
-    bool instead;   /* the pod that it follows on its node was stopped for it */
-    bool moves;     /* its node wants it to go: another one takes the slot first */
-    bool awaited;   /* its node is unreachable, and the slot waits for it (absences.h) */
+    bool available; /* Ready for spec.minReadySeconds. */
+    bool instead;   /* The previous pod on the same node was stopped for this one. */
+    bool moves;     /* The pod must leave its node once another node has taken the slot. */
+    bool awaited;   /* The node is unreachable, and the slot waits for it (absences.h). */
     enum wire_claim_state state;
     uint8_t pod_uid[16];
     uint64_t node;
@@ -49,168 +47,174 @@ struct held {
     uint32_t rank;
 };
 
-/* In the place of a node's id: several nodes. */
+/* A node ID that stands for several different nodes. */
 #define NODES_DIFFER UINT64_MAX
 
-/* All claims of one slot that count. A pod serves if it is available, or has finished and keeps its
- * slot: nothing is missing there. */
+/* A summary of one slot's valid assignments. A pod "serves" if it is available, or has finished and
+ * keeps its slot. */
 struct slot_claims {
-    struct held best;       /* the one that keeps the slot if there are several */
-    struct held newest;     /* by version */
-    struct held own;        /* this node's best that is not stopping */
-    struct held own_other;  /* a second one of this node (old beside new) */
-    uint64_t own_newest;    /* generation of this node's newest claim, stopping ones included */
-    uint64_t past_template; /* hash of the template that the slot ran last; 0: not known */
-    uint32_t count;         /* claims of all nodes, stopping ones included; 0: the slot is vacant */
-    uint32_t running;       /* those that are not stopping */
-    uint64_t old_node;      /* of the serving pod of another template; 0: none */
-    /* Among pods of other templates that neither serve nor stop: how many there are, and the least
-     * and greatest generation. */
+    struct held best;       /* The pod that keeps the slot if there are several. */
+    struct held newest;     /* The pod with the newest version. */
+    struct held own;        /* The best local pod that is not terminating. */
+    struct held own_other;  /* A second local pod, when an old and a new one run together. */
+    uint64_t own_newest;    /* Generation of the newest local pod, even if terminating. */
+    uint64_t past_template; /* Hash of the template that the slot last ran; 0 if unknown. */
+    uint32_t count;    /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
+    uint32_t running;  /* Assignments that are not terminating. */
+    uint64_t old_node; /* The node of the serving pod of an old template; 0 if none. */
+    /* The count, and the lowest and highest generation, of the old-template pods that are neither
+     * serving nor terminating. */
     uint32_t idle_count;
     uint64_t idle_first, idle_last;
-    uint64_t current_node; /* of the pod of the current template that is not stopping; 0: none */
-    bool instead;          /* that one's old pod was stopped first */
-    bool old;              /* some claim has another than the current template */
-    bool current;          /* some claim has the current template and is not stopping */
-    bool started;          /* some pod has started and is not stopping, of any template */
-    bool serves;           /* some pod serves, of any template */
-    bool done;             /* a pod of the current template serves */
+    /* The node of the non-terminating pod of the current template; 0 if none. */
+    uint64_t current_node;
+    bool instead; /* The predecessor of the current pod was stopped first. */
+    bool old;     /* Some pod has an old template. */
+    bool current; /* Some pod has the current template and is not terminating. */
+    bool started; /* Some pod, of any template, has started and is not terminating. */
+    bool serves;  /* Some pod, of any template, serves. */
+    bool done;    /* A pod of the current template serves. */
     struct slot_outcome outcome;
 };
 
-/* Pods of all slots. Those that stop or have failed count nowhere. */
+/* Pod counts over all slots. Terminating and failed pods are excluded. */
 struct pod_counts {
-    uint32_t active;    /* not finished */
-    uint32_t ready;     /* of these */
-    uint32_t available; /* of these */
-    uint32_t updated;   /* of these: run the current template */
+    uint32_t active;    /* Pods that have not finished. */
+    uint32_t ready;     /* A subset of `active`. */
+    uint32_t available; /* A subset of `active`. */
+    uint32_t updated;   /* Active pods that run the current template. */
     uint32_t succeeded;
-    uint32_t restarts; /* of containers in active pods; of workloads that run to an end */
+    /* Container restarts in active pods; only for run-to-completion workloads. */
+    uint32_t restarts;
 };
 
 #define RUN_RESULT_BYTES 32
 
-/* Of a workload that runs to an end, as its controller wrote it down (controllers/job.c). */
+/* The progress of a run-to-completion workload, as recorded by its controller
+ * (controllers/job.c). */
 struct run_progress {
-    bool given_up;                 /* a rule of the Job's podFailurePolicy says so */
-    wall_ms_t started_wall_ms;     /* 0: it has not, or is suspended */
-    wall_ms_t ended_wall_ms;       /* 0: it has not */
-    char result[RUN_RESULT_BYTES]; /* "Complete", or why it failed; "": it has not ended */
+    bool given_up;                 /* Set by a rule of the Job's podFailurePolicy. */
+    wall_ms_t started_wall_ms;     /* 0 if not started or suspended. */
+    wall_ms_t ended_wall_ms;       /* 0 if not finished. */
+    char result[RUN_RESULT_BYTES]; /* "Complete", the failure reason, or "" if not finished. */
 };
 
 struct workload_view {
     const struct spec_workload *spec;
-    uint64_t generation; /* metadata.generation */
+    uint64_t generation; /* metadata.generation. */
     uint32_t slots_count;
     struct slot_claims *slots;
-    /* Of workloads that run everywhere: the node of each slot, ascending, and how many pods are on
-     * nodes that should have none. NULL for others. */
+    /* For per-node workloads: each slot's node in ascending order (otherwise NULL), and the number
+     * of pods on nodes that should have none. */
     uint64_t *nodes;
     uint32_t misplaced_count;
-    /* The first of the slots that this node looks after: 0, or its own one of a workload that runs
-     * everywhere. That is slots_count, one behind the others, if this node should have no pod. */
+    /* The first slot that this node manages: 0, or its own slot of a per-node workload. Equals
+     * `slots_count`, one past the last slot, if this node should have no pod. */
     uint32_t first;
     struct pod_counts pods;
     struct run_progress progress;
     struct instant now;
-    uint64_t occupancy;        /* changes when a pod comes to a node, begins to stop, or is gone */
-    boot_ms_t changes_boot_ms; /* when time alone makes another pod available; or BOOT_MS_NEVER */
+    uint64_t occupancy; /* Changes when a pod is assigned, starts terminating, or disappears. */
+    /* When the next pod becomes available by waiting, or BOOT_MS_NEVER. */
+    boot_ms_t changes_boot_ms;
 };
 
-/* ---- what should be */
+/* ---- desired state */
 
 enum slot_fill {
-    SLOT_FILL,      /* with the current template */
-    SLOT_FILL_PAST, /* with the template that it ran last: its turn in the rollout has not come */
-    SLOT_FILL_WAIT, /* not yet */
+    SLOT_FILL, /* Fill with the current template. */
+    /* Fill with the slot's last template, because the rollout has not reached it. */
+    SLOT_FILL_PAST,
+    SLOT_FILL_WAIT, /* Do not fill yet. */
 };
 
-/* Zeroed: a vacant slot is filled, and any other stays as it is. */
+/* The desired action for a slot. A zeroed struct fills a vacant slot and leaves any other
+ * unchanged. */
 struct slot_wish {
-    enum slot_fill fill; /* of a vacant slot */
-    const char *idle;    /* why a vacant slot needs no node now; NULL: it does */
-    /* Of a slot whose pods all have other templates; in this order, as far as there is room: */
-    bool beside;  /* the new pod starts beside the old one, on the same node or else on another */
-    bool instead; /* the old pod stops, and the new one takes its place */
-    /* Of two old pods, those that never served stop; nothing else happens in the slot before. */
+    enum slot_fill fill; /* Applies if the slot is vacant. */
+    const char *idle;    /* Why a vacant slot needs no pod now; NULL if it needs one. */
+    /* For a slot that has only old pods, these are tried in order, as capacity allows. */
+    bool beside;  /* Start the new pod before stopping the old one, on the same node if possible. */
+    bool instead; /* Stop the old pod, then start the new one. */
+    /* Of two old pods, stop those that never served before doing anything else in the slot. */
     bool tidy;
-    const char *stop; /* why the slot's pod stops, and is not replaced; NULL: it does not */
+    const char *stop; /* Why the pod must stop without a replacement; NULL if it need not. */
 };
 
 struct controller {
     enum spec_kind kind;
-    /* Pods have the same names each time, so that a new one waits until nothing is left of one that
-     * was deleted under its name. */
+    /* Pod names are stable, so a new pod waits until a deleted pod of the same name is gone. */
     bool names_fixed;
-    /* No two pods of one name run at once, also when members do not hear each other: a pod runs
-     * only while its node has a lease on the name (leases.c). */
+    /* Two pods of one name never run at once, even during a partition. A pod runs only while its
+     * node holds a lease on the name (leases.c). */
     bool leased;
-    /* A pod that failed for good keeps its slot. Else another pod takes the slot, and the failed
-     * one stays to be seen for a while. One that succeeded always keeps it. */
+    /* A permanently failed pod keeps its slot. Otherwise it is replaced and stays visible for a
+     * while. A succeeded pod always keeps its slot. */
     bool failed_holds;
-    /* One pod on each node that it fits. Each node looks after one slot, its own, which is number 0
-     * in claims; for `decide` and `status` the slots are all these nodes (everywhere.c). */
+    /* Runs one pod on each eligible node. Each node manages only its own slot, which is number 0 in
+     * assignments. `decide` and `status` see one slot per eligible node (everywhere.c). */
     bool everywhere;
-    /* Its pods run to an end: what finished in a slot is remembered, and never runs again. */
+    /* Pods run to completion. A finished slot is remembered and never runs again. */
     bool ends;
-    /* With restartPolicy Never, its pod is started at most once (once.h). */
+    /* With restartPolicy Never, the pod is started at most once (once.h). */
     bool runs_once;
 
     uint32_t (*slots)(const struct spec_workload *spec);
-    /* Whether the slot should have a pod. One that should not is there as long as it has pods, and
-     * `decide` says when these stop. NULL: all slots should, and the pods of others stop at once.
-     */
+    /* Returns true if the slot should have a pod. An unwanted slot exists as long as it has pods,
+     * and `decide` chooses when they stop. If NULL, all slots are wanted and surplus pods stop
+     * immediately. */
     bool (*wants)(const struct spec_workload *spec, uint32_t ordinal);
-    /* `wishes` are zeroed, one for each slot. Returns when time alone will change them;
-     * BOOT_MS_NEVER: it will not. */
+    /* Fills in `actions`, which has one zeroed entry per slot. Returns when the passage of time
+     * will change them, or BOOT_MS_NEVER. */
     boot_ms_t (*decide)(const struct workload_view *workload, struct slot_wish *wishes);
-    /* Of one whose pods run to an end: whether it has ended, which others may wait for. NULL: it
-     * never does. */
+    /* Returns true if a run-to-completion workload has finished. NULL if the kind never
+     * finishes. */
     bool (*is_over)(const struct workload_view *workload);
-    /* Whether pods that have a place may start now. NULL: they may. */
+    /* Returns true if assigned pods may start now. NULL if they always may. */
     bool (*may_start)(const struct workload_view *workload);
-    /* Appends the name of the pod with that uid. */
+    /* Appends the name of the pod with this UID. */
     void (*name_pod)(const struct spec_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name);
-    /* Sets the members of the object's `status`. NULL: it is made from the claim (a Pod's). */
+    /* Fills in the object's `status`. NULL for Pods, whose status comes from the assignment. */
     void (*status)(const struct workload_view *workload, json_t *status);
-    /* Numbers that clients rely on to be there, also before the workload was looked at; ends with
-     * NULL. May be NULL. */
+    /* Numeric status fields that clients expect even before the first reconciliation.
+     * NULL-terminated; may be NULL. */
     const char *const *status_numbers;
 };
 
 extern const struct controller controller_pod, controller_deployment, controller_statefulset,
     controller_daemonset, controller_replicaset, controller_replicationcontroller, controller_job;
 
-/* By the key of the workload's object. Never NULL: pods of a kind that only newer members know are
- * kept in order as those of a Deployment. */
+/* Returns the controller for a workload key; never NULL. Kinds that only newer nodes know are
+ * treated as Deployments. */
 const struct controller *controller_of(const char *key);
-/* The slot should have a pod. */
+/* Returns true if the slot should have a pod. */
 bool controller_wants(const struct controller *controller, const struct spec_workload *spec,
                       uint32_t ordinal);
-/* Returns what it wishes of each slot, for whoever explains that to users. Freed with mem_free. */
+/* Returns the desired action for each slot, to explain it to users. Free the array with
+ * `mem_free`. */
 struct slot_wish *controller_wishes(const struct controller *controller,
                                     const struct workload_view *view);
 
-/* ---- for several controllers */
+/* ---- helpers for controllers */
 
-/* Rolling update, or Recreate, by spec.strategy and spec.paused (rolling.c). */
+/* Decides a rolling update or Recreate rollout from spec.strategy and spec.paused (rolling.c). */
 boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_wish *wishes);
-/* All pods run the current template and are available, and there are no others. */
+/* Returns true if all pods run the current template and are available, and none is surplus. */
 bool rollout_complete(const struct workload_view *workload);
-/* Of the slot's old pods, one was to replace another and was never available. */
+/* Returns true if an old pod in the slot was meant to replace another but never became
+ * available. */
 bool slot_has_failed(const struct slot_claims *slot);
-/* web-7d4b9c6f5-x8k2p: from the workload's name, its template and the pod. */
+/* Appends a name like web-7d4b9c6f5-x8k2p, from the workload name, template hash and pod UID. */
 void name_from_template(const struct spec_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name);
-/* web-x8k2p: from the workload's name and the pod. */
+/* Appends a name like web-x8k2p, from the workload name and pod UID. */
 void name_from_workload(const struct spec_workload *spec, uint32_t ordinal,
                         const uint8_t uid[static 16], struct buf *name);
-/* Appends "-" and five letters that follow from the uid. */
+/* `name_suffix` appends "-" and five characters derived from the UID. */
 #define NAME_SUFFIX_CHARS SPEC_REVISION_POD_CHARS
 void name_suffix(const uint8_t uid[static 16], struct buf *name);
-/* Appends the workload's name, cut so that a pod's name with `more_chars` after it is a host name.
- */
+/* Appends the workload's name, truncated so that it is a valid hostname with `more_chars` added. */
 void name_prefix(const struct spec_workload *spec, size_t more_chars, struct buf *name);
 /* Appends to status.conditions. */
 void status_condition(json_t *status, const char *type, bool is_true, const char *reason,

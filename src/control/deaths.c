@@ -1,23 +1,20 @@
-/*
- * Pods after whose start nodes die. Healing carries such a pod from node to node, so its workload
- * backs off in the whole cluster, with growing pauses, but is never given up: a power cut kills
- * holders, too.
+/* Backs off workloads whose pods appear to kill their nodes. Failover would carry such a pod from
+ * node to node, so the workload pauses cluster-wide with exponential backoff. It is never
+ * abandoned, because a power failure also kills nodes.
  *
- * A claim says how many nodes had died one after the other, each soon after it had started a pod of
- * the workload. When its own node dies soon after, the next claim says one more. Nodes that die
- * together count once, and after a single death the heirs start without a pause. A new template
- * begins at none.
- */
+ * An assignment records how many nodes died in a row, each soon after starting a pod of the
+ * workload. If its own node dies soon, too, the next assignment records one more. Simultaneous
+ * deaths count once, and a single death causes no pause. A new template resets the count. */
 #include "control_internal.h"
 
-/* Older pods have shown that they do not kill their node. */
+/* A pod older than this has shown that it does not kill its node. */
 #define SOON_MS 60000
-/* As a container's restarts: Kubernetes' CrashLoopBackOff. */
+/* The same delays as Kubernetes' CrashLoopBackOff. */
 #define PAUSE_MS     10000
 #define PAUSE_MS_MAX 300000
 #define FORGET_MS    600000
-/* A pod that its volume ties to one node cannot reach the others, and nothing replaces it while it
- * waits. A short pause is enough, and a database is back within a minute of its node. */
+/* A pod that a volume pins to one node cannot harm other nodes, and has no replacement while it
+ * waits. A short pause suffices and brings a database back within a minute of its node. */
 #define PINNED_PAUSE_MS_MAX 20000
 
 static uint64_t pause_ms(uint32_t deaths_count)
@@ -95,7 +92,7 @@ bool deaths_note_own(const struct scene *scene, struct control_workload *workloa
                      const struct wire_claim *claim)
 {
     const struct instant now = scene->view->now;
-    bool soon = now.wall_ms < claim->created_wall_ms + FORGET_MS; /* a machine takes long to boot */
+    bool soon = now.wall_ms < claim->created_wall_ms + FORGET_MS; /* Allow for a slow boot. */
     if (soon && claim->template_hash == workload->template_hash)
         raise(scene->view, workload, claim->deaths + 1);
     return deaths_pause_end(workload, now.boot_ms) > now.boot_ms;

@@ -1,8 +1,6 @@
-/*
- * What this node declined lately. When it gets room it takes back what would fit now, so that the
- * holder of an old pod who looks for a place elsewhere need not wait until the decline is over. A
- * vacant slot is not told of: this node claims it itself (proto/placement.md 2).
- */
+/* Tracks this node's recent declines. When capacity is freed, the node retracts those that would
+ * now fit, so that a node that wants to move a pod need not wait for them to expire. Declines of
+ * vacant slots are not retracted, because this node fills those itself (proto/placement.md 2). */
 #include <string.h>
 
 #include "control_internal.h"
@@ -31,7 +29,7 @@ static void publish(const struct scene *scene, const struct control_workload *wo
     scene->output->publish_decline(scene->output->context, &decline);
 }
 
-/* The oldest makes way for a new one when there are too many. */
+/* Records a decline, evicting the oldest if the table is full. */
 static void remember(struct control *control, const struct control_workload *workload,
                      uint32_t ordinal, boot_ms_t until_boot_ms)
 {
@@ -60,7 +58,7 @@ void decline_make(const struct scene *scene, struct control_workload *workload, 
     workload_due(scene->control, workload, until_boot_ms);
 }
 
-/* False: it stands, and is remembered. */
+/* Retracts the decline if the pod now fits. Returns false if the decline must still be tracked. */
 static bool take_back(const struct scene *scene, const struct control_decline *decline)
 {
     struct control *control = scene->control;
@@ -75,7 +73,7 @@ static bool take_back(const struct scene *scene, const struct control_decline *d
                 place_ledger_fits(&control->ledger, version.spec, reason);
     version_fini(&version);
     if (fits)
-        publish(scene, workload, decline->ordinal, "it has room again", 0);
+        publish(scene, workload, decline->ordinal, "the node has free capacity again", 0);
     return fits;
 }
 

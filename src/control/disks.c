@@ -12,11 +12,12 @@ struct search {
     struct spec_claim claim;
     struct spec_key key;
     char uid[SPEC_UID_TEXT_BYTES];
-    char own_volume[SPEC_NAME_CHARS_MAX + 1]; /* that would be made for the claim */
+    /* The name of the volume that would be provisioned for the PVC. */
+    char own_volume[SPEC_NAME_CHARS_MAX + 1];
     uint64_t best_bytes;
-    const char *best_key; /* in the store */
-    bool class_has_disks; /* users describe the volumes of this class */
-    const char *volume;   /* note_holder looks for who has it */
+    const char *best_key; /* Points into the store. */
+    bool class_has_disks; /* Users define the volumes of this class. */
+    const char *volume;   /* The volume whose binding `note_holder` searches for. */
     bool is_held;
     size_t read_bytes;
 };
@@ -49,8 +50,8 @@ static bool is_somewhere(const struct control_view *view, const struct spec_disk
     return false;
 }
 
-/* A volume that was made for another claim, and retained, has that claim's data: it is given only
- * where the claim or the volume names the other. */
+/* A retained volume holds another PVC's data, so it is reused only if the PVC or the volume names
+ * the other explicitly. */
 static bool is_handed_on(const struct search *search, const struct spec_disk *disk)
 {
     return strcmp(disk->name, search->own_volume) != 0 &&

@@ -1,13 +1,11 @@
-/*
- * No new request goes to a pod that stops (proto/placement.md 5.2). First its claim says that it is
- * stopping. Then all members confirm that it has left their endpoints, and a moment later it is
- * asked to end.
- */
+/* Drains terminating pods so that they get no new requests (proto/placement.md 5.2). The assignment
+ * is first marked as stopping. All nodes then confirm that the pod has left their endpoints, and
+ * shortly afterward the pod is stopped. */
 #include "base/assert.h"
 #include "control_internal.h"
 
-/* A pod serves on for so long after the last member has confirmed: time for that member's kernel
- * and proxy to follow, and for connections on their way to arrive, also on a busy machine. */
+/* How long a pod keeps serving after the last confirmation. This lets that node's kernel and proxy
+ * catch up and in-flight connections arrive, even under load. */
 #define DRAIN_MS 1000
 
 static void stop(const struct scene *scene, struct control_pod *pod, const struct wire_claim *claim)
@@ -28,8 +26,8 @@ static bool has_clients(const struct control_view *view, const struct control_po
     return served && view->has_clients != NULL && view->has_clients(view->context, claim);
 }
 
-/* Returns how long the pod waits if a member does not confirm. A short grace period says that the
- * user is in a hurry; a pod that may lose its lease needs the rest of it to end. */
+/* Returns how long to wait if a node does not confirm. A short grace period means that the user is
+ * in a hurry, and a pod whose lease may expire needs the remaining time to stop. */
 static uint64_t drain_ms_max(const struct scene *scene, const struct control_pod *pod)
 {
     uint64_t limit_ms = pod->grace_ms < CONTROL_DRAIN_MS_MAX ? pod->grace_ms : CONTROL_DRAIN_MS_MAX;

@@ -6,9 +6,9 @@
 #include "spec/deletion.h"
 #include "spec/owner.h"
 
-/* The claims of one name that the store holds. */
+/* All stored PVCs with one name. */
 struct rivals {
-    const struct store_object *items[STORE_LIVE_UIDS_MAX]; /* NULL: quarantined */
+    const struct store_object *items[STORE_LIVE_UIDS_MAX]; /* NULL if quarantined. */
     size_t count;
     bool has_hidden;
 };
@@ -46,13 +46,13 @@ enum claim_fate duplicates_fate(const struct store *store, const char *key,
 struct search {
     const struct store *store;
     const struct store_object *claim;
-    bool may_be_dropped; /* the store keeps only a few UIDs of a key, and drops the oldest */
+    bool may_be_dropped; /* The store keeps only a few UIDs per key and drops the oldest. */
     bool claim_is_bound;
-    uint64_t found_hlc; /* the version of the binding in `found`; 0: none */
+    uint64_t found_hlc; /* The version of the binding in `found`; 0 if none. */
     struct spec_binding found;
 };
 
-/* Of several, the one that was bound last is the one that pods have used last. */
+/* Selects the most recent binding, because pods used that volume last. */
 static bool note_binding(void *context, const struct store_object *object)
 {
     struct search *search = context;
@@ -61,7 +61,7 @@ static bool note_binding(void *context, const struct store_object *object)
     if (!spec_binding_read(object->body, &binding) ||
         !spec_binding_key(search->claim->key, binding.claim_uid, key) ||
         strcmp(key, object->key) != 0)
-        return true; /* of a claim whose name only begins the same */
+        return true; /* Another PVC whose name has the same prefix. */
     search->claim_is_bound = memcmp(binding.claim_uid, search->claim->uid, 16) == 0;
     enum claim_fate fate = duplicates_fate(search->store, search->claim->key, binding.claim_uid,
                                            binding.claim_created_wall_ms);
@@ -82,7 +82,8 @@ bool duplicates_find_bound(const struct store *store, const struct store_object 
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
     if (rivals.count < 2 || rivals.has_hidden || !spec_binding_key(claim->key, claim->uid, prefix))
         return false;
-    prefix[strlen(prefix) - (SPEC_UID_TEXT_BYTES - 1)] = '\0'; /* it ends with the claim's UID */
+    /* Strip the PVC's UID from the end. */
+    prefix[strlen(prefix) - (SPEC_UID_TEXT_BYTES - 1)] = '\0';
     store_each_object(store, prefix, note_binding, &search);
     if (search.claim_is_bound || search.found_hlc == 0)
         return false;
@@ -105,7 +106,7 @@ bool duplicates_reinstate(const struct store *store, const struct store_object *
     return !spec_deletion_of(claim->body).marked;
 }
 
-/* ---- the controller: a claim and its binding may arrive in either order */
+/* ---- the controller: a PVC and its binding may arrive in either order */
 
 static bool concerns(const struct object_view *view)
 {
@@ -127,7 +128,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
                     : NULL;
     if (claim != NULL && duplicates_find_bound(view->store, claim, &binding) &&
         duplicates_reinstate(view->store, claim, &binding, &write)) {
-        object_report(writer, "the claim was created twice; the one that has a volume is kept");
+        object_report(writer, "the claim was created twice; keeping the one that has a volume");
         object_submit(writer, &write);
     }
     return BOOT_MS_NEVER;

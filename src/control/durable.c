@@ -1,10 +1,8 @@
-/*
- * What waits for this node's disk (docs/adr/0023). A pod starts when its claim is on the disk, and
- * with it, because it was written before, the version that the claim names: else a restart of this
- * node would not know of it, and its slot would go back to what it ran before (design 10, 8). The
- * claim itself is told at once, so that the slot is taken while the commit passes. A disk that
- * takes nothing stops new pods, never those that run, and stopping needs no disk.
- */
+/* Delays pod starts until their assignments are on disk (docs/adr/0023). The workload version is
+ * written earlier, so it is durable too. Otherwise a restarted node would not know of the pod, and
+ * the slot would revert to an older version. The assignment is broadcast immediately, so the slot
+ * is taken during the commit. A stuck disk blocks new pods but never affects running ones, and
+ * stopping a pod needs no disk. */
 #include "base/assert.h"
 #include "control_internal.h"
 
@@ -39,7 +37,7 @@ void control_persisted(struct control *control, uint64_t sequence, boot_ms_t now
 
 void control_room_made(struct control *control, boot_ms_t now_boot_ms)
 {
-    control->room_made = true; /* our declines no longer hold */
+    control->room_made = true; /* This node's declines no longer apply. */
     workloads_unsettled_due(control, now_boot_ms);
 }
 

@@ -1,7 +1,5 @@
-/*
- * What a Job's last pod left: its message and the images that it ran. The claim of a finished pod
- * goes with its node, so this is written down together with the Job's end (controllers/job.c).
- */
+/* Collects the termination message and images of a Job's last pod. An assignment disappears with
+ * its node, so these are recorded together with the Job's result (controllers/job.c). */
 #include <stdio.h>
 #include <string.h>
 
@@ -12,7 +10,7 @@
 struct ending {
     enum wire_claim_state state;
     wall_ms_t created_wall_ms;
-    uint64_t node; /* 0: there is no such pod */
+    uint64_t node; /* 0 if no pod was found. */
     uint8_t pod_uid[16];
 };
 
@@ -33,7 +31,8 @@ static void append(struct buf *text, struct bytes bytes)
     buf_append(text, bytes.data, bytes.size_bytes);
 }
 
-/* What its programs wrote, or why the first of them failed: "Error (exit code 3): no such file". */
+/* Appends the containers' termination messages, or why the first one failed: "Error (exit code 3):
+ * no such file". */
 static void describe(const struct wire_claim *claim, bool succeeded, struct buf *message)
 {
     for (size_t i = 0; i < claim->containers_count; i++) {
@@ -52,14 +51,14 @@ static void describe(const struct wire_claim *claim, bool succeeded, struct buf 
             return;
     }
     if (!succeeded)
-        append(message, claim->message); /* evicted, say */
+        append(message, claim->message); /* For example, the pod was evicted. */
 }
 
-/* ---- of each index */
+/* ---- messages per index */
 
 struct results {
     const struct store *store;
-    json_t *messages; /* by index as text */
+    json_t *messages; /* Keyed by the index as a string. */
 };
 
 static bool note_message(void *context, const struct store_claim_brief *brief)
@@ -75,7 +74,7 @@ static bool note_message(void *context, const struct store_claim_brief *brief)
         claim = store_claim(results->store, brief->node, brief->pod_uid);
     if (claim != NULL)
         describe(claim, true, &message);
-    /* Of what is too long, whole lines. */
+    /* Truncate an overlong message to whole lines. */
     while (message.overflowed && message.size_bytes > 0 &&
            message.data[message.size_bytes - 1] != '\n')
         message.data[--message.size_bytes] = '\0';
@@ -98,7 +97,7 @@ void endings_write(const struct store *store, const struct spec_key *job,
     json_decref(before);
 }
 
-/* ---- of the last pod */
+/* ---- the last pod */
 
 void ending_write(const struct store *store, const uint8_t workload_uid[static 16], bool succeeded,
                   json_t *document)

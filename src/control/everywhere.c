@@ -1,13 +1,11 @@
-/*
- * Workloads with one pod on each node that they fit (DaemonSets). No node can take another's slot,
- * so there are no chains, offers or heirs: each node has slot 0 for itself and fills it alone. Only
- * the rollout looks at all nodes, to stop few pods at a time.
- */
+/* Workloads with one pod on each eligible node (DaemonSets). No node can take another's slot, so
+ * there are no preference lists, offers or successors: each node fills its own slot 0. Only
+ * rollouts consider all nodes, to limit how many pods stop at once. */
 #include "base/memory.h"
 #include "control_internal.h"
 #include "where.h"
 
-/* A node that is too small for the pod should have one, too: users see it wait, and why. */
+/* A node that is too small still counts as eligible, so that users see the pod pending, and why. */
 static bool is_wanted(const struct spec_workload *spec, const struct wire_member *record)
 {
     enum place_verdict verdict = place_eligible(spec, record);

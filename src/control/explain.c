@@ -1,8 +1,5 @@
-/*
- * Where a slot's pod is, or why it has none: what each node says to it, in the order in which they
- * are asked, and what comes next. All of it follows from what every peer knows, so that any of them
- * gives the same answer.
- */
+/* Explains where a slot's pod is or why it has none: each node's verdict in preference order, and
+ * what happens next. It uses only replicated state, so every node gives the same explanation. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,13 +8,13 @@
 #include "control_internal.h"
 #include "where.h"
 
-/* Slots listed of one workload; those that have no Ready pod come first. */
+/* Maximum slots listed per workload. Slots without a Ready pod come first. */
 #define SLOTS_SHOWN_MAX 50
 
 struct verdict {
     const struct control_member *member;
-    size_t rank;     /* in the chain; SIZE_MAX: the node is not in it */
-    bool holds, may; /* has the pod; would take it */
+    size_t rank;     /* Position in the preference list; SIZE_MAX if the node is not in it. */
+    bool holds, may; /* The node has the pod; the node would accept it. */
     char text[PLACE_REASON_BYTES];
 };
 
@@ -67,18 +64,19 @@ static void judge(struct explanation *explanation, struct candidates *candidates
     if (verdict->holds)
         (void)snprintf(verdict->text, sizeof(verdict->text), "%s",
                        held->ready           ? "runs the pod"
-                       : held->moves         ? "has the pod, which is to go elsewhere"
-                       : held_finished(held) ? "ran the pod to its end"
-                       : is_stopping(held)   ? "has the pod, which is stopping"
+                       : held->moves         ? "has the pod, which is moving to another node"
+                       : held_finished(held) ? "ran the pod to completion"
+                       : is_stopping(held)   ? "has the pod, which is terminating"
                                              : "has the pod, which is not ready");
     else if (verdict->may && replicas > 0)
         (void)snprintf(verdict->text, sizeof(verdict->text),
-                       "can take it; has %u of the workload's pods already", replicas);
+                       "can run the pod; already has %u of the workload's pods", replicas);
     else if (verdict->may)
-        (void)snprintf(verdict->text, sizeof(verdict->text), "can take it");
+        (void)snprintf(verdict->text, sizeof(verdict->text), "can run the pod");
 }
 
-/* In the order of the slot's chain: who has it, who would take it, who does not. */
+/* Computes each node's verdict. The holder sorts first, then nodes that would accept, then the
+ * rest, each in preference order. */
 static void judge_all(struct explanation *explanation)
 {
     const struct control_view *view = explanation->scene->view;
@@ -102,7 +100,7 @@ static void judge_all(struct explanation *explanation)
     candidates_fini(&candidates);
 }
 
-/* ---- what comes next */
+/* ---- the next step */
 
 static const struct verdict *next_of(const struct explanation *explanation)
 {
@@ -121,35 +119,36 @@ static void describe_next(const struct explanation *explanation, struct buf *tex
     for (size_t i = 0; i < explanation->count; i++)
         any_fits = any_fits || explanation->verdicts[i].rank != SIZE_MAX;
     if (held->present && (held_finished(held) || explanation->workload->controller->everywhere)) {
-        buf_append_text(text, held_finished(held) ? "nothing: the pod has ended"
+        buf_append_text(text, held_finished(held) ? "nothing: the pod has finished"
                                                   : "nothing: each node has its own pod");
     } else if (held->present && is_stopping(held) && !held->moves) {
-        buf_append_text(text, "when the pod has ended, another takes its place");
+        buf_append_text(text, "once the pod has terminated, a replacement starts");
         if (next != NULL) {
             buf_append_text(text, " on ");
             why_name_node(view, next->member->node, text);
         }
     } else if (held->present) {
-        buf_append_text(text, held->moves ? "another node starts it, then it stops on "
-                                          : "it stays; if it lost ");
+        buf_append_text(text, held->moves
+                                  ? "a replacement starts on another node, then the pod stops on "
+                                  : "the pod stays; if it had to leave ");
         why_name_node(view, held->node, text);
         if (!held->moves && next != NULL) {
             buf_append_text(text, ", it would start on ");
             why_name_node(view, next->member->node, text);
         } else if (!held->moves) {
-            buf_append_text(text, ", no other node could take it now");
+            buf_append_text(text, ", no other node could run it now");
         }
     } else if (next != NULL) {
         why_name_node(view, next->member->node, text);
-        buf_append_text(text, " takes it");
+        buf_append_text(text, " will run the pod");
     } else if (any_fits) {
-        buf_append_text(text, "a node takes it as soon as what it says above has changed");
+        buf_append_text(text, "the pod starts as soon as one of the reasons above is resolved");
     } else {
-        buf_append_text(text, "it waits for a node that fits, or for another spec");
+        buf_append_text(text, "the pod waits for a matching node or a changed spec");
     }
 }
 
-/* ---- as JSON */
+/* ---- JSON output */
 
 static json_t *show_nodes(const struct explanation *explanation)
 {
@@ -218,7 +217,7 @@ static json_t *show_idle(uint32_t ordinal, const char *why)
     return json_pack("{s:I, s:b, s:s}", "slot", (json_int_t)ordinal, "ready", false, "reason", why);
 }
 
-/* First those that wait, then the others. */
+/* Lists the slots, with those that are not ready first. */
 static json_t *list_slots(const struct scene *scene, const struct control_workload *workload,
                           const struct spec_workload *spec, const struct workload_view *view)
 {

@@ -1,11 +1,10 @@
-/*
- * A pod of a Deployment runs until it is stopped; one that failed for good was evicted. Its slot is
- * free for another pod, as in Kubernetes, while its claim stays for a while, so that people see
- * what became of it. The controller says whether that is so (failed_holds).
- */
+/* Cleans up failed pods. A Deployment's pod fails permanently only when it is evicted. As in
+ * Kubernetes, its slot becomes free, and its assignment stays for a while so that users can see
+ * what happened. A controller opts out with `failed_holds`. */
 #include "control_internal.h"
 
-/* Long enough to be found by whoever is called; not so long that `status` tells of old troubles. */
+/* Long enough for an on-call operator to find the pod, but short enough to keep old problems out of
+ * `status`. */
 #define FAILED_KEPT_MS (15 * 60 * 1000)
 
 bool slot_outlives(const struct control_workload *workload, enum wire_claim_state state)
@@ -13,7 +12,7 @@ bool slot_outlives(const struct control_workload *workload, enum wire_claim_stat
     return state == WIRE_CLAIM_STATE_FAILED && !workload->controller->failed_holds;
 }
 
-/* A later pod of the same slot failed here, too. */
+/* Returns true if a later pod of the same slot also failed on this node. */
 static bool is_superseded(const struct control_workload *workload, const struct control_pod *pod)
 {
     for (const struct control_pod *other = workload_pods_first(workload); other != NULL;
@@ -36,7 +35,7 @@ void failed_retire(const struct scene *scene, struct control_workload *workload)
         bool over = (scene->view->now.boot_ms >= until_boot_ms && !workload->controller->ends) ||
                     workload->controller->names_fixed;
         if (failed && (over || is_superseded(workload, pod)))
-            pod_stop(scene, pod, "it failed some time ago", false);
+            pod_stop(scene, pod, "cleaning up the failed pod", false);
         else if (failed && !workload->controller->ends)
             workload_due(scene->control, workload, until_boot_ms);
         pod = workload_pods_after(workload, uid);

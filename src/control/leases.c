@@ -1,22 +1,19 @@
-/*
- * Pods with lasting names (StatefulSets): of one name no two ever run at once, also when members do
- * not hear each other. So such a pod starts only when this node has a lease on its name from a
- * majority of the voters (proto/registers.md 5), and ends before it loses that lease:
+/* Leases for pods with stable names (StatefulSets). Two pods of one name must never run at once,
+ * even during a partition. Such a pod starts only after a majority of the voters grants this node a
+ * lease on its name (proto/registers.md 5), and stops before the lease expires.
  *
- *   claim -> lease -> start -> renewed every 3 s ... no majority answers any more
- *         -> after 9 s the pod is asked to end, and the keeper, which also runs when the agent does
- *            not, kills what is left 1 s before somebody else may get the lease
+ * The lease is renewed every 3 s. After 9 s without a majority the pod is stopped. The shim, which
+ * runs even without the agent, kills it 1 s before another node can get the lease.
  *
- * The heir of a dead node claims the slot as always and waits for the lease, with a claim that says
- * so. A pod that has ended gives its lease back, so that the next one starts at once.
+ * The successor of a dead node assigns the slot as usual and reports that it is waiting for the
+ * lease. The lease of a stopped pod is released, so that the next pod starts immediately.
  *
- * A pod with PersistentVolumeClaims needs no lease if one of them binds it to a machine: it runs
- * nowhere but where its data is.
+ * A pod needs no lease if one of its PersistentVolumeClaims binds it to a node, because it cannot
+ * run elsewhere.
  *
- * The pods of a CronJob with concurrencyPolicy Forbid follow the same rules, with one lease for the
- * CronJob (docs/adr/0067). If a run has parallel pods, they hold that lease together in the name of
- * their Job, and each holds a second one on its slot.
- */
+ * The pods of a CronJob with concurrencyPolicy Forbid follow the same rules, with one lease per
+ * CronJob (docs/adr/0067). Parallel pods share that lease in the name of their Job, and each holds
+ * a second lease on its slot. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -28,18 +25,19 @@
 #include "spec/owner.h"
 #include "spec/stored.h"
 
-/* So long after a node died its heir may start. The shorter, the shorter a cut that is survived. */
+/* A successor may start this long after a node dies. A shorter lease would survive only shorter
+ * partitions. */
 #define LEASE_MS 15000
 #define RENEW_MS 3000
-/* What is left of the lease when the pod is asked to end: for the program, then for the kernel. */
+/* Lease time left when the pod is asked to stop, and when it is killed. */
 #define STOP_MS 6000
 #define KILL_MS 1000
-/* How soon a lease that somebody else has is asked for again. It is given back in milliseconds,
- * while an old pod ends, or runs out in seconds. */
+/* Retry delay for a lease that another pod holds. It is either released within milliseconds, as an
+ * old pod exits, or expires within seconds. */
 #define AGAIN_MS     50
 #define AGAIN_MS_MAX 1000
 
-/* ---- one lease */
+/* ---- lease requests */
 
 static struct bytes bytes_of(const struct buf *text)
 {
@@ -74,7 +72,8 @@ void leases_note_spec(const struct scene *scene, struct control_workload *worklo
         (workload->controller->leased && !volumes_hold(scene->view, workload->spec, 0));
 }
 
-/* "pods/default/web-0", "cronjobs/default/backup", or "cronjobs/default/backup/3" for a slot. */
+/* Returns the lease name: "pods/default/web-0", "cronjobs/default/backup", or
+ * "cronjobs/default/backup/3" for a slot. */
 static char *name_of(const struct control_pod *pod, const struct wire_claim *claim, bool shared)
 {
     const struct control_workload *workload = pod->workload;
@@ -128,8 +127,9 @@ void leases_free(struct control *control)
         lease_free(control, TAILQ_FIRST(&control->leases));
 }
 
-/* The holder begins with the node, so that others can say where the pod runs; each pod is a holder
- * of its own, so that two of one name do not run on one node either. */
+/* Sends a lease request. The holder ID starts with the node, so that others can report where the
+ * pod runs. It includes the pod UID, so that two pods of one name cannot run on the same node
+ * either. */
 static void ask(const struct scene *scene, struct control_lease *lease,
                 enum control_lease_verb verb)
 {
@@ -148,7 +148,7 @@ static void ask(const struct scene *scene, struct control_lease *lease,
         .token = lease->token,
         .duration_ms = LEASE_MS,
     };
-    lease->ticket = request.ticket; /* before the answer, which may come at once */
+    lease->ticket = request.ticket; /* Set first, because the response may be synchronous. */
     scene->output->ask_lease(scene->output->context, &request);
     buf_fini(&holder);
 }
@@ -173,7 +173,8 @@ void control_leased(struct control *control, const struct control_lease_answer *
     (void)snprintf(lease->holder, sizeof(lease->holder), "%.*s", (int)answer->holder.size_bytes,
                    (const char *)answer->holder.data);
     if (answer->outcome == CONTROL_LEASE_GRANTED) {
-        /* The previous holder may have finished this very work. That news gets time to arrive. */
+        /* The previous holder may have completed this work. Allow time for that update to
+         * arrive. */
         if (lease->again_ms != 0 && lease->pod != NULL && lease->pod->workload->cron_lease != NULL)
             lease->start_boot_ms = now_boot_ms + RENEW_MS;
         lease->token = answer->token;
@@ -209,8 +210,8 @@ void leases_give_back(const struct scene *scene)
     scene->control->leases_left = false;
     while (lease != NULL) {
         struct control_lease *next = TAILQ_NEXT(lease, link);
-        if (lease->pod == NULL && lease->ticket == 0) { /* else its answer comes first */
-            if (lease->token != 0 && !lease->shared)    /* other pods may rely on a shared one */
+        if (lease->pod == NULL && lease->ticket == 0) { /* Otherwise wait for the response. */
+            if (lease->token != 0 && !lease->shared)    /* Other pods may rely on a shared lease. */
                 ask(scene, lease, CONTROL_LEASE_RELEASE);
             lease_free(scene->control, lease);
         }
@@ -218,7 +219,7 @@ void leases_give_back(const struct scene *scene)
     }
 }
 
-/* ---- its pod */
+/* ---- pods */
 
 static boot_ms_t until_of(const struct control_pod *pod)
 {
@@ -247,8 +248,8 @@ uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod
     return until_of(pod) > needed_boot_ms ? until_of(pod) - needed_boot_ms : 0;
 }
 
-/* A pod of an earlier version may have been started with a lease although new ones need none: their
- * claims have data that binds them. */
+/* Returns true if the pod was started with a lease. Its version may have needed one even if new
+ * pods, bound by their volumes, do not. */
 static bool was_leased(const struct scene *scene, const struct control_pod *pod,
                        const struct wire_claim *claim)
 {
@@ -262,8 +263,7 @@ static bool was_leased(const struct scene *scene, const struct control_pod *pod,
     return leased;
 }
 
-/* The keeper knows how long an adopted pod may run; until the lease is renewed, this node does not.
- */
+/* Until the lease is renewed, only the shim knows how long an adopted pod may run. */
 void lease_adopt(const struct scene *scene, struct control_pod *pod, const struct wire_claim *claim)
 {
     if (pod->lease != NULL || !was_leased(scene, pod, claim))
@@ -274,7 +274,8 @@ void lease_adopt(const struct scene *scene, struct control_pod *pod, const struc
         pod->run_lease->until_boot_ms = pod->lease->until_boot_ms;
 }
 
-/* Why the pod has not started; nothing while a first answer may come soon. */
+/* Appends why the pod has not started. Appends nothing while the first response may still come
+ * soon. */
 static void put_reason(const struct control_lease *lease, const struct wire_claim *claim,
                        struct buf *text)
 {
@@ -283,24 +284,23 @@ static void put_reason(const struct control_lease *lease, const struct wire_clai
     if (lease->again_ms <= AGAIN_MS || lease->outcome == CONTROL_LEASE_GRANTED)
         return;
     if (lease->pod->workload->cron_lease != NULL) {
-        buf_printf(text, "its CronJob forbids concurrent runs, and %s (shoal lease list)",
+        buf_printf(text, "the CronJob forbids concurrent runs, and %s (see shoal lease list)",
                    lease->outcome == CONTROL_LEASE_UNDECIDED
-                       ? "no majority of the voters for leases is reachable"
+                       ? "no majority of the lease voters is reachable"
                        : "another pod holds the lease");
         return;
     }
     if (lease->outcome == CONTROL_LEASE_UNDECIDED) {
         buf_printf(text,
-                   "%.*s may run elsewhere: no majority of the voters for leases answers, so "
-                   "nobody can tell (shoal lease list)",
+                   "%.*s may be running elsewhere: no majority of the lease voters is reachable "
+                   "(see shoal lease list)",
                    chars, name);
         return;
     }
-    buf_printf(
-        text,
-        "%.*s may still run on %s: it starts here when it has ended there, or %d s after the "
-        "others last heard of that node",
-        chars, name, lease->holder, LEASE_MS / 1000);
+    buf_printf(text,
+               "%.*s may still be running on %s: it starts here once it has stopped there, or %d s "
+               "after that node was last seen",
+               chars, name, lease->holder, LEASE_MS / 1000);
 }
 
 static void explain(const struct scene *scene, const struct control_pod *pod,
@@ -322,7 +322,7 @@ static void explain(const struct scene *scene, const struct control_pod *pod,
     buf_fini(&text);
 }
 
-/* Asked to end in time: what the keeper kills had no chance to save anything. */
+/* Stops the pod gracefully before the shim would kill it. */
 static void stop_unleased(const struct scene *scene, struct control_pod *pod)
 {
     boot_ms_t kill_boot_ms = until_of(pod) - KILL_MS;
@@ -330,10 +330,10 @@ static void stop_unleased(const struct scene *scene, struct control_pod *pod)
     uint64_t left_ms = kill_boot_ms > now_boot_ms ? kill_boot_ms - now_boot_ms : 1;
     if (pod->grace_ms > left_ms)
         pod->grace_ms = left_ms;
-    pod_stop(scene, pod,
-             "no majority of the voters for leases answers: another pod of its name may start "
-             "elsewhere",
-             false);
+    pod_stop(
+        scene, pod,
+        "no majority of the lease voters is reachable: a pod of the same name may start elsewhere",
+        false);
 }
 
 /* Acquires or renews the lease when that is due. */
@@ -363,7 +363,7 @@ static void tend(const struct scene *scene, struct control_pod *pod)
     if (claim == NULL)
         return;
     bool started = pod->intent_until_boot_ms == BOOT_MS_NEVER;
-    if (started) /* before its workload needed leases */
+    if (started) /* The pod may predate its workload's need for leases. */
         lease_adopt(scene, pod, claim);
     if (pod->lease == NULL)
         leases_new(scene, pod, claim);
@@ -381,7 +381,7 @@ static void tend(const struct scene *scene, struct control_pod *pod)
         effects_pod_until(scene->output->effects, pod->uid, until_of(pod) - KILL_MS);
     lease->told_boot_ms = until_of(pod);
     if (pod->stopping)
-        return; /* it needs the lease to its end */
+        return; /* The lease is still renewed until the pod has exited. */
     if (lease_allows(scene, pod))
         workload_due(scene->control, pod->workload, until_of(pod) - STOP_MS);
     else

@@ -14,7 +14,7 @@ static uint64_t percent_of(const json_t *target)
     return (uint64_t)json_integer_value(json_object_get(target, "averageUtilization"));
 }
 
-/* ---- what the pods use */
+/* ---- pod usage */
 
 struct counting {
     const struct object_view *view;
@@ -41,8 +41,8 @@ static bool count_pod(void *context, const struct store_claim_brief *claim)
     return true;
 }
 
-/* The target for one pod in thousandths of a core or in KiB; 0: what it is a share of is not
- * requested. */
+/* Returns the per-pod target in millicores or KiB; 0 if it is a percentage of a resource that is
+ * not requested. */
 static uint64_t target_of_pod(const json_t *target, bool is_memory, uint64_t requested)
 {
     uint64_t amount = 0;
@@ -60,7 +60,7 @@ static uint64_t target_of_pod(const json_t *target, bool is_memory, uint64_t req
     return amount > 0 ? amount : 1;
 }
 
-/* As status.currentMetrics shows it. */
+/* Returns an entry for status.currentMetrics. */
 static json_t *shown_resource(const char *name, const struct counting *counting, uint64_t requested)
 {
     const struct scaling_load *load = &counting->load;
@@ -96,9 +96,9 @@ void metric_of_pods(const struct metric_scene *scene, const json_t *metric,
     *ret_value =
         (struct metric_value){.load = *load, .shown = shown_resource(name, &counting, requested)};
     if (load->target == 0)
-        ret_value->unknown = "its containers request none of the resource that counts";
+        ret_value->unknown = "the containers have no request for the target resource";
     else if (load->measured_count == 0)
-        ret_value->unknown = "nothing is known yet of what its pods use";
+        ret_value->unknown = "no pod metrics are available yet";
 }
 
 /* ---- requests */
@@ -115,8 +115,8 @@ static json_t *shown_requests(const json_t *object, bool average, bool heard, ui
                      json_object_get(object, "describedObject"), "current", current);
 }
 
-/* With `value` the requests of all pods together have a target, and more pods have to bring them
- * down to it, as in Kubernetes: each pod is taken to have all of them. */
+/* As in Kubernetes, a `value` target applies to the total request rate, so each pod is treated as
+ * receiving all requests. */
 void metric_of_requests(const struct metric_scene *scene, const json_t *metric,
                         const struct store_object *counted, struct metric_value *ret_value)
 {
@@ -135,7 +135,7 @@ void metric_of_requests(const struct metric_scene *scene, const json_t *metric,
                               .shown = shown_requests(object, average != NULL, heard,
                                                       average != NULL ? milli / pods : milli)};
     if (counted == NULL)
-        ret_value->unknown = "the object whose requests count is not there";
+        ret_value->unknown = "the metric's described object does not exist";
     else if (!heard)
-        ret_value->unknown = "no machine has told yet how many requests there are";
+        ret_value->unknown = "no node has reported a request rate yet";
 }

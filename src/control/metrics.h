@@ -1,5 +1,5 @@
-/* What an autoscaler's metrics come to: the load that decides how many pods there are (scaling.h),
- * and the same as users see it. */
+/* Evaluates an autoscaler's metrics, both as a load for the scaling algorithm (scaling.h) and for
+ * display. */
 #ifndef SHOAL_CONTROL_METRICS_H
 #define SHOAL_CONTROL_METRICS_H
 
@@ -11,22 +11,22 @@
 
 struct metric_scene {
     const struct object_view *view;
-    const struct store_object *target; /* what is scaled */
+    const struct store_object *target; /* The scaled workload. */
     const struct spec_workload *workload;
-    uint32_t replicas; /* that it has now */
+    uint32_t replicas; /* The current replica count. */
 };
 
 struct metric_value {
-    struct scaling_load load; /* a target of 0: nothing can be said */
-    const char *unknown;      /* why; NULL: all is known */
-    json_t *shown;            /* as status.currentMetrics has it; the caller's */
+    struct scaling_load load; /* `load.target` is 0 if the load is unknown. */
+    const char *unknown;      /* Why the metric is unknown; NULL if it is known. */
+    json_t *shown;            /* An entry for status.currentMetrics; owned by the caller. */
 };
 
-/* "Resource": processor or memory of the pods. */
+/* Evaluates a "Resource" metric: the CPU or memory usage of the pods. */
 void metric_of_pods(const struct metric_scene *scene, const json_t *metric,
                     struct metric_value *ret_value);
-/* "Object": requests that the machines' proxies pass on for `counted`, an Ingress or a Service;
- * NULL: there is none of that name. */
+/* Evaluates an "Object" metric: the request rate that the ingress proxies forward for `counted`, an
+ * Ingress or a Service. `counted` is NULL if the object does not exist. */
 void metric_of_requests(const struct metric_scene *scene, const json_t *metric,
                         const struct store_object *counted, struct metric_value *ret_value);
 

@@ -36,7 +36,7 @@ static bool find_unfinished(void *context, const struct store_claim_brief *claim
     return !activity->found;
 }
 
-/* Jobs and bare Pods stay in the store after they finish, but they need the data no longer. */
+/* Jobs and standalone Pods stay in the store after they finish, but no longer need the data. */
 static bool needs_data(const struct control_view *view, const struct mounter *mounter)
 {
     struct activity activity = {.ordinal = mounter->ordinal};

@@ -1,38 +1,34 @@
-/*
- * Pods that are where the rules about other pods do not want them: after a partition, or because
- * two nodes took pods at the same moment that must not be together. Each node judges its own pods
- * alone. Of two that are in each other's way the younger one goes. A pod that serves is marked in
- * its claim (`moves`): it then counts as one of an old template, so that another node takes its
- * slot before it stops (advance.c). If no node can, a pod that must not be there stops all the
- * same, and one that would only be better elsewhere stays.
+/* Moves pods that violate inter-pod rules, after a partition or because two nodes accepted
+ * conflicting pods at the same time. Each node checks only its own pods, and the younger of two
+ * conflicting pods leaves. A serving pod gets `moves` set in its assignment and then counts as
+ * outdated, so another node takes its slot before it stops (advance.c). If no node can, a pod that
+ * violates anti-affinity stops anyway, and any other pod stays.
  *
- * What changes later, such as the labels of nodes, moves nothing ("IgnoredDuringExecution"): a
- * claim tells the labels that its node had, and only where they are still the same a rule was
- * broken by accident.
- */
+ * Later changes, such as to node labels, move nothing ("IgnoredDuringExecution"). An assignment
+ * records a hash of its node's labels, and a violation counts only while those are unchanged. */
 #include <string.h>
 
 #include "base/hash.h"
 #include "control_internal.h"
 #include "where.h"
 
-/* What is amiss may pass by itself: after a partition surplus pods stop first, and whoever a pod
- * has to be near may only be restarting. */
+/* A violation may resolve itself: surplus pods stop after a partition, and an affinity target may
+ * only be restarting. */
 #define PATIENCE_MUST_MS 2000
 #define PATIENCE_MAY_MS  10000
-/* No node took it: it stays for so long before the next attempt. */
+/* Retry delay if no node accepted the pod. */
 #define RETRY_MS 60000
 
 enum fault {
     FAULT_NONE,
-    FAULT_CLASH,   /* podAntiAffinity, its own or another's */
-    FAULT_LONELY,  /* podAffinity */
-    FAULT_CROWDED, /* topologySpreadConstraints */
+    FAULT_CLASH,   /* Violates its own or another pod's podAntiAffinity. */
+    FAULT_LONELY,  /* Violates podAffinity. */
+    FAULT_CROWDED, /* Violates topologySpreadConstraints. */
 };
 
 uint32_t moves_site(const struct wire_member *member)
 {
-    uint64_t sum = 0; /* in any order */
+    uint64_t sum = 0; /* A sum is independent of label order. */
     for (size_t i = 0; i < member->labels_count; i++)
         sum += hash64_pair(
             hash64(member->labels[i].name.data, member->labels[i].name.size_bytes, 1),
@@ -41,19 +37,19 @@ uint32_t moves_site(const struct wire_member *member)
     return site > 0 ? site : 1;
 }
 
-/* ---- judging */
+/* ---- detecting violations */
 
 struct judge {
     const struct scene *scene;
     const struct control_workload *workload;
     const struct neighbour_rule *rule;
     const struct held *own;
-    size_t member; /* this node's place in the view */
+    size_t member; /* This node's index in the view. */
     bool found;
 };
 
-/* One that runs goes before one that does not yet. All nodes come to the same, whatever they have
- * heard: a claim that was started never goes back. */
+/* Returns true if `a` has seniority. A started pod precedes one that has not started. All nodes
+ * reach the same result, because a started assignment never reverts. */
 static bool is_elder(const struct held *a, const struct held *b)
 {
     bool a_started = a->state != WIRE_CLAIM_STATE_INTENT;
@@ -73,7 +69,7 @@ static bool is_of_slot(const struct judge *judge, const struct wire_claim *claim
                            memcmp(own->slot.workload_uid, claim->slot.workload_uid, 16) == 0);
 }
 
-/* Its node has the labels that it had, and the pod is not on its way out. */
+/* Returns true if the node's labels are unchanged and the pod is not about to be replaced. */
 static bool is_settled_there(const struct judge *judge, const struct wire_claim *claim,
                              const struct control_member *member)
 {
@@ -114,7 +110,7 @@ static bool has_elder(struct judge *judge)
     return judge->found;
 }
 
-/* Of the workload's pods in the domain the youngest goes, so that one goes at a time. */
+/* Only the workload's youngest pod in the domain moves, so that one moves at a time. */
 static bool is_youngest(const struct judge *judge, const struct workload_view *view)
 {
     const struct place_topology *topology = &judge->rule->topology;
@@ -133,7 +129,8 @@ static bool is_youngest(const struct judge *judge, const struct workload_view *v
 static enum fault judge_rule(struct judge *judge, const struct workload_view *view, bool is_calm)
 {
     struct neighbour_rule *rule = NULL;
-    memcpy(&rule, &judge->rule, sizeof(rule)); /* what it remembers changes, not what it says */
+    /* Drop const: only the rule's cached counts change. */
+    memcpy(&rule, &judge->rule, sizeof(rule));
     uint32_t company = place_topology_count(&rule->topology, judge->member);
     uint32_t itself = rule->counts_itself && company > 0;
     if (!rule->rule->required)
@@ -155,7 +152,7 @@ static enum fault judge_rule(struct judge *judge, const struct workload_view *vi
                : FAULT_NONE;
 }
 
-/* The worst. */
+/* Returns the pod's worst violation. */
 static enum fault judge_pod(const struct scene *scene, const struct control_workload *workload,
                             const struct neighbours *neighbours, const struct workload_view *view,
                             const struct held *own, bool is_calm)
@@ -177,7 +174,7 @@ static enum fault judge_pod(const struct scene *scene, const struct control_work
     return worst;
 }
 
-/* ---- acting */
+/* ---- moving pods */
 
 void pod_mark_moves(const struct scene *scene, const struct control_pod *pod, bool moves,
                     uint64_t node)
@@ -191,8 +188,8 @@ void pod_mark_moves(const struct scene *scene, const struct control_pod *pod, bo
     pod_publish(scene, &claim, &node, node != 0);
 }
 
-/* The pod stays after all. The rest of this look at the workload has to know it, or the slot would
- * still be offered to other nodes (advance.c). */
+/* Cancels a move. Also updates `own`, or the rest of this reconciliation would still offer the slot
+ * to other nodes (advance.c). */
 static void keep_pod(const struct scene *scene, const struct control_workload *workload,
                      const struct control_pod *pod, struct held *own)
 {
@@ -200,7 +197,7 @@ static void keep_pod(const struct scene *scene, const struct control_workload *w
     own->moves = claim_moves(scene->view, workload->spec, own->node);
 }
 
-/* Another pod of the slot may start before this one stops. */
+/* Returns true if a replacement may start before the old pod stops. */
 static bool may_stand_beside(const struct control_workload *workload)
 {
     uint32_t surge, unavailable;
@@ -210,7 +207,7 @@ static bool may_stand_beside(const struct control_workload *workload)
            !workload->controller->ends && !workload->controller->everywhere;
 }
 
-/* When one of them may take it, if none can now; 0: one can. */
+/* Returns 0 if another node can take the slot now, and otherwise when one might. */
 static boot_ms_t others_refuse_until(const struct scene *scene,
                                      const struct control_workload *workload,
                                      struct candidates *candidates, uint32_t ordinal)
@@ -228,7 +225,7 @@ static void act(const struct scene *scene, struct control_workload *workload,
                 struct candidates *candidates, struct control_pod *pod, struct held *own,
                 enum fault fault)
 {
-    static const char reason[] = "podAntiAffinity: another pod was there first";
+    static const char reason[] = "podAntiAffinity: conflicts with an older pod";
     const boot_ms_t now_boot_ms = scene->view->now.boot_ms;
     bool must = fault == FAULT_CLASH;
     bool beside = own->available && may_stand_beside(workload);
@@ -262,8 +259,8 @@ static bool is_calm(const struct workload_view *view)
     return true;
 }
 
-/* Pods that stay after all: those that this node gave away to be no fuller than others, if nobody
- * took them, and those of an old template, which the rollout replaces where they are. */
+/* Cancels the moves of pods that no node accepted for rebalancing, and of old-template pods, which
+ * the rollout replaces in place. */
 static void settle_moves(const struct scene *scene, struct control_workload *workload,
                          const struct workload_view *view)
 {
@@ -300,7 +297,7 @@ void pods_reconsider(const struct scene *scene, struct control_workload *workloa
         struct slot_claims *slot = &view->slots[view->first + i];
         struct held *own = &slot->own;
         struct control_pod *pod = own->present ? pod_find(scene->control, own->pod_uid) : NULL;
-        bool is_followed = own->moves && slot->running > 1; /* and with that all may be well */
+        bool is_followed = own->moves && slot->running > 1; /* A replacement has started. */
         if (pod == NULL || pod->stopping || held_finished(own) || is_followed ||
             pod->given_boot_ms != 0 || own->template_hash != workload->template_hash ||
             claim_moves(scene->view, workload->spec, own->node))

@@ -7,12 +7,13 @@
 #include "control_internal.h"
 #include "where.h"
 
-/* As for changed claims: several pods change at once. */
+/* A short delay batches changes to several pods. */
 #define TELL_MS 5
 
-/* ---- which workloads a rule counts */
+/* ---- which workloads a rule selects */
 
-/* "deployments.apps/default/web": "default". Cluster-wide kinds have no pods. */
+/* Returns "default" for the key "deployments.apps/default/web". Cluster-scoped kinds have no
+ * pods. */
 static struct bytes namespace_of(const struct control_workload *workload)
 {
     const char *begin = strchr(workload->key, '/');
@@ -27,8 +28,8 @@ static bool is_same(struct bytes a, struct bytes b)
     return a.size_bytes == b.size_bytes && memcmp(a.data, b.data, a.size_bytes) == 0;
 }
 
-/* One rule, and what it says of the namespace that was looked at last: workloads come ordered by
- * theirs. */
+/* Matches workloads against one rule. The last namespace's result is cached, because workloads are
+ * sorted by namespace. */
 struct counter {
     const struct control_view *view;
     const struct spec_pod_rule *rule;
@@ -55,7 +56,8 @@ static bool selects_namespace(const struct counter *counter, struct bytes name)
             : NULL;
     if (object != NULL)
         return spec_selector_matches_object(&counter->rule->namespace_selector, object->body);
-    const struct spec_pair own = {"kubernetes.io/metadata.name", text}; /* as every one has it */
+    /* Every namespace has this label. */
+    const struct spec_pair own = {"kubernetes.io/metadata.name", text};
     return spec_selector_matches(&counter->rule->namespace_selector,
                                  &(struct spec_pairs){.items = &own, .count = 1});
 }
@@ -89,18 +91,18 @@ static bool is_hard(const struct spec_pod_rule *rule, enum spec_pod_rule_kind ki
     return rule->required && rule->kind == kind;
 }
 
-/* ---- claims */
+/* ---- assignments */
 
 struct visit {
-    const struct control_workload *workload; /* whose pods are to be placed */
+    const struct control_workload *workload; /* The workload being placed. */
     const struct neighbour_rule *rule;
-    bool is_workload; /* the claims are its own */
+    bool is_workload; /* The visited assignments belong to `workload`. */
     store_claim_brief_visit visit;
     void *context;
     bool stopped;
 };
 
-/* Pods that end are no company any more, but still in the way. */
+/* Terminating pods count only for anti-affinity. */
 static bool visit_claim(void *context, const struct store_claim_brief *claim)
 {
     struct visit *visit = context;
@@ -122,7 +124,8 @@ void neighbours_each_claim(const struct control *control, const struct control_v
                            void *context)
 {
     struct visit each = {.workload = workload, .rule = rule, .visit = visit, .context = context};
-    if (rule->owner != workload) { /* which keeps this one away: its own pods are meant */
+    /* Another workload's anti-affinity: count that workload's pods. */
+    if (rule->owner != workload) {
         store_each_claim_brief_of(view->store, rule->owner->uid, visit_claim, &each);
         return;
     }
@@ -155,7 +158,7 @@ struct omission {
     size_t rule;
 };
 
-/* A claim that was made since the rules were looked up may not be counted yet. */
+/* An assignment created since the rules were evaluated may not have been counted. */
 static bool leave_out(void *context, const struct store_claim_brief *claim)
 {
     const struct omission *omission = context;
@@ -198,10 +201,10 @@ void neighbours_put_back(struct neighbours *neighbours)
     }
 }
 
-/* ---- the rules that matter for a workload */
+/* ---- the rules that affect a workload */
 
-/* Whether the node's domain is one that a spread compares (nodeAffinityPolicy, nodeTaintsPolicy).
- */
+/* Returns true if the node's domain takes part in a spread constraint (nodeAffinityPolicy,
+ * nodeTaintsPolicy). */
 static bool makes_domain(const struct spec_pod_rule *rule, const struct spec_workload *spec,
                          const struct wire_member *member)
 {
@@ -258,7 +261,7 @@ void neighbours_fini(struct neighbours *neighbours)
     *neighbours = (struct neighbours){.rules = NULL};
 }
 
-/* The first rule that does not allow it; NULL: all do. */
+/* Returns the first rule that excludes `member`, or NULL. */
 static const struct neighbour_rule *neighbours_refusal(const struct neighbours *neighbours,
                                                        size_t member)
 {
@@ -347,7 +350,7 @@ bool neighbours_forbid(const struct control *control, const struct control_view 
     return forbid;
 }
 
-/* ---- news for others */
+/* ---- notifying dependent workloads */
 
 void neighbours_tell(const struct scene *scene, const struct control_workload *workload)
 {
@@ -364,9 +367,9 @@ void neighbours_tell(const struct scene *scene, const struct control_workload *w
             workload_due(control, other, at_boot_ms);
 }
 
-/* ---- what is kept of a spec */
+/* ---- data kept from a spec */
 
-/* One block: the pairs, then their texts. */
+/* Copies the pairs and their strings into one allocation. */
 static struct spec_pairs copy_pairs(const struct spec_pairs *pairs)
 {
     size_t size_bytes = pairs->count * sizeof(struct spec_pair);
@@ -412,7 +415,7 @@ void neighbours_note_spec(struct control *control, struct control_workload *work
         TAILQ_REMOVE(&control->ruled, workload, ruled);
     workload->is_ruled = is_ruled;
     if (spec == NULL)
-        return; /* its pods may run on: their labels stay */
+        return; /* Keep the labels, because pods may still be running. */
     neighbours_free_labels(workload);
     workload->labels = copy_pairs(&spec->template_labels);
 }

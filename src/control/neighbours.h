@@ -1,9 +1,7 @@
-/*
- * Rules about other pods, as every node judges them alone: podAffinity, podAntiAffinity and
- * topologySpreadConstraints of a workload, and the required podAntiAffinity of others that keeps it
- * away. What they count comes from claims, so all nodes come to the same, as soon as they know the
- * same. A pod counts with the labels of its workload's current template.
- */
+/* Evaluates inter-pod rules: a workload's podAffinity, podAntiAffinity and
+ * topologySpreadConstraints, and other workloads' required podAntiAffinity against it. Counts come
+ * from assignments, so nodes with the same state agree. A pod is matched by the labels of its
+ * workload's current template. */
 #ifndef SHOAL_CONTROL_NEIGHBOURS_H
 #define SHOAL_CONTROL_NEIGHBOURS_H
 
@@ -17,12 +15,12 @@ struct scene;
 
 struct neighbour_rule {
     const struct spec_pod_rule *rule;
-    const struct control_workload *owner; /* whose rule it is */
-    bool counts_itself;                   /* the rule counts the pods that are to be placed, too */
-    struct place_topology topology;       /* over the members of the view */
+    const struct control_workload *owner; /* The workload that defines the rule. */
+    bool counts_itself;                   /* The rule also selects the pods being placed. */
+    struct place_topology topology;       /* Indexed like the members of the view. */
 };
 
-/* Zeroed: not found yet, or nothing to heed. */
+/* A zeroed struct means not yet computed, or no rules. */
 struct neighbours {
     struct neighbour_rule *rules;
     size_t count, capacity;
@@ -32,50 +30,51 @@ struct neighbours {
     size_t left_out_count, left_out_capacity;
 };
 
-/* `spec` is the workload's, and outlives `ret_neighbours`. O(1) if no workload has a rule; else
- * O(members + workloads + claims of those counted) for each rule that matters. */
+/* Finds the rules that affect a workload. `spec` is the workload's and must outlive the result.
+ * O(1) if no workload has a rule; otherwise O(members + workloads + matching assignments) per
+ * rule. */
 void neighbours_find(const struct control *control, const struct control_view *view,
                      const struct control_workload *workload, const struct spec_workload *spec,
                      struct neighbours *ret_neighbours);
 void neighbours_fini(struct neighbours *neighbours);
 
-/* `member` is a place in view->members. */
+/* `member` is an index into `view->members`. */
 bool neighbours_allow(const struct neighbours *neighbours, size_t member);
-/* False: they do. Else why not. */
+/* Returns true, with a reason, if a rule excludes `member`. */
 bool neighbours_explain(const struct neighbours *neighbours, size_t member,
                         char ret_reason[static PLACE_REASON_BYTES]);
 int64_t neighbours_points(const struct neighbours *neighbours, size_t member);
-/* Another pod of the workload runs there, or is about to. */
+/* Counts another running or planned pod of the workload on `member`. */
 void neighbours_add(struct neighbours *neighbours, size_t member);
 
-/* The pods that a slot has now are no company for the one that follows them, and a spread is judged
- * by what it will be without them. Only podAntiAffinity counts them: never two at once. To be
- * undone with neighbours_put_back. */
+/* Temporarily excludes a slot's current pods from the counts, because affinity and spread apply to
+ * the state after their replacement. podAntiAffinity still counts them. Undo with
+ * `affinity_restore`. */
 void neighbours_leave_out(const struct control_view *view, const struct control_workload *workload,
                           uint32_t ordinal, struct neighbours *neighbours);
 void neighbours_put_back(struct neighbours *neighbours);
-/* Some required rule is about the workload's pods. O(rules of all workloads). */
+/* Returns true if any required rule affects the workload's pods. O(rules of all workloads). */
 bool neighbours_matter(const struct control *control, const struct control_view *view,
                        const struct control_workload *workload);
-/* A pod runs that a pod of the workload may not join on this node. The other rules are left to the
- * node that offers the slot: it knows what it has placed a moment ago, and this one may not. */
+/* Returns true if anti-affinity forbids a pod of the workload on this node. Other rules are left to
+ * the offering node, which knows what it has just placed. */
 bool neighbours_forbid(const struct control *control, const struct control_view *view,
                        const struct control_workload *workload,
                        char ret_reason[static PLACE_REASON_BYTES]);
 
-/* Claims that the rule counts, in no order that means anything; the callback returns false to stop.
- */
+/* Visits the assignments that the rule selects, in no particular order. The callback returns false
+ * to stop. */
 void neighbours_each_claim(const struct control *control, const struct control_view *view,
                            const struct control_workload *workload,
                            const struct neighbour_rule *rule, store_claim_brief_visit visit,
                            void *context);
 
-/* Pods of the workload have come, moved or gone: those whose places depend on them look again. O(1)
- * if no workload has a required rule. */
+/* Schedules the workloads whose placement depends on this workload's pods, after those have
+ * changed. O(1) if no workload has a required rule. */
 void neighbours_tell(const struct scene *scene, const struct control_workload *workload);
 
-/* The spec was decoded, or is about to be let go (NULL): keeps its labels, and whether others must
- * know its rules. */
+/* Records the pod labels of a decoded spec and whether it has required rules. Pass NULL before
+ * freeing the spec. */
 void neighbours_note_spec(struct control *control, struct control_workload *workload,
                           const struct spec_workload *spec);
 void neighbours_free_labels(struct control_workload *workload);

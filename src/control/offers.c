@@ -1,9 +1,6 @@
-/*
- * First placement (design 5): the peer that took the write proposes each slot that nobody ever held
- * to the least loaded of the slot's top four, among those that hold as few replicas of the workload
- * as the first, counting what it has proposed itself in the same breath; a decline or silence moves
- * on down the chain.
- */
+/* Initial placement. The node that accepted the write offers each never-assigned slot to the least
+ * loaded of its top four candidates that have as few replicas as the first. Its own outstanding
+ * offers count as load. After a decline or timeout, it continues down the preference list. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -11,8 +8,8 @@
 #include "where.h"
 
 struct plan {
-    uint64_t *tentative; /* per member of the view: pods of this workload on their way */
-    uint64_t *chosen;    /* per slot: node to offer to now, 0: none */
+    uint64_t *tentative; /* Per member of the view: planned pods of this workload. */
+    uint64_t *chosen;    /* Per slot: the node to send an offer to, or 0. */
     struct candidates *candidates;
 };
 
@@ -28,14 +25,14 @@ static bool equally_spread(const struct place_candidate *a, const struct place_c
            a->zone_replicas == b->zone_replicas;
 }
 
-/* A node to pass over; unless `always`, only where another holds as few replicas. */
+/* A node to skip. Unless `always` is set, it is skipped only if another has as few replicas. */
 struct avoided {
-    uint64_t node; /* 0: none */
+    uint64_t node; /* 0 if none. */
     bool always;
 };
 
-/* Nodes that are full by what they said last come after all others: that may be outdated. A
- * workload that packs takes the first that has room. */
+/* Chooses the node for an offer. Nodes that last reported being full come last but are still tried,
+ * because the report may be stale. A bin-packing workload takes the first node with capacity. */
 static uint64_t choose(const struct scene *scene, const struct control_workload *workload,
                        uint32_t ordinal, struct plan *plan, struct avoided avoided, bool *ret_fits)
 {
@@ -111,7 +108,7 @@ static void plan_pod(const struct scene *scene, struct plan *plan, uint64_t node
     candidates_add_replica(plan->candidates, node);
 }
 
-/* An offer that is out counts as load on its node until it is answered or too old. */
+/* Counts each outstanding offer as load on its node until it is answered or expires. */
 static void count_outstanding(const struct scene *scene, const struct control_workload *workload,
                               const struct slot_claims *claims, struct plan *plan)
 {
@@ -179,7 +176,7 @@ void offers_make(const struct scene *scene, struct control_workload *workload,
         .chosen = MEM_NEW_ARRAY(uint64_t, workload->slots_count),
     };
     uint64_t self = scene->control->config.node;
-    bool counted = false; /* what is out; mostly no slot asks, and the nodes need not be known */
+    bool counted = false; /* Count outstanding offers lazily, because usually no slot needs one. */
     size_t run_bytes = scene->control->run_bytes;
     uint32_t first = workload->next_offered;
     workload->next_offered = 0;
@@ -195,7 +192,7 @@ void offers_make(const struct scene *scene, struct control_workload *workload,
         if (!counted)
             count_outstanding(scene, workload, claims, &plan);
         counted = true;
-        /* One offer may have been lost; who does not answer twice is passed over. */
+        /* One offer may get lost, but a node that ignores two is skipped. */
         const struct control_offer offer = offer_of(workload, i);
         bool fits = false;
         uint64_t node = choose(scene, workload, i, &plan,

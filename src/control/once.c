@@ -4,17 +4,17 @@
 #include "permits.h"
 #include "where.h"
 
-/* After a rejected write, and while something waits that no event announces. */
+/* Retry delay after a rejected write, and polling interval for changes that raise no event. */
 #define RETRY_MS 1000
 /* How soon the holder checks whether its promise is on the disk. */
 #define DISK_LOOK_MS 5
 /* The last writes of a node that left arrive within this time. */
 #define LEFT_MS 5000
-/* A node that is cut off forgets all others after a day, and then no longer knows that it is a
- * minority. So no verdict is written about an absence that is older than this. */
+/* A partitioned node forgets all others after a day, and then no longer knows that it is in the
+ * minority. No verdict is therefore written about an absence older than this. */
 #define ABSENCE_MS_MAX (UINT64_C(12) * 3600 * 1000)
 
-/* ---- our own pod */
+/* ---- the local pod */
 
 void once_note_status(struct control_pod *pod, const struct wire_claim *status)
 {
@@ -72,7 +72,7 @@ static void explain_wait(const struct scene *scene, const struct control_pod *po
     buf_fini(&text);
 }
 
-/* Records the start. The pod's claim follows it to the disk, and the pod waits for that. */
+/* Records the start. The pod then waits until its assignment, which is written next, is durable. */
 static void use_permit(const struct scene *scene, struct control_pod *pod, struct permit *permit)
 {
     permit->is_used = true;
@@ -108,8 +108,8 @@ bool once_may_start(const struct scene *scene, struct control_workload *workload
 
 struct claimants {
     uint64_t self;
-    struct held started; /* a pod that has started; ours if there are several */
-    struct held waiting; /* the best one that has not */
+    struct held started; /* A started pod; the local one if there are several. */
+    struct held waiting; /* The best pod that has not started. */
 };
 
 static bool note_claimant(void *context, const struct store_claim_brief *claim)
@@ -131,7 +131,7 @@ static bool takes_permits(const struct control_member *member)
     return member != NULL && member->record->schema >= CONTROL_SCHEMA_PERMITS;
 }
 
-/* Returns the node that should get the unused permit from us; 0: we keep it. */
+/* Returns the node that should get the unused permit, or 0 to keep it. */
 static uint64_t choose_next(const struct scene *scene, const struct claimants *claimants)
 {
     const struct control_view *view = scene->view;
@@ -146,13 +146,15 @@ static uint64_t choose_next(const struct scene *scene, const struct claimants *c
     return 0;
 }
 
-/* The next holder acts as soon as it hears of the handover, which may be before that is on our
- * disk. So the promise goes there first: after a crash, we cannot give the permit to another. */
+/* Completes a handover once the promise is durable. The next holder acts as soon as it learns of
+ * the handover, which may be before that is on this node's disk. The promise prevents this node
+ * from giving the permit to another node after a crash. */
 static void keep_promise(const struct scene *scene, struct control_workload *workload,
                          struct permit *permit)
 {
     struct once_state *once = &workload->once;
-    bool is_counted = scene->view->now.boot_ms > once->promised_boot_ms; /* in disk_asked */
+    /* `disk_requested` now includes the promise. */
+    bool is_counted = scene->view->now.boot_ms > once->promised_boot_ms;
     if (is_counted && once->promise_sequence == 0)
         once->promise_sequence = scene->view->disk_asked;
     if (!is_counted || scene->view->disk_reached < once->promise_sequence) {
@@ -165,7 +167,8 @@ static void keep_promise(const struct scene *scene, struct control_workload *wor
         look_again(scene, workload, RETRY_MS);
 }
 
-/* Returns the final status of the pod that used our permit; NULL if it has not ended. */
+/* Returns the final status of the pod that used the local permit, or NULL if it has not
+ * finished. */
 static json_t *end_of(const struct scene *scene, const struct permit *permit)
 {
     const struct control_pod *pod = pod_find(scene->control, permit->pod_uid);
@@ -174,7 +177,7 @@ static json_t *end_of(const struct scene *scene, const struct permit *permit)
     if (pod == NULL || claim == NULL ||
         (claim->state == WIRE_CLAIM_STATE_INTENT && !pod->once.is_permitted))
         return once_status_failed(scene->view, permit->holder, "ContainerStatusUnknown",
-                                  "its node lost the pod, which may have run already");
+                                  "the node lost the pod, which may already have run");
     bool is_stopped = claim->state == WIRE_CLAIM_STATE_STOPPING && may_have_run(pod);
     return pod->finished || is_stopped ? once_status_of_claim(scene->view, claim) : NULL;
 }
@@ -216,7 +219,7 @@ static void hold(const struct scene *scene, struct control_workload *workload,
     }
 }
 
-/* Records a pod that started without a permit, under or beside an older agent. */
+/* Records a pod that started without a permit, because some agent runs an older version. */
 static void adopt(const struct scene *scene, struct control_workload *workload,
                   const struct held *started, struct permit *permit)
 {
@@ -230,7 +233,8 @@ static void adopt(const struct scene *scene, struct control_workload *workload,
 
 /* ---- the other nodes */
 
-/* The pod may have finished on a node that could not record that any more. */
+/* Returns the final status of a pod whose node is gone. The pod may have finished without its node
+ * recording that. */
 static json_t *status_of_lost(const struct control_view *view, const struct held *started,
                               uint64_t holder, bool is_removed)
 {
@@ -240,11 +244,12 @@ static json_t *status_of_lost(const struct control_view *view, const struct held
     if (claim != NULL)
         return once_status_of_claim(view, claim);
     return once_status_failed(view, holder, STORE_REASON_NODE_LOST,
-                              is_removed ? "its node was removed from the cluster"
-                                         : "its node did not return in time");
+                              is_removed ? "the node was removed from the cluster"
+                                         : "the node did not return in time");
 }
 
-/* One node writes the verdict, and none that is cut off itself. */
+/* Fails the Pod if the permit's holder is gone. Only the coordinator writes the verdict, and only
+ * if it is not in a minority. */
 static void watch_holder(const struct scene *scene, struct control_workload *workload,
                          const struct held *started, const struct permit *permit)
 {
@@ -288,7 +293,7 @@ bool once_awaits(const struct control_view *view, const struct control_workload 
 
 /* ---- every node */
 
-/* Stops our pods except the one that used the permit (`kept_uid`, or NULL). */
+/* Stops the local pods, except the one that used the permit (`kept_uid`, or NULL). */
 static void stop_others(const struct scene *scene, const struct control_workload *workload,
                         const uint8_t *kept_uid)
 {
@@ -297,7 +302,7 @@ static void stop_others(const struct scene *scene, const struct control_workload
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
         if (!pod->finished && (kept_uid == NULL || memcmp(kept_uid, uid, sizeof(uid)) != 0))
-            pod_stop(scene, pod, "the Pod has run or failed, and does not run again", false);
+            pod_stop(scene, pod, "the Pod has already run or failed and will not run again", false);
         pod = workload_pods_after(workload, uid);
     }
 }
@@ -329,7 +334,7 @@ bool once_tend(const struct scene *scene, struct control_workload *workload)
         watch_holder(scene, workload, started, &permit);
     permit_fini(&permit);
 
-    permit = permit_read(store, workload); /* a write may have been rejected */
+    permit = permit_read(store, workload); /* A write may have been rejected. */
     workload->once.has_ended = is_given_up || permit.status != NULL;
     workload->once.holds_unused =
         !is_given_up && !permit.is_used && permit.holder == claimants.self;
@@ -351,7 +356,8 @@ void once_restrain(const struct scene *scene, const struct slot_claims *slot, bo
         return;
     wish->fill = SLOT_FILL_WAIT;
     wish->beside = false;
-    /* An edit replaces only a pod that is stuck before its start, such as with a wrong image. */
+    /* An edit replaces only a pod that is stuck before its start, for example with a wrong
+     * image. */
     wish->instead = wish->instead && pod != NULL && (slot->own.moves || !may_have_run(pod));
 }
 

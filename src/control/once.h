@@ -1,13 +1,11 @@
-/*
- * Run-once Pods: a Pod with restartPolicy Never is started at most once (docs/adr/0067).
+/* Run-once Pods: a Pod with restartPolicy Never is started at most once (docs/adr/0067).
  *
  * Slots are placed as usual, but a pod starts only on the node that holds the Pod's permit
- * (permits.h). The node that created the Pod holds it first, and hands it to the node that has
- * claimed the slot. No majority is needed. Nobody takes a permit from its holder: if the holder
+ * (permits.h). The node that created the Pod holds it first, and hands it to the node that the slot
+ * is assigned to. No majority is needed. A permit is never taken from its holder: if the holder
  * stays unreachable, the Pod fails.
  *
- * Invariant: a node records on its disk what it will do with the permit before it does it.
- */
+ * Invariant: a node persists what it will do with the permit before doing it. */
 #ifndef SHOAL_CONTROL_ONCE_H
 #define SHOAL_CONTROL_ONCE_H
 
@@ -22,28 +20,29 @@ struct permit;
 struct once_state {
     bool applies;
     bool has_ended;
-    bool holds_unused; /* this node holds the permit, and no pod uses it */
-    bool is_returned;  /* our pod that used the permit is gone, and never ran a container */
+    bool holds_unused; /* This node holds the permit, and no pod uses it. */
+    bool is_returned;  /* The local pod that used the permit is gone and never ran a container. */
     boot_ms_t promised_boot_ms;
-    uint64_t promise_sequence; /* the promise of the permit is on the disk with this; 0: unknown */
+    /* The disk sequence number at which the promise is durable; 0 if unknown. */
+    uint64_t promise_sequence;
 };
 
 struct once_pod {
-    bool is_permitted; /* this agent recorded its start */
-    bool has_waited;   /* the runtime said that it cannot start yet */
-    bool has_run;      /* a container of it has started */
+    bool is_permitted; /* This agent recorded the pod's start. */
+    bool has_waited;   /* The runtime reported that the pod cannot start yet. */
+    bool has_run;      /* One of the pod's containers has started. */
 };
 
 /* Hands the permit over, records the pod's end, and gives up on an unreachable holder. Returns true
  * if no new pod may take the slot. */
 bool once_tend(const struct scene *scene, struct control_workload *workload);
-/* Removes from the wishes of the Pod's slot whatever would start it again. */
+/* Removes from the slot's desired action anything that would start the Pod again. */
 void once_restrain(const struct scene *scene, const struct slot_claims *slot, bool is_closed,
                    struct slot_wish *wish);
-/* Returns true if the pod may start now. If not, the workload is due when that may change. */
+/* Returns true if the pod may start now. Otherwise schedules the workload for a retry. */
 bool once_may_start(const struct scene *scene, struct control_workload *workload,
                     struct control_pod *pod);
-/* Returns true if the slot waits for a claim of that unreachable node. */
+/* Returns true if the slot waits for its pod on the unreachable `node`. */
 bool once_awaits(const struct control_view *view, const struct control_workload *workload,
                  uint64_t node);
 void once_note_status(struct control_pod *pod, const struct wire_claim *status);
@@ -53,7 +52,7 @@ size_t once_permits_held(const struct control *control);
 
 /* ---- once_status.c */
 
-/* Turns the claim of a pod that did not survive a restart of this node into a failed one. */
+/* Marks the assignment of a pod that did not survive this node's restart as failed. */
 void once_fail_lost(struct wire_claim *claim);
 /* Returns true if the holder of the permit has been forgotten. The Pod then counts as failed. */
 bool once_is_abandoned(const struct control_view *view, const struct permit *permit);
@@ -61,7 +60,7 @@ bool once_is_abandoned(const struct control_view *view, const struct permit *per
 json_t *once_status_of_claim(const struct control_view *view, const struct wire_claim *claim);
 json_t *once_status_failed(const struct control_view *view, uint64_t node, const char *reason,
                            const char *message);
-/* Sets the members of `status` if the records know more than a claim would; else none. */
+/* Fills in `status` if the permit or verdict has more information than an assignment would. */
 void once_status(const struct control_view *view, const struct control_workload *workload,
                  json_t *status);
 

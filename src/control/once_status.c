@@ -1,4 +1,4 @@
-/* The status of a run-once Pod, as it is recorded so that it outlives the pod's node. */
+/* Builds the status of a run-once Pod, which is recorded so that it outlives the pod's node. */
 #include "control_internal.h"
 #include "permits.h"
 #include "spec/when.h"
@@ -76,7 +76,7 @@ void once_fail_lost(struct wire_claim *claim)
 {
     claim->state = WIRE_CLAIM_STATE_FAILED;
     claim->reason = text_bytes("ContainerStatusUnknown");
-    claim->message = text_bytes("its node restarted, and the pod may have run already");
+    claim->message = text_bytes("the node restarted, and the pod may already have run");
     claim->ready = false;
     claim->ready_wall_ms = 0;
     claim->ip = (struct bytes){.data = NULL};
@@ -89,7 +89,7 @@ bool once_is_abandoned(const struct control_view *view, const struct permit *per
            absences_find_node(view, permit->holder).presence == CONTROL_NODE_FORGOTTEN;
 }
 
-/* Returns the status of a Pod whose holder is not there, and of which nothing else is known. */
+/* Returns the status of a Pod whose permit holder is absent and that has no recorded status. */
 static json_t *status_of_absent(const struct control_view *view,
                                 const struct control_workload *workload,
                                 const struct permit *permit)
@@ -97,7 +97,7 @@ static json_t *status_of_absent(const struct control_view *view,
     enum control_presence presence = absences_find_node(view, permit->holder).presence;
     if (once_is_abandoned(view, permit))
         return once_status_failed(view, permit->holder, STORE_REASON_NODE_LOST,
-                                  "its node is no longer a member of the cluster");
+                                  "the node is no longer in the cluster");
     if (presence == CONTROL_NODE_PRESENT || !permit->is_used)
         return NULL;
     struct buf message = BUF_INIT;

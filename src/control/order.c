@@ -27,8 +27,9 @@ bool held_finished(const struct held *held)
     return held->state == WIRE_CLAIM_STATE_SUCCEEDED || held->state == WIRE_CLAIM_STATE_FAILED;
 }
 
-/* A pod that succeeded outranks a running one of the same template: what is done is not done again.
- * One that failed does not: it was lost with its machine, and the other one is its heir. */
+/* A succeeded pod outranks a running one of the same template, so that finished work is not
+ * repeated. A failed pod does not: it was lost with its node, and the running pod is its
+ * replacement. */
 bool held_better(const struct held *a, const struct held *b, uint64_t template_hash)
 {
     bool a_current = a->template_hash == template_hash && !a->moves;
@@ -45,7 +46,7 @@ bool held_better(const struct held *a, const struct held *b, uint64_t template_h
         return a->object_generation > b->object_generation;
     if (a->ready != b->ready)
         return a->ready;
-    /* Else what runs would give way to what does not, for a clock that is behind. */
+    /* Otherwise a slow clock could make a running pod yield to one that has not started. */
     bool a_started = a->state != WIRE_CLAIM_STATE_INTENT;
     bool b_started = b->state != WIRE_CLAIM_STATE_INTENT;
     if (a_started != b_started)

@@ -1,9 +1,7 @@
-/*
- * What became of the slots of a workload that runs to an end (Job). A finished pod's claim goes
- * with its node, but what is done stays done: every node remembers it, and the controller writes it
- * into an object that all members have (controllers/job.c), from which restarted nodes and
- * newcomers know.
- */
+/* Tracks the slot results of run-to-completion workloads (Jobs). A finished pod's assignment
+ * disappears with its node, but finished work must not be repeated. Every node therefore remembers
+ * the results, and the controller writes them to a replicated object (controllers/job.c) for
+ * restarted and new nodes. */
 #include <stdio.h>
 #include <string.h>
 
@@ -18,7 +16,7 @@ struct control_run {
     struct slot_outcome *slots;
     uint32_t slots_count;
     struct run_progress progress;
-    uint64_t progress_hlc; /* of the object that was read last */
+    uint64_t progress_hlc; /* The version of the progress object that was last read. */
     uint32_t restarts;
 };
 
@@ -40,14 +38,14 @@ static void resize(struct control_run *run, uint32_t slots_count)
     run->slots_count = slots_count;
 }
 
-/* ---- from the object */
+/* ---- from the progress object */
 
 struct merging {
     struct control_run *run;
     const struct spec_run *spec;
     const struct store *store;
     boot_ms_t now_boot_ms;
-    bool node_is_dead; /* of the claims that are being visited, and heirs would start by now */
+    bool node_is_dead; /* The visited assignments are on dead nodes, and failover is allowed. */
 };
 
 static void note_done(void *context, uint32_t ordinal)
@@ -64,7 +62,7 @@ static void merge_failures(struct merging *merging, json_t *failures)
     json_object_foreach(failures, key, value)
     {
         uint32_t ordinal = 0;
-        const char *digit = key; /* the loop goes on from `key` */
+        const char *digit = key; /* The loop needs `key` unchanged. */
         for (; *digit >= '0' && *digit <= '9' && ordinal < run->slots_count; digit++)
             ordinal = ordinal * 10 + (uint32_t)(*digit - '0');
         uint32_t count = (uint32_t)json_integer_value(json_array_get(value, 0));
@@ -103,14 +101,14 @@ static void merge_object(struct merging *merging, const struct control_workload 
     json_decref(json);
 }
 
-/* ---- from the claims */
+/* ---- from assignments */
 
 bool claim_is_evicted(const struct wire_claim *claim)
 {
     return is_text(claim->reason, "Evicted");
 }
 
-/* Its machine lost power, and reports the pod now that it is back. */
+/* Returns true if the pod's node lost power and reported the pod after restarting. */
 static bool was_lost(const struct wire_claim *claim)
 {
     for (size_t i = 0; i < claim->containers_count; i++)
@@ -150,7 +148,7 @@ static enum spec_failure_action failure_action(const struct spec_run *spec,
     return SPEC_FAILURE_COUNT;
 }
 
-/* A pod that the cluster takes away has not failed, unless a rule says so (docs/adr/0049). */
+/* A disrupted pod does not count as failed unless a rule says so (docs/adr/0049). */
 static enum spec_failure_action disruption_action(const struct spec_run *spec)
 {
     for (size_t i = 0; i < spec->rules_count; i++)
@@ -172,7 +170,7 @@ static void note_failure(const struct merging *merging, const struct store_claim
                          enum spec_failure_action action)
 {
     struct slot_outcome *slot = &merging->run->slots[claim->ordinal];
-    ASSERT(claim->created_wall_ms > slot->failed_wall_ms); /* each pod counts once */
+    ASSERT(claim->created_wall_ms > slot->failed_wall_ms); /* Each pod counts once. */
     slot->failed_wall_ms = claim->created_wall_ms;
     slot->failed_boot_ms = merging->now_boot_ms;
     slot->failures += action != SPEC_FAILURE_IGNORE;

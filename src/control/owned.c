@@ -8,7 +8,7 @@
 struct object_owned {
     RB_ENTRY(object_owned) by_owner;
     RB_ENTRY(object_owned) by_child;
-    const char *owner, *child; /* in `text`, or searched with */
+    const char *owner, *child; /* Point into `text`, except in a search key. */
     char text[];
 };
 
@@ -36,7 +36,7 @@ static void add(struct object_tasks *tasks, const char *owner, const char *child
     owned->owner = owned->text;
     owned->child = owned->text + owner_bytes;
     if (RB_INSERT(owned_by_owner, &tasks->by_owner, owned) != NULL)
-        mem_free(owned); /* two references to one name, of two uids */
+        mem_free(owned); /* Two references with the same name but different UIDs. */
     else
         RB_INSERT(owned_by_child, &tasks->by_child, owned);
 }
@@ -67,7 +67,8 @@ void owned_each(const struct object_tasks *tasks, const char *owner, owned_visit
                 void *context)
 {
     struct object_owned first = {.owner = owner, .child = ""};
-    struct owned_by_owner tree = tasks->by_owner; /* the head is one pointer; finding only reads */
+    /* Copy the head to drop const; the search only reads. */
+    struct owned_by_owner tree = tasks->by_owner;
     const struct object_owned *owned = RB_NFIND(owned_by_owner, &tree, &first);
     for (; owned != NULL && strcmp(owned->owner, owner) == 0;
          owned = RB_NEXT(owned_by_owner, NULL, (struct object_owned *)(uintptr_t)owned))

@@ -1,12 +1,10 @@
-/*
- * What the slots of a workload ran last. Nearly all of them ran the same version, so that it stands
- * once and slots name it by number: at 100,000 slots, 16 bytes of each are 1.5 MiB of the 25
- * allowed (proto/state.md 8). Versions that no slot names any more go when the list is full.
+/* Remembers which version each slot last ran. Nearly all slots share a version, so it is stored
+ * once and slots refer to it by number. At 100,000 slots, 16 bytes each would take 1.5 MiB of the
+ * 25 allowed (proto/state.md 8). Unreferenced versions are dropped when the list is full.
  *
- * What a slot ran here stands on the disk as long as the workload does: in the claim, and when that
- * is released, by itself. Else a node that lost power could fill it with something older, from what
- * a dead peer claims (docs/adr/0027).
- */
+ * What a slot ran on this node stays on disk as long as the workload exists: first in the
+ * assignment, then in its own record. Otherwise a node that lost power could fill the slot with an
+ * older version from a dead peer's assignment (docs/adr/0027). */
 #include <string.h>
 
 #include "base/assert.h"
@@ -21,7 +19,7 @@ struct control_past slot_past(const struct control_workload *workload, uint32_t 
     return number == 0 ? (struct control_past){.generation = 0} : workload->pasts[number - 1];
 }
 
-/* Leaves those that a slot names, with room for as many again. */
+/* Drops unreferenced versions and resizes the list to twice the remaining count. */
 static void make_room(struct control_workload *workload)
 {
     uint32_t *numbers = MEM_NEW_ARRAY(uint32_t, workload->pasts_count + 1);
@@ -59,7 +57,7 @@ void slot_set_past(struct control_workload *workload, uint32_t ordinal, struct c
         workload->pasts[workload->pasts_count++] = past;
         number = workload->pasts_count;
     }
-    ASSERT(number <= 2 * SLOTS_MAX); /* make_room */
+    ASSERT(number <= 2 * SLOTS_MAX); /* Guaranteed by `compact`. */
     workload->slots[ordinal].past = (uint16_t)number;
 }
 

@@ -9,7 +9,7 @@
 #include "spec/owner.h"
 #include "spec/stored.h"
 
-/* Leaves room in an object name for a UID and a slot number. */
+/* Leaves space in an object name for a UID and a slot number. */
 #define NAME_CHARS_MAX 200
 #define NO_SLOT        UINT32_MAX
 
@@ -95,8 +95,8 @@ static bool note_version(void *context, const struct store_object *object)
     return true;
 }
 
-/* A write may reach peers and yet be lost in a crash of its writer. What that node writes after its
- * restart replaces it. */
+/* A write may reach peers and yet be lost when its writer crashes. Whatever that node writes after
+ * restarting supersedes it. */
 static bool is_superseded(const struct versions *versions, const struct permit_version *version)
 {
     for (size_t i = 0; i < versions->count; i++)
@@ -107,8 +107,8 @@ static bool is_superseded(const struct versions *versions, const struct permit_v
     return false;
 }
 
-/* A node that restarts may repeat a handover that the next holder has long built on. Its write is
- * then the newest version, so the highest step counts, not the newest version. */
+/* Chooses the highest step, not the newest version. A restarted node may repeat a handover that the
+ * next holder has long since acted on, and that write is then the newest. */
 static struct permit choose_version(const struct versions *versions)
 {
     struct permit permit = {.is_recorded = false};

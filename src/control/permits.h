@@ -1,11 +1,10 @@
-/*
- * Replicated records about single pods (proto/placement.md 13). Both are JobProgress objects that
- * the workload owns, so they are deleted with it.
+/* Replicated records about single pods (proto/placement.md 13). Both kinds are JobProgress objects
+ * that the workload owns, so they are deleted with it.
  *
- * permit   Of a run-once Pod: which node may start it, whether it has, and how the pod ended. Only
- *          the node that holds the permit writes it.
- * verdict  Of a slot: the cluster has given up a pod on an unreachable node. Any node writes it.
- */
+ * - A permit records which node may start a run-once Pod, whether it has, and how the pod finished.
+ *   Only the permit's holder writes it.
+ * - A verdict records that the cluster has given up on a slot's pod on an unreachable node. Any
+ *   node may write it. */
 #ifndef SHOAL_CONTROL_PERMITS_H
 #define SHOAL_CONTROL_PERMITS_H
 
@@ -15,15 +14,15 @@ struct scene;
 struct control_workload;
 
 struct permit {
-    bool is_recorded; /* else the holder is the node that created the Pod */
-    bool is_stale;    /* a late write of an earlier step hides this one */
-    bool is_deleted;  /* the Pod's own tombstone is on its way */
-    uint64_t step;    /* rises with each write */
+    bool is_recorded; /* If false, the holder is the node that created the Pod. */
+    bool is_stale;    /* A late write of an earlier step hides this one. */
+    bool is_deleted;  /* The Pod's own tombstone is in transit. */
+    uint64_t step;    /* Increases with each write. */
     uint64_t holder;
-    uint64_t next; /* the holder has promised the permit to this node; 0: to none */
-    bool is_used;  /* `pod_uid` was started, or is about to be */
+    uint64_t next; /* The node to which the holder has promised the permit; 0 if none. */
+    bool is_used;  /* `pod_uid` was started, or is about to be. */
     uint8_t pod_uid[16];
-    json_t *status; /* owned; the Pod's final status, or NULL while it has not ended */
+    json_t *status; /* Owned. The Pod's final status, or NULL until it has finished. */
 };
 
 /* Free the result with permit_fini. O(log objects). */

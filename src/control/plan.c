@@ -1,9 +1,6 @@
-/*
- * What a new version of a workload would do to its pods, and on which nodes: the same functions
- * that place them, asked without doing anything. Nodes that suit a slot equally well are told apart
- * by the uid of the workload, which a new one does not have yet, so that it may come to another of
- * them.
- */
+/* Predicts what a new workload version would do to its pods, and on which nodes, by running the
+ * placement code without side effects. Ties between nodes are broken by the workload's UID, which a
+ * new workload does not have yet, so its pods may land on other, equally suitable nodes. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -16,7 +13,7 @@
 
 struct planning {
     const struct scene *scene;
-    struct control_workload *workload; /* as it would be; known to nobody */
+    struct control_workload *workload; /* A temporary workload that is not registered. */
     json_t *pods;
 };
 
@@ -34,12 +31,12 @@ static void tell(const struct planning *planning, uint32_t ordinal, const char *
     buf_fini(&name);
 }
 
-/* Why a new pod would have to wait. */
+/* Adds a "waits" entry with the reason. */
 static void tell_waiting(const struct planning *planning, const struct candidates *candidates,
                          uint32_t ordinal)
 {
     const struct control_view *view = planning->scene->view;
-    char reason[PLACE_REASON_BYTES] = "no node has room for it now";
+    char reason[PLACE_REASON_BYTES] = "no node has enough free capacity";
     struct buf why = BUF_INIT;
     if (volumes_why(view, planning->workload->spec, ordinal, &why)) {
         tell(planning, ordinal, "waits", 0, buf_text(&why));
@@ -52,7 +49,7 @@ static void tell_waiting(const struct planning *planning, const struct candidate
             neighbours_explain(&candidates->neighbours, i, reason))
             break;
         else
-            (void)snprintf(reason, sizeof(reason), "no node has room for it now");
+            (void)snprintf(reason, sizeof(reason), "no node has enough free capacity");
     tell(planning, ordinal, "waits", 0, reason);
 }
 
@@ -65,7 +62,8 @@ static bool tell_surplus(void *context, const struct store_claim_brief *claim)
     return true;
 }
 
-/* Members that start one after the other will run side by side; the pods of a Job will not. */
+/* Returns true if the slot would get a pod. Replicas that start in order eventually run together,
+ * but the queued pods of a Job do not. */
 static bool is_to_start(const struct control_workload *workload, uint32_t ordinal,
                         const struct slot_wish *wish)
 {
@@ -112,7 +110,7 @@ static void plan_pods(const struct planning *planning, const struct workload_vie
     mem_free(nodes);
 }
 
-/* By its key, where there is none. */
+/* Returns the UID of the existing object, or else one derived from the key. */
 static void take_uid(const struct control_view *view, const char *key, uint8_t ret_uid[static 16])
 {
     const struct store_object *object = store_object(view->store, key);

@@ -19,7 +19,7 @@ TREE_GENERATE(control_workload_pods, control_pod, of_workload, compare_pods)
 struct control_pod *pod_find(const struct control *control, const uint8_t uid[static 16])
 {
     struct control_pod key;
-    struct control_pods pods = control->pods; /* the head is one pointer; finding only reads */
+    struct control_pods pods = control->pods; /* Copy the head to drop const; RB_FIND only reads. */
     memcpy(key.uid, uid, sizeof(key.uid));
     return RB_FIND(control_pods, &pods, &key);
 }
@@ -30,7 +30,7 @@ struct control_pod *pods_first(const struct control *control)
     return RB_MIN(control_pods, &pods);
 }
 
-/* False: there is none after it. */
+/* Computes the next higher UID. Returns false on overflow. */
 static bool uid_after(const uint8_t uid[static 16], uint8_t ret_uid[static 16])
 {
     memcpy(ret_uid, uid, 16);
@@ -66,10 +66,9 @@ bool workload_has_pods(const struct control_workload *workload)
     return !RB_EMPTY(&workload->pods);
 }
 
-/* ---- making */
+/* ---- creating pods */
 
-/* 128 bits that no other pod has: node and start are unique, the counter within them; random bits
- * on top. */
+/* Generates a unique UID from the node ID, the node's generation, a counter and random bits. */
 static void make_uid(struct control *control, uint8_t ret_uid[static 16])
 {
     const uint64_t words[] = {control->config.node, control->config.generation,
@@ -77,7 +76,7 @@ static void make_uid(struct control *control, uint8_t ret_uid[static 16])
     uint64_t halves[2] = {hash64(words, sizeof(words), 1), hash64(words, sizeof(words), 2)};
     for (int i = 0; i < 16; i++)
         ret_uid[i] = (uint8_t)(halves[i / 8] >> (56 - 8 * (i % 8)));
-    ret_uid[6] = (uint8_t)((ret_uid[6] & 0x0f) | 0x40); /* RFC 9562 5.4: version 4 */
+    ret_uid[6] = (uint8_t)((ret_uid[6] & 0x0f) | 0x40); /* RFC 9562 5.4: version 4. */
     ret_uid[8] = (uint8_t)((ret_uid[8] & 0x3f) | 0x80);
 }
 
@@ -121,7 +120,8 @@ uint64_t pod_publish(const struct scene *scene, struct wire_claim *claim,
                                         tell_first_count);
 }
 
-/* What the ledger books for a pod of the spec. `devices` has room for PLACE_DEVICES_MAX. */
+/* Returns the resources that the allocator reserves for a pod. `devices` holds PLACE_DEVICES_MAX
+ * entries. */
 static struct wire_resources requests_of(const struct spec_workload *spec,
                                          struct wire_device_count *devices)
 {
@@ -141,7 +141,7 @@ static struct wire_resources requests_of(const struct spec_workload *spec,
     return requests;
 }
 
-/* False: not here, and why. */
+/* Reserves resources for a pod. Returns false, with a reason, if this node cannot accept it. */
 static bool book(const struct scene *scene, const struct spec_workload *spec,
                  const uint8_t pod_uid[static 16], bool force,
                  char ret_reason[static PLACE_REASON_BYTES])
@@ -161,7 +161,7 @@ static bool book(const struct scene *scene, const struct spec_workload *spec,
     return true;
 }
 
-/* False: the data of its claims is elsewhere. */
+/* Returns false if the data of the pod's PVCs is on another node. */
 static bool has_volumes(const struct scene *scene, const struct spec_workload *spec,
                         uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
 {
@@ -192,8 +192,8 @@ bool pod_claim(const struct scene *scene, struct control_workload *workload,
         .deaths = deaths_known(workload, scene->view->now.boot_ms),
         .site = self != NULL ? moves_site(self->record) : 0,
         .state = WIRE_CLAIM_STATE_INTENT,
-        .message = text_bytes(terms->preempts  ? "pods of lower priority make room for it"
-                              : spec->run.gang ? "it starts when all pods of its gang have a place"
+        .message = text_bytes(terms->preempts  ? "waiting for lower-priority pods to be preempted"
+                              : spec->run.gang ? "waiting for all pods of the gang to be scheduled"
                                                : ""),
         .has_requests = true,
         .requests = requests_of(spec, devices),
@@ -230,9 +230,9 @@ bool pod_claim_current(const struct scene *scene, struct control_workload *workl
            pod_claim(scene, workload, &version, ordinal, terms);
 }
 
-/* ---- life */
+/* ---- pod lifecycle */
 
-/* What publishing and announcing the start of one pod counts for; see RUN_BYTES_MAX. */
+/* The cost of publishing and starting one pod; see RUN_BYTES_MAX. */
 #define START_BYTES 8192
 
 void pod_start(const struct scene *scene, struct control_workload *workload,
@@ -242,16 +242,16 @@ void pod_start(const struct scene *scene, struct control_workload *workload,
         store_claim(scene->view->store, scene->control->config.node, pod->uid);
     struct version version;
     if (now == NULL || store_object_by_uid(scene->view->store, workload->uid) == NULL)
-        return; /* looked at again when the object comes */
+        return; /* Reconciled again when the object arrives. */
     if (!version_of(scene->view, workload, now->object_generation, now->template_hash, &version)) {
-        pod_stop(scene, pod, "its template is in no history any more", true);
+        pod_stop(scene, pod, "the pod's template is no longer in the history", true);
         return;
     }
     if (!volumes_ready(scene, workload, pod, version.spec)) {
         version_fini(&version);
         return;
     }
-    /* Now it is known whether they bind it to this node, which is as good as a lease. */
+    /* The PVCs are bound now. A volume on this node makes a lease unnecessary. */
     workload->leased = workload->leased || (workload->controller->leased &&
                                             !volumes_hold(scene->view, version.spec, pod->ordinal));
     if (!lease_allows(scene, pod) || !once_may_start(scene, workload, pod)) {
@@ -283,7 +283,7 @@ void pod_start(const struct scene *scene, struct control_workload *workload,
     buf_fini(&key);
 }
 
-/* Nothing of the pod is left. */
+/* Releases the slot and resources of a pod that has been removed. */
 static void pod_gone(const struct scene *scene, struct control_pod *pod)
 {
     struct control *control = scene->control;
@@ -343,7 +343,7 @@ void pod_apply_status(const struct scene *scene, struct control_pod *pod, struct
         claim->state = status->state;
     if (claim->ready && claim->ready_wall_ms == 0)
         claim->ready_wall_ms = scene->view->now.wall_ms;
-    else if (!status->ready) /* one that stops is not Ready, but serves on for a moment */
+    else if (!status->ready) /* A terminating pod is not Ready, but keeps serving briefly. */
         claim->ready_wall_ms = 0;
     claim->ip = status->ip;
     if (!pod->stopping) {
@@ -372,7 +372,7 @@ static bool has_images(const struct wire_claim *claim)
     return claim->containers_count > 0;
 }
 
-/* The history of the workload keeps them (controllers/revisions.c). */
+/* Lets the revision history record the pod's image IDs (controllers/revisions.c). */
 static void tell_images(const struct scene *scene, const struct control_pod *pod)
 {
     const struct store_object *object = store_object_by_uid(scene->view->store, pod->workload->uid);
@@ -381,7 +381,7 @@ static void tell_images(const struct scene *scene, const struct control_pod *pod
                                scene->view->now);
 }
 
-/* Pods that run for ever fail for no other reason. */
+/* A long-running pod can fail only by eviction. */
 static bool was_evicted(const struct control_pod *pod, const struct wire_claim *status)
 {
     return !pod->workload->controller->ends || claim_is_evicted(status);
@@ -395,7 +395,8 @@ void control_pod_status(struct control *control, const struct control_view *view
     struct control_pod *pod = pod_find(control, status->pod_uid);
     if (pod == NULL) {
         if (status->state != WIRE_CLAIM_STATE_RELEASED)
-            effects_pod_stop(output->effects, status->pod_uid, 0, "no claim of ours asks for it");
+            effects_pod_stop(output->effects, status->pod_uid, 0,
+                             "the pod is not assigned to this node");
         return;
     }
     once_note_status(pod, status);
@@ -456,7 +457,7 @@ void control_stop_all(struct control *control, const struct control_view *view,
     while (pod != NULL) {
         uint8_t uid[16];
         memcpy(uid, pod->uid, sizeof(uid));
-        pod_disrupt(&scene, pod, "the node leaves the cluster");
+        pod_disrupt(&scene, pod, "the node is leaving the cluster");
         pod = pods_after(control, uid);
     }
 }

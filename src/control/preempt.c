@@ -1,10 +1,9 @@
-/*
- * A pod of a higher priority that fits nowhere takes the place of lower ones (PriorityClass). Every
- * node computes from the claims of all which node has to lose least, and only that one acts: it
- * claims the slot, so that no other does the same, and after the claim round it stops as few pods
- * as will do. The new pod is in the ledger from the first moment, so that nobody else gets the room
- * that comes free; it starts when the others are gone. Those go elsewhere as after any loss.
- */
+/* Preemption: a high-priority pod that fits nowhere replaces pods of lower priority
+ * (PriorityClass). Every node computes from all assignments which node would lose the least, and
+ * only that node acts. It assigns the slot, so that no other node does, and after the intent round
+ * stops as few pods as possible. The new pod's resources are reserved from the start, so nothing
+ * else takes the freed capacity, and it starts once the victims are gone. The victims are
+ * rescheduled like any lost pod. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -13,16 +12,15 @@
 #include "spec/priority.h"
 #include "where.h"
 
-/* The ordinary ways go first: offers, and heirs that have room. */
+/* Gives offers and successors with free capacity the first chance. */
 #define PATIENCE_MS 1000
-/* Between two looks for a node that has to lose least: whoever it is acts at once. */
+/* Interval between searches for the cheapest node. That node acts immediately. */
 #define RETRY_MS 2000
-/* Nodes that are compared, the first ones of the chain: some 30 microseconds each. */
+/* Only this many nodes of the preference list are compared, at about 30 microseconds each. */
 #define NODES_MAX 64
-/* While pods stop. */
+/* Polling interval while the victims terminate. */
 #define LOOK_MS 100
-/* After their time to end, a pod that is still there holds up nobody: another node is looked for.
- */
+/* If a victim outlasts its grace period by this long, another node is tried. */
 #define OVERTIME_MS 30000
 
 /* ---- priorities */
@@ -32,7 +30,7 @@ struct default_search {
     bool found;
 };
 
-/* Of several defaults the least counts, as in Kubernetes. */
+/* Of several default classes the lowest applies, as in Kubernetes. */
 static bool note_default(void *context, const struct store_object *object)
 {
     struct default_search *search = context;
@@ -87,10 +85,9 @@ void priorities_changed(struct control *control, const char *key, boot_ms_t boot
     }
 }
 
-/* ---- what a node would lose */
+/* ---- choosing victims */
 
-/* The pod's own requests, in the order of `amounts`: cpu, memory, ephemeral storage, pods, devices.
- */
+/* The pod's requests. The order of `amounts` is CPU, memory, ephemeral storage, pods, devices. */
 struct demand {
     const struct spec_requests *requests;
     uint64_t amounts[PLACE_AMOUNTS_MAX];
@@ -130,12 +127,12 @@ static void take_amounts(const struct demand *demand, const struct wire_resource
 struct occupants {
     const struct control *control;
     const struct demand *demand;
-    const uint8_t *but; /* a pod that is left out; NULL: none */
+    const uint8_t *but; /* A pod to exclude, or NULL. */
     struct place_occupant *items;
     size_t count, capacity;
 };
 
-/* What stops already makes room anyway. */
+/* Terminating pods are skipped, because they free their resources anyway. */
 static bool add_occupant(void *context, const struct wire_claim *claim)
 {
     struct occupants *occupants = context;
@@ -155,8 +152,8 @@ static bool add_occupant(void *context, const struct wire_claim *claim)
     return true;
 }
 
-/* Those that would have to go from the node. False: that would not help. `ret_occupants` is to be
- * freed either way. */
+/* Chooses the pods to preempt on a node. Returns false if preemption would not help. The caller
+ * frees `ret_occupants` in either case. */
 static bool choose_victims(const struct scene *scene, const struct control_workload *workload,
                            const struct demand *demand, const struct control_member *member,
                            const uint8_t *but, struct occupants *ret_occupants,
@@ -171,9 +168,9 @@ static bool choose_victims(const struct scene *scene, const struct control_workl
                                 ret_occupants->items, ret_occupants->count, ret_price);
 }
 
-/* ---- which node */
+/* ---- choosing the node */
 
-/* It said that it has no room, or nothing; one with another reason will not take the pod anyway. */
+/* Returns true unless the node declined for a reason other than capacity. */
 static bool lacks_room_only(const struct scene *scene, const struct control_workload *workload,
                             uint32_t ordinal, uint64_t node, bool *ret_declined)
 {
@@ -187,7 +184,7 @@ static bool lacks_room_only(const struct scene *scene, const struct control_work
             memcmp(reason.data, PLACE_SHORTAGE_PREFIX, prefix_bytes) == 0);
 }
 
-/* The node that has to lose least; 0: none can, or one has room without that. */
+/* Returns the node that would lose the least; 0 if none can help or one needs no preemption. */
 static uint64_t cheapest_node(const struct scene *scene, const struct control_workload *workload,
                               struct candidates *candidates, uint32_t ordinal)
 {
@@ -202,7 +199,7 @@ static uint64_t cheapest_node(const struct scene *scene, const struct control_wo
         struct occupants occupants;
         struct place_price price;
         bool declined = false;
-        bool is_alone = workload->controller->everywhere; /* each node fills its own slot */
+        bool is_alone = workload->controller->everywhere; /* Each node fills its own slot. */
         if ((is_alone && member->node != scene->control->config.node) ||
             !neighbours_allow(&candidates->neighbours, (size_t)(member - scene->view->members)) ||
             !lacks_room_only(scene, workload, ordinal, member->node, &declined))
@@ -226,7 +223,7 @@ static bool note_claim(void *context, const struct store_claim_brief *claim)
     return false;
 }
 
-/* Perhaps a moment ago. */
+/* Checks the store, because the slot may have been assigned during this reconciliation. */
 static bool is_claimed(const struct scene *scene, const struct control_workload *workload,
                        uint32_t ordinal)
 {
@@ -261,7 +258,7 @@ void preempt_for(const struct scene *scene, struct control_workload *workload,
         candidates_add_replica(candidates, control->config.node);
 }
 
-/* ---- on that node */
+/* ---- preempting local pods */
 
 static void stop_victims(const struct scene *scene, const struct control_workload *workload,
                          struct control_pod *pod)
@@ -301,6 +298,6 @@ bool preempt_is_over(const struct scene *scene, struct control_workload *workloa
     if (now_boot_ms < pod->preempts_until_boot_ms)
         workload_due(scene->control, workload, now_boot_ms + LOOK_MS);
     else
-        pod_stop(scene, pod, "the pods that it was to replace have not ended", false);
+        pod_stop(scene, pod, "the preempted pods did not terminate in time", false);
     return false;
 }

@@ -15,7 +15,7 @@ void ranges_write(const struct workload_view *workload, ranges_test is_in, struc
     }
 }
 
-/* Returns what follows the number; NULL: there is none. */
+/* Returns the position after the number, or NULL if there is no valid number. */
 static const char *read_number(const char *text, uint32_t end, uint32_t *ret_number)
 {
     uint64_t number = 0;

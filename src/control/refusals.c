@@ -1,13 +1,11 @@
-/*
- * Pods that cannot be started on this node: a command that is not in the image, a host path that is
- * not there. Such a pod keeps its slot and is tried again here ever more seldom, because other
- * nodes would most likely fail the same way. Once in a while the slot goes to a node that has not
- * refused it lately, since that one may have the image or the path.
- */
+/* Handles pods that cannot start on this node, for example because of a missing command or host
+ * path. Such a pod keeps its slot and is retried here with backoff, because other nodes would most
+ * likely fail the same way. Occasionally the slot moves to a node that has not rejected it
+ * recently, in case that node has the image or the path. */
 #include "control_internal.h"
 #include "where.h"
 
-/* Before the slot moves for the first time; doubled for each node that has refused it lately. */
+/* Delay before the slot first moves; doubled for each node that rejected it recently. */
 #define MOVE_MS     30000
 #define MOVE_MS_MAX 600000
 
@@ -55,7 +53,7 @@ static void move(const struct scene *scene, struct control_workload *workload,
         store_claim(scene->view->store, scene->control->config.node, pod->uid);
     decline_because(scene, workload, pod->ordinal,
                     claim != NULL ? claim->message : (struct bytes){.data = NULL}, REFUSED_HOLD_MS);
-    pod_stop(scene, pod, "it cannot start here; another node tries", false);
+    pod_stop(scene, pod, "the pod cannot start here; trying another node", false);
 }
 
 void refusal_move(const struct scene *scene, struct control_workload *workload,

@@ -1,11 +1,11 @@
-/* Pods that this node held before it, or its agent, restarted (proto/placement.md 7). */
+/* Recovers the pods that this node had before it or its agent restarted (proto/placement.md 7). */
 #include <string.h>
 
 #include "base/assert.h"
 #include "control_internal.h"
 
-/* What a claim says its pod holds, for the ledger: enough when no version that it names is known.
- */
+/* Builds a minimal spec from an assignment's requests, for the allocator, when the pod's version is
+ * unknown. */
 static void spec_of_claim(const struct wire_claim *claim, struct spec_resource *extended,
                           struct buf *names, struct spec_workload *ret_spec)
 {
@@ -26,7 +26,7 @@ static void spec_of_claim(const struct wire_claim *claim, struct spec_resource *
                      .ephemeral_bytes = requests->ephemeral_bytes,
                      .extended = extended,
                      .extended_count = count},
-        .grace_seconds = 30, /* Kubernetes' default */
+        .grace_seconds = 30, /* Kubernetes' default. */
     };
 }
 
@@ -49,8 +49,8 @@ static struct control_workload *ensure_workload_of(const struct scene *scene,
     return workload;
 }
 
-/* Books the pod of a claim that this node made before its restart, by the version that the claim
- * names. NULL: no room for it any more. */
+/* Reserves resources for a pod from before the restart, using the version in its assignment.
+ * Returns NULL if the pod no longer fits. */
 static struct control_pod *book_known(const struct scene *scene, const struct wire_claim *claim,
                                       bool force)
 {
@@ -81,7 +81,7 @@ static struct control_pod *book_known(const struct scene *scene, const struct wi
     return pod;
 }
 
-/* The agent before this one was draining the pod, and had not told the runtime yet. */
+/* Resumes a stop. The previous agent was draining the pod and had not yet told the runtime. */
 static void stop_again(const struct scene *scene, struct control_pod *pod,
                        const struct wire_claim *last)
 {
@@ -115,7 +115,7 @@ void control_adopt(struct control *control, const struct control_view *view,
         stop_again(&scene, pod, last);
 }
 
-/* What the slot ran here last: it never goes back to something older. */
+/* Records the version that the slot last ran here, so that it never reverts to an older one. */
 static void note_past(struct control_workload *workload, const struct wire_claim *claim)
 {
     uint32_t ordinal = claim->slot.ordinal;
@@ -128,7 +128,7 @@ static void note_past(struct control_workload *workload, const struct wire_claim
                                             .template_hash = claim->template_hash});
 }
 
-/* A newer one of the slot was given up: it does not go back to what this one ran (design 10, 8). */
+/* Returns true if the slot has already run a newer version, and so must not revert to this one. */
 static bool is_superseded(const struct control_workload *workload, const struct wire_claim *claim)
 {
     uint32_t ordinal = claim->slot.ordinal;
@@ -136,7 +136,7 @@ static bool is_superseded(const struct control_workload *workload, const struct 
            claim->object_generation < slot_past(workload, ordinal).generation;
 }
 
-/* The same for those that were resumed before the newer one. */
+/* Stops older pods of the slot that were resumed before `newer` was seen. */
 static void stop_superseded(const struct scene *scene, const struct control_workload *workload,
                             const struct wire_claim *newer)
 {
@@ -149,7 +149,7 @@ static void stop_superseded(const struct scene *scene, const struct control_work
         if (claim != NULL && claim->slot.ordinal == newer->slot.ordinal &&
             claim->state == WIRE_CLAIM_STATE_INTENT &&
             claim->object_generation < newer->object_generation)
-            pod_stop(scene, pod, "a newer pod had followed it", false);
+            pod_stop(scene, pod, "superseded by a newer pod", false);
         pod = workload_pods_after(workload, uid);
     }
 }
@@ -175,8 +175,8 @@ void control_resume(struct control *control, const struct control_view *view,
         resumed.ip = (struct bytes){.data = NULL};
         resumed.containers_count = 0;
     }
-    if (pod == NULL) { /* it may kill this node, or the node has less to give than before: the slot
-                          is free for others */
+    /* The pod may kill this node, or no longer fits. Release the slot to other nodes. */
+    if (pod == NULL) {
         note_past(workload, claim);
         past_keep(&scene, workload, claim);
         stop_superseded(&scene, workload, claim);
@@ -195,7 +195,7 @@ void control_remember(struct control *control, const struct control_view *view,
 {
     const struct scene scene = {.control = control, .view = view, .output = output};
     uint64_t hidden_count = store_hidden_count(view->store);
-    /* The object got to the disk before any claim of it: what is not there is gone. */
+    /* An object reaches the disk before its assignments, so a missing object was deleted. */
     if (past->slot.ordinal >= SLOTS_MAX ||
         (store_object_by_uid(view->store, past->slot.workload_uid) == NULL &&
          store_hidden_count(view->store) == hidden_count)) {

@@ -10,7 +10,7 @@
 
 /* ---- files */
 
-/* The object that says which image they are; NULL: none, or the step left no files. */
+/* Returns the object that names the image with the step's files, or NULL if there is none. */
 static const struct store_object *files_of(const struct store *store, const struct spec_key *run,
                                            const json_t *step)
 {
@@ -55,8 +55,8 @@ struct search {
     const struct store *store;
     const struct spec_key *run;
     const char *digest;
-    wall_ms_t created_wall_ms; /* of the run that `found` is of */
-    json_t *found;             /* a step's state */
+    wall_ms_t created_wall_ms; /* Creation time of the run that `found` belongs to. */
+    json_t *found;             /* A step's state. */
 };
 
 static bool suits(const struct search *search, const json_t *step)
@@ -67,14 +67,14 @@ static bool suits(const struct search *search, const json_t *step)
             files_of(search->store, search->run, step) != NULL);
 }
 
-/* "one.ddbf5a0e-...": the run's name, and its uid. */
+/* Extracts the run's name from a progress object name such as "one.ddbf5a0e-...". */
 static json_t *name_of(const struct store_object *progress)
 {
     const char *name = strrchr(progress->key, '/') + 1;
     return json_stringn(name, (size_t)(strrchr(name, '.') - name));
 }
 
-/* Most statuses have no such step and need not be parsed. */
+/* A substring search that avoids parsing the many statuses without a matching step. */
 static bool mentions(struct bytes body, const char *text)
 {
     size_t chars = strlen(text);

@@ -1,4 +1,4 @@
-/* What runs of a pipeline leave to each other: steps that need not run again, and files. */
+/* Shares step results and files between the runs of a pipeline. */
 #ifndef SHOAL_CONTROL_REUSE_H
 #define SHOAL_CONTROL_REUSE_H
 
@@ -6,14 +6,14 @@
 
 #include "objects.h"
 
-/* Looks for a step with this digest (spec_pipeline_digest) that has succeeded in another run of the
- * namespace and whose files are still there. True: `state` has its phase, outputs, results and
- * images, and says in "reused" which run it was; of several the last. Scans the text of all runs'
- * statuses. */
+/* Searches the namespace's other runs for a succeeded step with this digest
+ * (`model_pipeline_digest`) whose files still exist. If one is found, copies the newest one's
+ * phase, outputs, results and images to `state`, names its run in "reused", and returns true. Scans
+ * the status of every run. */
 bool reuse_step(const struct store *store, const struct spec_key *run, const char *digest,
                 json_t *state);
 
-/* Makes the run an owner of the files that its steps have left, which go with their last owner. */
+/* Makes the run an owner of its steps' files, which are deleted with their last owner. */
 void reuse_own_files(const struct store *store, const struct object_writer *writer,
                      const struct spec_key *run, const uint8_t run_uid[static 16],
                      const json_t *status);

@@ -1,29 +1,27 @@
-/*
- * Rolling update without a coordinator: every holder reads the same list of slots, by ordinal, and
- * acts for its own (proto/placement.md 5; invariant 9 of the design). Three rules:
+/* Rolling updates without a coordinator. Every node reads the same list of slots, by ordinal, and
+ * acts on its own pods (proto/placement.md 5). There are three rules:
  *
- *   beside     the first maxSurge slots that are not done start the new pod beside the old one, or,
- *              without the room for two, on another node; fewer while later slots have two pods
- *   instead    an old pod that serves stops first while those that are missing, and those before it
- *              that may stop just now, are fewer than maxUnavailable
- *   renew      a slot that serves nobody loses nothing: it gets the new template, but no more than
- *              maxSurge + maxUnavailable of these may be on their way, so that a template that does
- *              not work cannot spread by attrition; the others keep the template that they had
+ * - Surge: the first maxSurge outdated slots start the new pod next to the old one, or on another
+ *   node if both do not fit. Later slots that already have two pods count against this limit.
+ * - Stop first: a serving old pod stops while the missing pods, plus the earlier pods that may be
+ *   stopping now, number fewer than maxUnavailable.
+ * - Renew: a slot that is not serving gets the new template, but at most maxSurge + maxUnavailable
+ *   at a time, so that a broken template cannot spread by attrition. Other slots keep their
+ *   template.
  *
- * Before these, an old pod that never served goes if another old pod of its slot is there (`tidy`):
- * it takes a place of the surge, and may hold the port or the room that the new pod needs. So a
- * rollout that does not work is repaired by the next one, however many failed in a row.
+ * Before any of these, an old pod that never served is stopped if its slot has another old pod
+ * (`prune`). It uses up surge and may hold a port or capacity that the new pod needs. The next
+ * rollout thus repairs any number of failed ones.
  *
- * Each counts what others may do at the same moment, so knowledge that comes late makes a holder
- * wait, not overshoot.
- */
+ * Each node counts what others may be doing at the same moment, so late updates make it wait rather
+ * than overshoot. */
 #include "controller.h"
 
 struct rollout {
     uint32_t surge, unavailable;
-    uint32_t starting; /* slots whose pod of the current template does not serve yet */
-    uint32_t missing;  /* slots without a serving pod */
-    uint32_t doubled;  /* slots that are not done and have two pods, also of two old templates */
+    uint32_t starting; /* Slots whose current-template pod is not serving yet. */
+    uint32_t missing;  /* Slots without a serving pod. */
+    uint32_t doubled;  /* Outdated slots with two pods, even if both are old. */
 };
 
 static bool is_doubled(const struct slot_claims *slot)
@@ -44,9 +42,9 @@ static struct rollout rollout_of(const struct workload_view *workload)
     return rollout;
 }
 
-/* The serving old pod and the new one are on one node, which knows of both: the old one does not
- * stop before the new one serves. The holder of an old one may not have heard yet of a new one
- * elsewhere. */
+/* Returns true if the serving old pod and the new pod are on the same node. That node knows of both
+ * and keeps the old pod until the new one serves. Otherwise the old pod's node may not know of the
+ * new pod yet. */
 static bool stands_beside(const struct slot_claims *slot)
 {
     return slot->current && slot->current_node != NODES_DIFFER &&
@@ -65,7 +63,7 @@ bool rollout_complete(const struct workload_view *workload)
     return pods->available >= replicas && pods->updated == pods->active && pods->active == replicas;
 }
 
-/* Recreate: nothing of the new template starts while anything of the old one is left. */
+/* Under Recreate, no new pod starts while any old pod remains. */
 static bool waits_for_old(const struct workload_view *workload)
 {
     for (uint32_t i = 0; i < workload->slots_count && workload->spec->strategy.recreate; i++)
@@ -74,7 +72,7 @@ static bool waits_for_old(const struct workload_view *workload)
     return false;
 }
 
-/* `renew`: a slot that serves nobody may get the current template now. */
+/* `renew` means that a slot that is not serving may get the current template now. */
 static enum slot_fill fill_of(const struct workload_view *workload, const struct slot_claims *slot,
                               bool renew)
 {
@@ -87,9 +85,10 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_wish 
 {
     const struct rollout rollout = rollout_of(workload);
     bool paused = workload->spec->paused, waits = waits_for_old(workload);
-    uint32_t place = 0;          /* among the slots that are not done, or have two pods still */
-    uint32_t serving_before = 0; /* old ones that may stop just now */
-    uint32_t broken_before = 0;  /* slots that serve nobody, without the current template */
+    uint32_t place = 0; /* Position among the slots that are outdated or still have two pods. */
+    uint32_t serving_before = 0; /* Earlier old pods that may be stopping now. */
+    /* Earlier slots that neither serve nor have the current template. */
+    uint32_t broken_before = 0;
     uint32_t doubled_behind = rollout.doubled;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_claims *slot = &workload->slots[i];
@@ -98,7 +97,7 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_wish 
             !paused && rollout.starting + broken_before < rollout.surge + rollout.unavailable;
         wish->fill = waits ? SLOT_FILL_WAIT : fill_of(workload, slot, renew);
         if (slot->done) {
-            place += slot->running > 1; /* the old pod, elsewhere, has not heard of it yet */
+            place += slot->running > 1; /* The old pod's node does not know yet. */
             continue;
         }
         wish->tidy = !paused && slot_has_failed(slot);

@@ -14,7 +14,7 @@ static uint32_t limited(uint64_t count, uint32_t least, uint32_t most)
 
 /* ---- proposals */
 
-/* Whether `used` is so near to `wanted` that nothing has to change. */
+/* Returns true if `used` is within the tolerance of `wanted`. */
 static bool is_near(uint64_t used, uint64_t wanted, const struct scaling_spec *spec)
 {
     uint64_t tolerance_milli =
@@ -23,8 +23,8 @@ static bool is_near(uint64_t used, uint64_t wanted, const struct scaling_spec *s
     return distance * 1000 <= wanted * tolerance_milli;
 }
 
-/* What is not known speaks against the change: missing pods use nothing when more pods are
- * proposed, and what they may when fewer are. */
+/* Missing metrics dampen the change: such pods count as idle when scaling up, and as using
+ * `assumed` when scaling down. */
 uint32_t scaling_propose(const struct scaling_load *load, uint32_t current,
                          const struct scaling_spec *spec)
 {
@@ -55,7 +55,7 @@ static void note_proposal(struct scaling_history *history, boot_ms_t now_boot_ms
     history->proposals_count += history->proposals_count < SCALING_PROPOSALS_MAX;
 }
 
-/* More pods only if they were wanted during the whole window for it, and so with fewer. */
+/* Allows a change only if every proposal in the stabilization window supports it. */
 static uint32_t stabilize(const struct scaling_history *history, const struct scaling_spec *spec,
                           boot_ms_t now_boot_ms, uint32_t current, uint32_t proposal)
 {
@@ -71,9 +71,10 @@ static uint32_t stabilize(const struct scaling_history *history, const struct sc
     return current < least ? least : current > most ? most : current;
 }
 
-/* ---- rates */
+/* ---- rate limits */
 
-/* Pods that came (above 0) and went in the last `period_seconds`. */
+/* Returns the pods added (if `up`) or removed (as a negative number) in the last
+ * `period_seconds`. */
 static int64_t changed_in(const struct scaling_history *history, boot_ms_t now_boot_ms,
                           uint32_t period_seconds, bool up)
 {
@@ -85,7 +86,8 @@ static int64_t changed_in(const struct scaling_history *history, boot_ms_t now_b
     return sum;
 }
 
-/* How far the policy lets it go from what there was at the beginning of its period. */
+/* Returns the replica count that the policy allows, relative to the count at the start of its
+ * period. */
 static uint64_t reach(const struct scaling_history *history, const struct scaling_policy *policy,
                       boot_ms_t now_boot_ms, uint32_t current, bool up)
 {
@@ -108,7 +110,7 @@ static uint32_t pace(const struct scaling_history *history, const struct scaling
         return current;
     for (size_t i = 0; i < rules->policies_count; i++) {
         uint64_t reached = reach(history, &rules->policies[i], now_boot_ms, current, up);
-        /* The one that changes most reaches highest upwards, and lowest downwards. */
+        /* The largest change is the highest count going up and the lowest going down. */
         bool further = up != rules->least ? reached > limit : reached < limit;
         if (i == 0 || further)
             limit = reached;
@@ -123,7 +125,8 @@ static uint32_t pace(const struct scaling_history *history, const struct scaling
 uint32_t scaling_decide(struct scaling_history *history, const struct scaling_spec *spec,
                         boot_ms_t now_boot_ms, uint32_t current, uint32_t proposal)
 {
-    if (history->proposals_count == 0) /* who takes over knows that this many were wanted */
+    /* A new coordinator assumes that the current count was wanted. */
+    if (history->proposals_count == 0)
         note_proposal(history, now_boot_ms, current);
     uint32_t wanted = stabilize(history, spec, now_boot_ms, current, proposal);
     note_proposal(history, now_boot_ms, proposal);

@@ -14,16 +14,16 @@
 
 #define MINUTE_DIGITS_MAX 10
 #define MINUTE_MS         60000
-/* The next time is looked for no further ahead, so that a clock that is set is noticed. */
+/* Limits the look-ahead, so that a clock change is noticed. */
 #define AHEAD_MINUTES 10
-/* Somebody may delete what runs; nothing else tells. */
+/* Active runs are polled, because their deletion raises no event. */
 #define ACTIVE_LOOK_MS 10000
 /* How often a run that is due checks whether the majority is back. */
 #define MAJORITY_LOOK_MS 1000
 
-/* ---- its runs */
+/* ---- runs */
 
-/* An object that was made for a time of the schedule. */
+/* An object that was created for a scheduled time. */
 struct scheduled_run {
     char *key;
     uint8_t uid[16];
@@ -36,15 +36,16 @@ struct scheduled {
     struct spec_key key;
     uint8_t uid[16];
     const struct store *store;
-    struct scheduled_run *runs; /* newest first */
+    struct scheduled_run *runs; /* Newest first. */
     size_t runs_count, runs_capacity;
-    uint64_t last_minute; /* of the schedule, that had its run; 0: none */
+    uint64_t last_minute; /* The last scheduled minute that had a run; 0 if none. */
     wall_ms_t succeeded_wall_ms;
     wall_ms_t now_wall_ms;
-    bool was_ahead; /* a wrong clock recorded a run in the future */
+    bool was_ahead; /* A wrong clock recorded a run in the future. */
 };
 
-/* "nightly-29459520" of "nightly"; false: a user made it, by `kubectl create job --from`, say. */
+/* Parses the minute from a name such as "nightly-29459520". Returns false for other names, such as
+ * those from `kubectl create job --from`. */
 static bool read_minute(const char *name, const char *owner, uint64_t *ret_minute)
 {
     size_t length = strlen(owner), digits = 0;
@@ -57,7 +58,7 @@ static bool read_minute(const char *name, const char *owner, uint64_t *ret_minut
     return digits > 0 && name[digits] == '\0';
 }
 
-/* Returns 0 for a time in the future, which would hold up the schedule until then. */
+/* Returns `minute`, or 0 if it is in the future and would stall the schedule. */
 static uint64_t past_minute(struct scheduled *scheduled, uint64_t minute)
 {
     bool is_future = hlc_is_future(minute * MINUTE_MS, scheduled->now_wall_ms);
@@ -123,7 +124,7 @@ static bool is_active(const struct scheduled *scheduled)
     return false;
 }
 
-/* ---- what all members remember */
+/* ---- the progress object */
 
 static wall_ms_t time_in(const json_t *status, const char *key)
 {
@@ -157,7 +158,7 @@ static void set_time(json_t *status, const char *key, wall_ms_t wall_ms)
         (void)json_object_set_new(status, key, json_string(when_format(wall_ms, text)));
 }
 
-/* As users see it. */
+/* Writes the status that users see. */
 static void write_progress(const struct scheduled *scheduled, const struct object_writer *writer)
 {
     const struct spec_kind_info *made = spec_kind_info(scheduled->kind->makes);
@@ -187,7 +188,7 @@ static void write_progress(const struct scheduled *scheduled, const struct objec
                  false);
 }
 
-/* ---- a time of the schedule */
+/* ---- starting runs */
 
 static void make_run(const struct scheduled *scheduled, const struct object_writer *writer,
                      const json_t *object, uint64_t minute)
@@ -203,14 +204,14 @@ static void make_run(const struct scheduled *scheduled, const struct object_writ
         object_report(writer, error.message);
 }
 
-/* The last time that is due and has had no run; 0: none. Earlier ones that were missed are left
- * out, as in Kubernetes. */
+/* Returns the latest due time that has had no run, or 0. Earlier missed times are skipped, as in
+ * Kubernetes. */
 static uint64_t due_minute(const struct object_view *view, const struct scheduled *scheduled,
                            const struct spec_schedule *schedule, const json_t *spec)
 {
     const json_t *deadline = json_object_get(spec, "startingDeadlineSeconds");
     uint64_t after = view->object->created_wall_ms / MINUTE_MS;
-    /* It is unknown what ran before the clock went wrong, so nothing is made up for. */
+    /* It is unknown what ran before the clock went wrong, so missed runs are skipped. */
     if (hlc_is_future(view->object->created_wall_ms, view->now.wall_ms) || scheduled->was_ahead)
         after = view->now.wall_ms / MINUTE_MS - 1;
     if (scheduled->last_minute > after)
@@ -237,10 +238,10 @@ static void start(struct scheduled *scheduled, const struct object_writer *write
         if (replaces && scheduled->runs[i].end.state == SCHEDULE_ACTIVE)
             object_delete(writer, scheduled->runs[i].key);
     make_run(scheduled, writer, object, minute);
-    find_runs(scheduled, writer); /* the write may have failed: then this time is still due */
+    find_runs(scheduled, writer); /* If the write failed, this time is still due. */
 }
 
-/* Deletes those that ended in this way, but for the newest `kept`. */
+/* Deletes the runs in `state`, except the newest `kept`. */
 static void delete_old(const struct scheduled *scheduled, const struct object_writer *writer,
                        enum schedule_state state, const json_t *kept)
 {
@@ -250,7 +251,7 @@ static void delete_old(const struct scheduled *scheduled, const struct object_wr
             object_delete(writer, scheduled->runs[i].key);
 }
 
-/* ---- all of it */
+/* ---- reconciliation */
 
 static boot_ms_t next_look(const struct scheduled *scheduled, const struct spec_schedule *schedule,
                            struct instant now)
@@ -282,13 +283,13 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
     json_t *json = spec_stored_parse(view->object->body.data, view->object->body.size_bytes);
     const json_t *spec = json_object_get(json, "spec");
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
-    if (json_object_get(spec, "schedule") == NULL) { /* it runs when it is asked to */
+    if (json_object_get(spec, "schedule") == NULL) { /* The object runs only on demand. */
         json_decref(json);
         return BOOT_MS_NEVER;
     }
     if (!spec_key_parse(view->object->key, &scheduled.key) ||
         read_schedule(spec, &schedule, &error) < 0) {
-        object_report(writer, error.message); /* a newer version of Shoal may know its zone */
+        object_report(writer, error.message); /* A newer version of Shoal may know the time zone. */
     } else {
         memcpy(scheduled.uid, view->object->uid, sizeof(scheduled.uid));
         read_progress(&scheduled);

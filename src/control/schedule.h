@@ -1,9 +1,7 @@
-/*
- * What runs at set times: one object for each time of a schedule, a Job of a CronJob or a
- * PipelineRun of a Pipeline. Name and uid of that object follow from the time, so nodes that act at
- * once, or on both sides of a partition, make the same one. The last time is written down in an
- * object that all members have (CronJobProgress): what was deleted is not made again.
- */
+/* Cron scheduling: creates one run per scheduled time, either a CronJob's Job or a Pipeline's
+ * PipelineRun. The run's name and UID derive from the time, so nodes that act at once, even across
+ * a partition, create the same object. The last scheduled time is recorded in a replicated
+ * CronJobProgress object, so a deleted run is not recreated. */
 #ifndef SHOAL_CONTROL_SCHEDULE_H
 #define SHOAL_CONTROL_SCHEDULE_H
 
@@ -11,7 +9,7 @@
 
 enum schedule_state { SCHEDULE_ACTIVE, SCHEDULE_SUCCEEDED, SCHEDULE_FAILED };
 
-/* How a run ended. */
+/* The result of a run. */
 struct schedule_end {
     enum schedule_state state;
     wall_ms_t ended_wall_ms;
@@ -19,12 +17,13 @@ struct schedule_end {
 
 struct schedule_kind {
     enum spec_kind makes;
-    bool is_leased; /* with concurrencyPolicy Forbid, no run is created without a majority */
-    const char *succeeded_limit, *failed_limit; /* fields of `spec`: how many runs are kept */
-    /* The run of `object` for a time, as a user would write it; a new reference. NULL: `error` says
-     * why there is none. */
+    bool is_leased; /* With concurrencyPolicy Forbid, no run is created without a majority. */
+    /* Names of the `spec` fields that limit the run history. */
+    const char *succeeded_limit, *failed_limit;
+    /* Returns a new reference to the run of `object` for a scheduled time, or NULL with `error`
+     * set. */
     json_t *(*make)(const json_t *object, const char *name, const char *time, struct error *error);
-    /* `ret_end` is SCHEDULE_ACTIVE already. */
+    /* Reads a run's result. `ret_end` is preset to SCHEDULE_ACTIVE. */
     void (*read_end)(const struct store *store, const struct spec_key *run,
                      const uint8_t uid[static 16], struct schedule_end *ret_end);
 };
@@ -35,8 +34,8 @@ struct schedule_kind {
 /* Returns true if `object` has concurrencyPolicy Forbid. */
 bool schedule_forbids(const json_t *object);
 
-/* For objects whose `spec` has the fields of a CronJob's: schedule, timeZone, concurrencyPolicy,
- * startingDeadlineSeconds, suspend. */
+/* Reconciles an object whose `spec` has the CronJob fields schedule, timeZone, concurrencyPolicy,
+ * startingDeadlineSeconds and suspend. */
 boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct object_view *view,
                              const struct object_writer *writer);
 

@@ -5,7 +5,7 @@
 #include "control_internal.h"
 #include "where.h"
 
-/* Our pods that nobody wants: the workload is gone or has fewer replicas. */
+/* Stops local pods whose workload was deleted or scaled down. */
 static void stop_unwanted(const struct scene *scene, const struct control_workload *workload)
 {
     struct control_pod *pod = workload_pods_first(workload);
@@ -23,12 +23,12 @@ static void stop_unwanted(const struct scene *scene, const struct control_worklo
     }
 }
 
-/* What became of several pods of a Job is written down together, unless it is the end of the Job:
- * the next step of a pipeline waits for that. */
+/* Batches a Job's progress updates. Its completion is written immediately, because the next
+ * pipeline step waits for it. */
 #define PROGRESS_DELAY_MS 200
 /* Visiting a slot takes about as long as decoding this many bytes. */
 #define SLOT_BYTES 16
-/* Matching the rules of a workload costs this share of trying one of its pods. */
+/* Matching a workload's rules costs 1/RULES_SHARE of trying one of its pods. */
 #define RULES_SHARE 2
 
 /* ---- one slot */
@@ -38,12 +38,13 @@ static bool same_pod(const struct held *a, const struct held *b)
     return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0;
 }
 
-/* Design 6: the surplus claim yields, and only after the winner is Ready; one that has not started
- * yields at once. That holds for two old templates as well, of which the newer one wins. So does
- * one that a newer one of ours has followed: its end had not reached the disk when this node
- * restarted, and the slot does not go back (design 10, 8). Where only one may run at a time, one
- * that has not started yields whatever the other one's template is, which could not be replaced
- * else. */
+/* Stops a surplus local pod once the winner is Ready. This also applies to two old templates, of
+ * which the newer wins. A pod that has not started yields immediately if the winner has its
+ * template or the current one.
+ *
+ * It also yields if a newer local pod had replaced it: its stop was not durable when this node
+ * restarted, and a slot never reverts. Where only one pod may run at a time, it yields to a started
+ * pod of any template, which could otherwise never be replaced. */
 static void yield_surplus(const struct scene *scene, const struct control_workload *workload,
                           const struct slot_claims *slot, const struct held *own)
 {
@@ -74,7 +75,7 @@ static void start_matured(const struct scene *scene, struct control_workload *wo
     if (pod == NULL || pod->stopping || pod->intent_until_boot_ms == BOOT_MS_NEVER)
         return;
     if (workload->controller->may_start != NULL && !workload->controller->may_start(view))
-        return; /* the controller says when to look again */
+        return; /* The controller schedules the next attempt. */
     if (scene->view->now.boot_ms < pod->intent_until_boot_ms) {
         workload_due(scene->control, workload, pod->intent_until_boot_ms);
     } else if (pod->sequence == 0) {
@@ -83,14 +84,14 @@ static void start_matured(const struct scene *scene, struct control_workload *wo
             pod_start(scene, workload, pod);
     } else if (!disk_is_stuck(scene)) {
         workload_due(scene->control, workload, scene->view->disk_late_boot_ms);
-    } else { /* others shall not wait for our disk */
+    } else { /* Do not make other nodes wait for this disk. */
         uint32_t ordinal = pod->ordinal;
-        pod_stop(scene, pod, "the disk does not take its claim", false);
+        pod_stop(scene, pod, "cannot write the pod's assignment to disk", false);
         decline_make(scene, workload, ordinal, DISK_STUCK_REASON, DECLINE_HOLD_MS);
     }
 }
 
-/* When the heir of rank 0 may start; rank r follows r * HEIR_STEP_MS later (design 5). */
+/* Returns when the successor of rank 0 may start. Rank r follows r * SUCCESSOR_STEP_MS later. */
 static boot_ms_t heirs_begin(const struct control_workload *workload, uint32_t ordinal,
                              bool keeps_old, struct instant now)
 {
@@ -123,7 +124,8 @@ static void heal(const struct scene *scene, struct control_workload *workload,
 {
     struct control *control = scene->control;
     boot_ms_t begin_boot_ms = heirs_begin(workload, ordinal, keeps_old, scene->view->now);
-    if (scene->view->now.boot_ms < begin_boot_ms) { /* nobody's turn: no need to know the chain */
+    /* It is no node's turn yet, so skip building the preference list. */
+    if (scene->view->now.boot_ms < begin_boot_ms) {
         workload_due(control, workload, begin_boot_ms);
         return;
     }
@@ -174,8 +176,8 @@ static struct slot_wish *decide(const struct scene *scene, struct control_worklo
     return wishes;
 }
 
-/* Since when slots are vacant, and which version they ran last: it never goes back to an older one.
- * Heirs count from the moment when the slot may be filled. */
+/* Records when slots became vacant, and which version each last ran, so that it never reverts.
+ * Successor delays count from the moment a slot may be filled. */
 static void note_slots(const struct scene *scene, struct control_workload *workload,
                        const struct slot_claims *claims, const struct slot_wish *wishes)
 {
@@ -208,7 +210,7 @@ static void note_slots(const struct scene *scene, struct control_workload *workl
     offers_forget(workload, claims);
 }
 
-/* One slot at a time: who has to lose least changes with each. */
+/* Preempts for one slot at a time, because each preemption changes which node is cheapest. */
 static void preempt_first(const struct scene *scene, struct control_workload *workload,
                           struct candidates *candidates, const struct slot_claims *claims,
                           const struct slot_wish *wishes)
@@ -260,7 +262,7 @@ static void note_healing(const struct scene *scene, struct control_workload *wor
         workload->heal_since_boot_ms = scene->view->now.boot_ms;
 }
 
-/* One that runs everywhere never is: another label of this node may change what is wanted here. */
+/* A per-node workload is never settled, because a change of this node's labels can affect it. */
 static bool is_settled(const struct control_workload *workload, const struct slot_claims *claims)
 {
     if (workload->controller->everywhere)
@@ -274,7 +276,7 @@ static bool is_settled(const struct control_workload *workload, const struct slo
     return true;
 }
 
-/* Controllers of objects write down how a Job gets on, and that a rollout is complete. */
+/* Schedules the object controllers that record a Job's progress and a rollout's completion. */
 static void look_at_progress(const struct scene *scene, struct control_workload *workload,
                              const struct workload_view *view)
 {
@@ -330,7 +332,7 @@ static void evaluate_slots(const struct scene *scene, struct control_workload *w
     mem_free(all_wishes);
 }
 
-/* Returns what one evaluation counts for in RUN_BYTES_MAX. It visits every slot, and may compare
+/* Returns the cost of one reconciliation; see RUN_BYTES_MAX. It visits every slot, and may compare
  * the workload with the required affinity rules of all others. */
 static size_t evaluation_bytes(const struct control *control,
                                const struct control_workload *workload)

@@ -1,7 +1,5 @@
-/*
- * The nodes that may run a workload's pods, and how many of its slots each holds: replicas are
- * spread over machines first, then over zones, then by load (design 5, proto/placement.md 1).
- */
+/* Finds the candidate nodes for a workload and counts its replicas on each. Replicas are spread
+ * over nodes first, then over zones, then by load (proto/placement.md 1). */
 #include <string.h>
 
 #include "base/hash.h"
@@ -9,12 +7,12 @@
 #include "control_internal.h"
 #include "where.h"
 
-/* Of workloads that fill machines one after another: a pod goes where others of it are, then to the
- * fullest node. One replica outweighs any load, and one point of a preference any replicas. */
+/* Scores for bin-packing workloads: a pod goes where its siblings are, then to the fullest node.
+ * One replica outweighs any load, and one preference point outweighs any number of replicas. */
 #define PACK_REPLICA    (INT64_C(1) << 21)
 #define PACK_PREFERENCE (INT64_C(1) << 38)
 
-/* The number of the zone among those seen so far. */
+/* Returns the zone's index, adding the zone if it is new. */
 static uint8_t zone_of(struct candidates *candidates, struct bytes zone)
 {
     uint64_t hash = hash64(zone.data, zone.size_bytes, 1);
@@ -61,7 +59,7 @@ static void add_members(const struct control_view *view, const struct spec_workl
             (struct place_candidate){.node = view->members[i].node,
                                      .weight = cpu_milli ? cpu_milli : 1,
                                      .points = place_node_points(spec, record)};
-        if (spec->packs) /* what is preferred first, then the fullest */
+        if (spec->packs) /* Order by preference, then by highest load. */
             candidates->nodes[candidates->count - 1].points =
                 candidates->nodes[candidates->count - 1].points * PACK_PREFERENCE +
                 (int64_t)member_load_ppm(&view->members[i], &spec->requests, 0);
@@ -70,11 +68,11 @@ static void add_members(const struct control_view *view, const struct spec_workl
 
 struct replicas {
     struct candidates *candidates;
-    uint64_t node; /* of the last claim that counted */
+    uint64_t node; /* The node and ordinal of the last counted assignment. */
     uint32_t ordinal;
 };
 
-/* Claims come in order of slot and node: two pods of one slot on one node count once. */
+/* Assignments are visited by slot and node, so two pods of one slot on one node count once. */
 static bool count_replica(void *context, const struct store_claim_brief *claim)
 {
     struct replicas *replicas = context;
@@ -105,7 +103,7 @@ void candidates_find(const struct scene *scene, const struct control_workload *w
     neighbours_find(scene->control, scene->view, workload, spec, &candidates->neighbours);
 }
 
-/* Each of the two parts is in node id order. */
+/* Binary search. The preferred nodes and the others are each sorted by node ID. */
 static size_t find_node(const struct candidates *candidates, size_t low, size_t high, uint64_t node)
 {
     size_t end = high;
@@ -137,7 +135,7 @@ bool candidates_allow_self(const struct scene *scene, const struct control_workl
     const struct control *control = scene->control;
     bool allow = true;
     if (TAILQ_EMPTY(&control->ruled))
-        return true; /* which is cheaper than to find the candidates */
+        return true; /* Avoids computing the candidates. */
     candidates_find(scene, workload, workload->spec, candidates);
     neighbours_leave_out(scene->view, workload, ordinal, &candidates->neighbours);
     for (size_t i = 0; i < candidates->count; i++)

@@ -1,4 +1,4 @@
-/* What users see of a workload: the only place where its status is made. */
+/* Builds the status of a workload, as shown to users. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -25,7 +25,8 @@ static bool is_pending(const struct slot_claims *slot, const struct slot_wish *w
                               : wish->idle == NULL;
 }
 
-/* Slots without a Ready pod, with the reason that every peer knows; `placed`: a node has them. */
+/* Adds the slots without a Ready pod, each with a reason. "placed" means that the slot is
+ * assigned. */
 static void add_pending(const struct control *control, const struct control_view *view,
                         const struct control_workload *workload,
                         const struct workload_view *workload_view, json_t *status)
@@ -52,7 +53,7 @@ static void add_pending(const struct control *control, const struct control_view
     mem_free(wishes);
 }
 
-/* Of a workload that was not looked at yet. */
+/* Adds zeroed status fields for a workload that has not been reconciled yet. */
 static void add_numbers(const struct control_workload *workload, json_t *status)
 {
     const char *const *name = workload != NULL ? workload->controller->status_numbers : NULL;
@@ -77,7 +78,7 @@ json_t *control_status(const struct control *control, const struct control_view 
         add_numbers(workload, status);
         return status;
     }
-    run_refresh(view, workload); /* whoever is told of a change shall see it */
+    run_refresh(view, workload); /* A reader that was notified of a change must see it. */
     struct workload_view workload_view;
     workload_view_init(control, view, workload, version.spec, &workload_view);
     workload->controller->status(&workload_view, status);

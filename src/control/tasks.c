@@ -16,14 +16,14 @@
 #include "spec/volume.h"
 #include "where.h"
 
-/* In one call: deleting a namespace of thousands of objects must not hold up the agent. */
+/* Limits one call, so that deleting a namespace with thousands of objects does not stall the
+ * agent. */
 #define OBJECTS_PER_RUN 32
-/* So much later looks each further node of an object's chain, in case that those before it are
- * dead.
- */
+/* Each further node in an object's preference list waits this much longer, and acts if the earlier
+ * ones are dead. */
 #define RANK_MS  1000
 #define RANK_MAX 10
-/* After a write that failed: this node's clock is ahead, or the store is full. */
+/* Retry delay after a failed write, because this node's clock is ahead or the store is full. */
 #define RETRY_MS 5000
 
 static const struct object_controller *const controllers[] = {
@@ -35,13 +35,13 @@ static const struct object_controller *const controllers[] = {
     &object_controller_canary,          &object_controller_duplicates};
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
-/* An object that a controller shall look at. */
+/* An object that is queued for reconciliation. */
 struct object_task {
     RB_ENTRY(object_task) by_key;
     RB_ENTRY(object_task) by_due;
     const char *key;
     boot_ms_t due_boot_ms;
-    bool waited; /* until it was this node's turn */
+    bool waited; /* The delay for this node's rank has passed. */
     char text[];
 };
 
@@ -69,7 +69,7 @@ static void plan(struct object_tasks *tasks, struct object_task *task, boot_ms_t
     RB_INSERT(tasks_by_due, &tasks->by_due, task);
 }
 
-/* `at_once`: this node does not wait for its turn. */
+/* Queues an object. With `at_once`, this node does not wait for its turn. */
 static void task_due(struct object_tasks *tasks, const char *key, boot_ms_t due_boot_ms,
                      bool at_once)
 {
@@ -112,7 +112,7 @@ boot_ms_t tasks_deadline(const struct object_tasks *tasks)
     return task == NULL ? BOOT_MS_NEVER : task->due_boot_ms;
 }
 
-/* ---- what changed */
+/* ---- change tracking */
 
 struct marking {
     struct control *control;
@@ -152,8 +152,7 @@ static void mark_related(void *context, const char *child)
     mark_key(context, child);
 }
 
-/* A namespace was deleted, perhaps made again since: what was in it looks whether it still stands.
- */
+/* Queues the contents of a namespace that was deleted and possibly recreated. */
 static void mark_contents(struct marking *marking, const char *namespace_name)
 {
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
@@ -173,8 +172,8 @@ static void mark_owners(const struct marking *marking, const struct store_object
         mark_key(marking, owners[i].key);
 }
 
-/* A workload looks at what it owns (outcomes.c), and its own owner looks at it: a CronJob, when the
- * progress of its Job changes. */
+/* Queues an object's owners (see outcomes.c) and their owners. For example, a CronJob is reconciled
+ * when its Job's progress changes. */
 static void wake_owners(const struct marking *marking, const struct store_object *object)
 {
     struct spec_owner owners[SPEC_OWNERS_MAX];
@@ -195,7 +194,7 @@ void control_object_written(struct control *control, const struct store *store, 
     char prefix[SPEC_KEY_TEXT_BYTES_MAX], target[SPEC_KEY_TEXT_BYTES_MAX];
     size_t prefix_bytes = strlen(spec_key_prefix(&spec_kind_namespace, "", prefix));
     const struct spec_kind_info *kind = spec_key_kind(key);
-    if (object == NULL) { /* what somebody deleted may have to come back */
+    if (object == NULL) { /* A deleted object may have to be recreated. */
         owned_each_owner(&control->tasks, key, mark_related, &marking);
         claim_templates_each_set(key, mark_related, &marking);
     }
@@ -220,10 +219,10 @@ void control_object_written(struct control *control, const struct store *store, 
         mark_contents(&marking, key + prefix_bytes);
 }
 
-/* ---- whose turn it is */
+/* ---- choosing the coordinator */
 
-/* What a controller made goes with its owner: a pipeline, its runs and their Jobs have one chain,
- * so that a step which has ended is followed by the next without a word between nodes. */
+/* Dependents share their owner's preference list. A pipeline, its runs and their Jobs thus have one
+ * coordinator, and one step follows another without network traffic. */
 #define OWNERS_DEPTH_MAX 4
 
 static uint64_t chain_seed(const struct store *store, const struct store_object *object)
@@ -239,7 +238,7 @@ static uint64_t chain_seed(const struct store *store, const struct store_object 
     return hash64(object->uid, sizeof(object->uid), 5);
 }
 
-/* Members that come before this one in the object's chain. O(members). */
+/* Returns this node's position in the object's preference list. O(members). */
 static uint32_t rank_of(const struct scene *scene, const struct store_object *object)
 {
     uint64_t seed = chain_seed(scene->view->store, object), self = scene->control->config.node;
@@ -263,14 +262,14 @@ uint64_t task_first_node(const struct control_view *view, const struct store_obj
 
 struct object_writer {
     const struct scene *scene;
-    struct spec_key key; /* of the object that the controller looks at */
+    struct spec_key key; /* The object being reconciled. */
     uint8_t uid[16];
-    size_t run_bytes_before; /* when the controller was called */
-    bool *failed;            /* set when a write did not succeed: the controller runs again */
-    uint64_t hidden_count;   /* of the store, before the controller read anything */
+    size_t run_bytes_before; /* `control.run_bytes` when the controller was called. */
+    bool *failed;            /* Set when a write fails, so that the controller runs again. */
+    uint64_t hidden_count;   /* `store_hidden_count` before the controller read anything. */
 };
 
-/* A controller takes a quarantined object for absent, so it may not act on what it concluded. */
+/* A quarantined object looks absent to a controller, which then must not act on its conclusions. */
 static bool has_missed_objects(const struct object_writer *writer)
 {
     return store_hidden_count(writer->scene->view->store) != writer->hidden_count;
@@ -283,7 +282,7 @@ static void submit(const struct object_writer *writer, const struct control_writ
         *writer->failed = true;
 }
 
-/* The same at all nodes, and another one after each deletion. */
+/* Derives a UID that is the same on all nodes and changes after each deletion. */
 static void make_uid(const struct object_writer *writer, const char *key, uint64_t follows_hlc,
                      uint8_t ret_uid[static 16])
 {
@@ -293,7 +292,7 @@ static void make_uid(const struct object_writer *writer, const char *key, uint64
         for (int i = 0; i < 8; i++)
             ret_uid[half * 8 + (uint64_t)i] = (uint8_t)(hash >> (56 - 8 * i));
     }
-    ret_uid[6] = (uint8_t)((ret_uid[6] & 0x0f) | 0x80); /* RFC 9562 5.8: version 8 */
+    ret_uid[6] = (uint8_t)((ret_uid[6] & 0x0f) | 0x80); /* RFC 9562 5.8: version 8. */
     ret_uid[8] = (uint8_t)((ret_uid[8] & 0x3f) | 0x80);
 }
 
@@ -304,8 +303,8 @@ static bool is_own(const struct object_writer *writer, const struct store_object
     return count > 0 && memcmp(owners[0].uid, writer->uid, sizeof(writer->uid)) == 0;
 }
 
-/* A version of an earlier workload of the same name, which is gone: nobody else would ever remove
- * it where that one's deletion was lost. */
+/* Returns true for a revision of an earlier workload of the same name. If that workload's deletion
+ * was lost, nothing else would remove the revision. */
 static bool is_left_over(const struct object_writer *writer, const struct store_object *object)
 {
     struct spec_owner owners[SPEC_OWNERS_MAX];
@@ -324,13 +323,13 @@ static void put(const struct object_writer *writer, const char *key, struct byte
     make_uid(writer, key, never_again ? 0 : store_last_deletion(scene->view->store, key),
              write.uid);
     if (current != NULL && !is_own(writer, current) && !is_left_over(writer, current))
-        object_report(writer, "a user's object has the name of one that is to be made");
+        object_report(writer, "cannot create a dependent: a user's object has the same name");
     else if (current != NULL || !store_is_deleted(scene->view->store, key, write.uid))
         submit(writer, &write);
 }
 
-/* Takes `document`; `ret_key`: where it goes. NULL, and the reason was told: nowhere. Freed with
- * mem_free. */
+/* Returns the canonical body and sets `ret_key`, or reports the problem and returns NULL. Takes
+ * ownership of `document`. Free the result with `mem_free`. */
 static char *canonicalize(const struct object_writer *writer, json_t *document,
                           char ret_key[static SPEC_KEY_TEXT_BYTES_MAX], size_t *ret_size_bytes)
 {
@@ -341,12 +340,12 @@ static char *canonicalize(const struct object_writer *writer, json_t *document,
     char *body = NULL;
     struct error error = ERROR_INIT;
     if (info == NULL)
-        object_report(writer, "the object to be created could not be built");
+        object_report(writer, "cannot build the object to be created");
     else if (!spec_key_set(&key, info->kind, info->namespaced ? writer->key.namespace_name : "",
                            field_text(metadata, "name")))
-        object_report(writer, "the name of what is to be made is too long");
+        object_report(writer, "cannot create a dependent: its name is too long");
     else if (info->schema == NULL || info == spec_kind_info(writer->key.kind)->revisions)
-        body = spec_dump_made(document, ret_size_bytes); /* made of what was canonical already */
+        body = spec_dump_made(document, ret_size_bytes); /* Built from canonical data already. */
     else if (spec_canonicalize(document, &body, ret_size_bytes, &error) < 0)
         object_report(writer, error.message);
     if (body != NULL) {
@@ -374,8 +373,8 @@ void object_write_once(const struct object_writer *writer, json_t *document)
     char key[SPEC_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0;
     char *body = canonicalize(writer, document, key, &size_bytes);
-    /* Its uid follows from its name alone: made anew by a node that does not know it yet, it is the
-     * same object, and keeps its data. */
+    /* The UID derives from the name alone. If a node that does not know the object yet recreates
+     * it, it is the same object and keeps its data. */
     struct object_writer nobody = *writer;
     const struct store *store = writer->scene->view->store;
     uint8_t uid[16];
@@ -533,10 +532,10 @@ void control_disown(struct control *control, const struct control_view *view, co
     mem_free(children.keys);
 }
 
-/* ---- looking */
+/* ---- running controllers */
 
-/* NULL: it is no workload, or one that runs everywhere. Free with workload_view_fini, if it is one.
- */
+/* Returns a view to be freed with `workload_view_fini`, or NULL for per-node workloads and other
+ * objects. */
 static const struct workload_view *view_workload(const struct scene *scene,
                                                  const struct store_object *object,
                                                  struct workload_view *ret_view)
@@ -553,7 +552,7 @@ static const struct workload_view *view_workload(const struct scene *scene,
     return valid ? ret_view : NULL;
 }
 
-/* Its spec was decoded to be looked at. */
+/* Releases the spec that `view_workload` decoded. */
 static void let_rest(const struct scene *scene, const uint8_t uid[static 16])
 {
     struct control_workload *workload = workload_find(scene->control, uid);
@@ -617,11 +616,12 @@ void tasks_run(const struct scene *scene)
         } else if (rank > 0) {
             plan(tasks, task, now_boot_ms + (boot_ms_t)rank * RANK_MS, true);
         } else if (!scene->view->may_heal) {
-            plan(tasks, task, now_boot_ms + RANK_MS, true); /* it may not know all yet */
+            /* This node's state may still be incomplete. */
+            plan(tasks, task, now_boot_ms + RANK_MS, true);
         } else {
             char key[SPEC_KEY_TEXT_BYTES_MAX];
             (void)snprintf(key, sizeof(key), "%s", task->key);
-            task_free(tasks, task); /* what is written may ask for another look */
+            task_free(tasks, task); /* The controller's writes may queue the object again. */
             store_enter(scene->view->store, key);
             boot_ms_t next_boot_ms = reconcile(scene, key);
             store_leave(scene->view->store);

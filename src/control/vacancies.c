@@ -1,4 +1,5 @@
-/* Since when slots are vacant. Few workloads have such slots, and not for long. */
+/* Tracks when slots became vacant. The array is allocated lazily, because vacancies are rare and
+ * brief. */
 #include "base/memory.h"
 #include "control_internal.h"
 

@@ -1,8 +1,6 @@
-/*
- * Which version of its workload a pod runs. A pod is booked, started and counted by the version
- * that its claim names, be it the current one or one in the history: an edit changes what the next
- * pod of a slot will be, never what is meant by a claim that stands (docs/adr/0009).
- */
+/* Looks up the workload version that a pod runs. A pod is admitted, started and counted by the
+ * version in its assignment, whether current or historical. An edit affects a slot's next pod,
+ * never an existing assignment (docs/adr/0009). */
 #include <string.h>
 
 #include "base/memory.h"
@@ -17,7 +15,7 @@ struct version_search {
     bool found;
 };
 
-/* By its clock alone: nothing is decoded that cannot be meant. */
+/* Filters by generation and UID, to avoid decoding versions that cannot match. */
 static bool may_be_meant(const struct version_search *search, const struct store_object *object)
 {
     uint64_t generation = object->version.hlc;
@@ -75,7 +73,8 @@ static bool find(const struct control_view *view, const struct control_workload 
                  struct version *ret_version)
 {
     *ret_version = (struct version){.spec = NULL};
-    /* Versions with one template differ in what the pod does not see, such as the replicas. */
+    /* Versions with the same template differ only in fields that do not affect the pod, such as
+     * replicas. */
     if (workload->spec_valid && workload->template_hash == template_hash)
         return version_current(view, workload, ret_version);
     struct version_search search = {.workload = workload,
@@ -84,7 +83,7 @@ static bool find(const struct control_view *view, const struct control_workload 
                                     .or_newer = or_newer,
                                     .version = ret_version};
     store_each_version(view->store, workload->key, decode_if_meant, &search);
-    /* What was written last may not have been looked at yet. */
+    /* The newest version may not have been reconciled yet. */
     const struct store_object *newest = store_object_by_uid(view->store, workload->uid);
     if (!search.found && newest != NULL)
         (void)decode_if_meant(&search, newest);

@@ -1,4 +1,4 @@
-/* PersistentVolumeClaims: a pod runs where the data of its claims is. */
+/* Constrains a pod to the node that has the data of its PersistentVolumeClaims. */
 #include "volumes.h"
 
 #include <stdarg.h>
@@ -12,10 +12,8 @@
 #include "spec/volume.h"
 #include "where.h"
 
-/* What reading the binding of one claim counts for in volumes_place.read_bytes. */
+/* The cost of reading one PVC's binding, added to `read_bytes`. */
 #define BINDING_BYTES 128
-
-/* ---- what is known */
 
 const struct store_object *volumes_claim(const struct control_view *view,
                                          const struct spec_workload *spec, size_t index,
@@ -49,7 +47,8 @@ static void forbid(struct volumes_place *place, const char *format, ...)
     place->nowhere = true;
 }
 
-/* Data on a server binds no pod; its PersistentVolume may still say which machines reach it. */
+/* Data on a server does not pin the pod, but its PersistentVolume may restrict which nodes can
+ * reach it. */
 static void note_remote(const struct control_view *view, const struct spec_binding *binding,
                         struct volumes_place *place)
 {
@@ -63,21 +62,21 @@ static void note_binding(struct volumes_place *place, const char *claim,
                          const struct spec_binding *binding)
 {
     if (binding->moving_to != 0) {
-        forbid(place, "the data of its claim \"%.60s\" is being moved from %.60s to %.60s", claim,
+        forbid(place, "the data of claim \"%.60s\" is being moved from %.60s to %.60s", claim,
                binding->node_name, binding->moving_to_name);
         return;
     }
     if (place->node != 0 && place->node != binding->node) {
-        forbid(place, "its claims have their data on different machines, \"%.60s\" on %.60s", claim,
+        forbid(place, "the pod's claims are on different nodes: \"%.60s\" is on %.60s", claim,
                binding->node_name);
         return;
     }
     place->node = binding->node;
-    (void)snprintf(place->reason, sizeof(place->reason),
-                   "the data of its claim \"%.60s\" is on %.60s", claim, binding->node_name);
+    (void)snprintf(place->reason, sizeof(place->reason), "the data of claim \"%.60s\" is on %.60s",
+                   claim, binding->node_name);
 }
 
-/* The node that has the data of the claim `source` copies it and then binds the new claim. */
+/* The node with the data of the PVC `source` copies it and then binds the new PVC. */
 static void note_copy(const struct control_view *view, const struct store_object *claim,
                       const char *source, struct volumes_place *place)
 {
@@ -91,21 +90,20 @@ static void note_copy(const struct control_view *view, const struct store_object
             ? store_object(view->store, spec_key_format(&key, text))
             : NULL;
     if (object == NULL)
-        forbid(place, "its claim \"%.60s\" is to copy \"%.60s\", which is not there", name, source);
+        forbid(place, "claim \"%.60s\" cannot clone \"%.60s\", which does not exist", name, source);
     else if (!volumes_binding(view, object, &binding))
-        forbid(place, "its claim \"%.60s\" is to copy \"%.60s\", which has no data yet", name,
+        forbid(place, "claim \"%.60s\" cannot clone \"%.60s\", which has no data yet", name,
                source);
     else if (binding.anywhere)
         forbid(place,
-               "its claim \"%.60s\" is to copy \"%.60s\", which is on a server: a pod that mounts "
-               "both volumes can do that",
+               "claim \"%.60s\" cannot clone \"%.60s\", which is on a server: copy the data with a "
+               "pod that mounts both volumes",
                name, source);
     else
-        forbid(place, "the data of its claim \"%.60s\" is being copied from \"%.60s\"", name,
-               source);
+        forbid(place, "the data of claim \"%.60s\" is being copied from \"%.60s\"", name, source);
 }
 
-/* A claim that is not bound yet: to a volume that a user has described, or to a new one. */
+/* Adds the constraints of an unbound PVC, which will get an existing or a new volume. */
 static void note_free(const struct control_view *view, const struct store_object *claim,
                       const char *name, struct volumes_place *place)
 {
@@ -115,7 +113,7 @@ static void note_free(const struct control_view *view, const struct store_object
     if (choice.kind == DISK_COPY)
         note_copy(view, claim, choice.source, place);
     else if (choice.kind == DISK_NONE)
-        forbid(place, "no PersistentVolume fits its claim \"%.100s\"", name);
+        forbid(place, "no PersistentVolume matches claim \"%.100s\"", name);
     else if (choice.kind == DISK_FOUND)
         place->disk = choice.object;
     else if (choice.size_bytes > place->size_bytes)
@@ -131,7 +129,7 @@ void volumes_place(const struct control_view *view, const struct spec_workload *
         struct spec_key key = {.name = ""};
         if (i > 0 && spec->claims[i].of_slot == spec->claims[i - 1].of_slot &&
             strcmp(spec->claims[i].name, spec->claims[i - 1].name) == 0)
-            continue; /* they are sorted */
+            continue; /* The PVCs are sorted, so duplicates are adjacent. */
         const struct store_object *claim = volumes_claim(view, spec, i, ordinal);
         (void)spec_claim_of_slot(spec, &spec->claims[i], ordinal, &key);
         if (claim == NULL && view->is_plan && spec->claims[i].of_slot)
@@ -158,7 +156,7 @@ bool volumes_allow(const struct volumes_place *place, const struct wire_member *
         return false;
     }
     if (place->disk != NULL && !disk_is_at(place->disk, member)) {
-        (void)snprintf(reason, PLACE_REASON_BYTES, "it does not have the PersistentVolume %.60s",
+        (void)snprintf(reason, PLACE_REASON_BYTES, "the node cannot access PersistentVolume %.60s",
                        strchr(place->disk->key, '/') + 2);
         return false;
     }
@@ -166,7 +164,7 @@ bool volumes_allow(const struct volumes_place *place, const struct wire_member *
         return true;
     char asked[SPEC_QUANTITY_TEXT_BYTES_MAX], has[SPEC_QUANTITY_TEXT_BYTES_MAX];
     (void)snprintf(reason, PLACE_REASON_BYTES,
-                   "its disk is too small: a claim asks for %s, the disk has %s",
+                   "the node's disk is too small: a claim requests %s, the disk has %s",
                    spec_quantity_format_whole(place->size_bytes, asked),
                    spec_quantity_format_whole(disk_bytes >> 20 << 20, has));
     return false;
@@ -193,6 +191,6 @@ bool volumes_why(const struct control_view *view, const struct spec_workload *sp
     if (!place.nowhere && !away)
         return false;
     buf_printf(why, "%s%s", place.reason,
-               away ? ", which is down; the pod starts there when it is back" : "");
+               away ? ", which is down; the pod starts there when the node returns" : "");
     return true;
 }

@@ -1,4 +1,4 @@
-/* Which node takes a slot, and when a pod moves to another one. */
+/* Internal interfaces for choosing a slot's node and for moving pods between nodes. */
 #ifndef SHOAL_CONTROL_WHERE_H
 #define SHOAL_CONTROL_WHERE_H
 
@@ -6,115 +6,114 @@
 #include "neighbours.h"
 
 /* ---- declines.c */
-/* Tells the others why this node does not take the slot: for DECLINE_HOLD_MS when it has no room,
- * for REFUSED_HOLD_MS when it could not start the pod. */
+/* Publishes why this node does not accept the slot. `hold_ms` is DECLINE_HOLD_MS if the pod does
+ * not fit, or REJECTED_HOLD_MS if it could not start. */
 void decline_make(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
                   const char *reason, uint32_t hold_ms);
 bool decline_is_refusal(const struct wire_decline *decline);
-/* There is room again: what would fit now is no longer declined. */
+/* Retracts the declines of pods that fit now that capacity was freed. */
 void declines_take_back(const struct scene *scene);
 
 /* ---- spread.c */
-/* Zones that are told apart; the nodes of all others count as one more. */
+/* Maximum distinct zones. All further zones count as one. */
 #define ZONES_MAX 64
 
-/* Nodes that may run pods of a workload, whatever the slot, and how many of its slots each holds:
- * found once an evaluation, when the first slot asks. Zeroed: not yet. */
+/* The nodes that may run any of a workload's pods, and how many replicas each has. Computed on
+ * first use in each reconciliation; a zeroed struct is not computed yet. */
 struct candidates {
     bool found;
     struct place_candidate *nodes;
-    uint32_t *members; /* of each node: its place in the view */
-    uint8_t *zones;    /* of each node: its place in the arrays below */
+    uint32_t *members; /* Per node: its index in the view. */
+    uint8_t *zones;    /* Per node: its index in the zone arrays below. */
     size_t count;
-    size_t preferred_count; /* the others have a PreferNoSchedule taint */
+    size_t preferred_count; /* The remaining nodes have a PreferNoSchedule taint. */
     uint64_t zone_hashes[ZONES_MAX];
     uint32_t zone_replicas[ZONES_MAX + 1];
     size_t zones_count;
-    bool packs; /* the pods fill machines one after another */
+    bool packs; /* The workload uses bin packing. */
     struct neighbours neighbours;
 };
-/* Load in parts per million of the fullest dimension, with `extra` pods of that size on top; above
- * LOAD_FULL_PPM they do not fit, by what the node said last. */
+/* `member_load_ppm` returns the load of a node's fullest resource in parts per million, with
+ * `extra` more pods. Above LOAD_FULL_PPM they do not fit, going by the node's last report. */
 #define LOAD_FULL_PPM 1000000
 uint64_t member_load_ppm(const struct control_member *member, const struct spec_requests *requests,
                          uint64_t extra);
-/* Does nothing when they are found already. */
+/* Computes the candidates, unless that was already done. */
 void candidates_find(const struct scene *scene, const struct control_workload *workload,
                      const struct spec_workload *spec, struct candidates *candidates);
 void candidates_fini(struct candidates *candidates);
-/* The node holds one more slot, or is about to. Does nothing for other nodes. O(log n). */
+/* Counts another existing or planned replica on `node`, if it is a candidate. O(log n). */
 void candidates_add_replica(struct candidates *candidates, uint64_t node);
-/* The rules about other pods let another pod of the slot run on this node. */
+/* Returns true if inter-pod rules allow another pod of the slot on this node. */
 bool candidates_allow_self(const struct scene *scene, const struct control_workload *workload,
                            struct candidates *candidates, uint32_t ordinal);
 struct place_candidate candidate_at(const struct candidates *candidates, size_t index);
 
 /* ---- chains.c */
-/* A slot's candidates that have not declined, in order; this node also when it has had room since.
- */
+/* A slot's preference list: the candidates that have not declined, in order. This node's own
+ * decline is ignored if it has freed capacity since. */
 struct chain {
     struct place_candidate *nodes;
     size_t count;
-    boot_ms_t longer_boot_ms; /* when the first decline is over; BOOT_MS_NEVER: none stands */
-    uint32_t refusals_count;  /* nodes that could not start it lately */
+    boot_ms_t longer_boot_ms; /* When the first decline expires; BOOT_MS_NEVER if there is none. */
+    uint32_t refusals_count;  /* Nodes that recently failed to start the pod. */
 };
 struct chain slot_chain(const struct scene *scene, const struct control_workload *workload,
                         struct candidates *candidates, uint32_t ordinal);
-/* The same with those that declined or that rules about other pods exclude; `candidates` were
- * found.
- */
+/* Also includes the nodes that declined or that inter-pod rules exclude. `candidates` must be
+ * computed. */
 struct chain slot_chain_whole(const struct scene *scene, const struct control_workload *workload,
                               const struct spec_workload *spec, struct candidates *candidates,
                               uint32_t ordinal);
 void chain_fini(struct chain *chain);
-/* The node's decline of the slot at the workload's current generation stands. */
+/* Returns true if `node` has a valid decline of the slot at the current generation. */
 bool slot_declined(const struct scene *scene, const struct control_workload *workload,
                    uint32_t ordinal, uint64_t node);
 const struct control_member *member_of(const struct control_view *view, uint64_t node);
 
 /* ---- moves.c */
-/* Hash of the node's labels, never 0. */
+/* Returns a nonzero hash of the node's labels. */
 uint32_t moves_site(const struct wire_member *member);
-/* Says in the claim whether another node shall take the slot; `node` hears it first, 0: nobody. */
+/* Sets `moves` in the pod's assignment. `node`, unless 0, is notified first. */
 void pod_mark_moves(const struct scene *scene, const struct control_pod *pod, bool moves,
                     uint64_t node);
-/* Our pods of the workload that rules about other pods want elsewhere: marks them, or stops them.
- */
+/* Moves or stops the workload's local pods that violate inter-pod rules. */
 void pods_reconsider(const struct scene *scene, struct control_workload *workload,
                      const struct workload_view *view, struct candidates *candidates);
 
 /* ---- balance.c */
 void balance_members_changed(struct control *control, boot_ms_t now_boot_ms);
-/* Gives a pod away if it is time, and this node has too many. */
+/* Offers a pod to a new node if a step is due and this node is overloaded. */
 void balance_run(const struct scene *scene);
-/* Another node wants to give us a pod: false if we have our share. */
+/* Returns true if this node can accept a rebalanced pod without exceeding the mean load. */
 bool balance_accepts(const struct scene *scene, const struct control_workload *workload);
-/* Our pod was to go, and nobody takes it, or (`is_followed`) the one that does is not Ready. */
+/* Returns true if a move has timed out: no node accepted the slot or, with `is_followed`, the new
+ * pod did not become Ready. */
 bool balance_is_over(const struct scene *scene, struct control_workload *workload,
                      struct control_pod *pod, bool is_followed);
 
 /* ---- preempt.c */
-/* The workload's priority, by its spec. */
+/* Sets the workload's priority from its spec. */
 void priority_take(struct control *control, const struct store *store,
                    struct control_workload *workload);
-/* If the object is a PriorityClass, all workloads take theirs again. O(workloads). */
+/* If `key` is a PriorityClass, makes all workloads reload their priority. O(workloads). */
 void priorities_changed(struct control *control, const char *key, boot_ms_t boot_ms);
-/* The slot is vacant since then. Claims it here if lower pods have to go for it, and this node has
- * to lose least. */
+/* Assigns a slot that has been vacant since `since_boot_ms` to this node, if it needs preemption
+ * and this node would lose the least. */
 void preempt_for(const struct scene *scene, struct control_workload *workload,
                  struct candidates *candidates, uint32_t ordinal, boot_ms_t since_boot_ms);
-/* Our pod may start: nobody has to make room for it, any more. Else tells them, once. */
+/* Returns true if the pod no longer waits for victims. Otherwise stops the victims, once. */
 bool preempt_is_over(const struct scene *scene, struct control_workload *workload,
                      struct control_pod *pod);
 
 /* ---- refusals.c */
-/* decline_make with as much of a pod's message as fits, cut between characters. */
+/* Declines with a pod's message as the reason, truncated at a character boundary. */
 void decline_because(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
                      struct bytes message, uint32_t hold_ms);
-/* The runtime says that the pod cannot be started here, or that it is not so. */
+/* Records whether the runtime has rejected the pod. */
 void refusal_note(const struct scene *scene, struct control_pod *pod,
                   const struct wire_claim *status, bool refused);
-/* If our pod of the slot has not started for long: gives the slot to a node that may start it. */
+/* Gives the slot to another node if the local pod has failed to start for long enough. */
 void refusal_move(const struct scene *scene, struct control_workload *workload,
                   struct candidates *candidates, const struct slot_claims *slot);
 
@@ -122,20 +121,20 @@ void refusal_move(const struct scene *scene, struct control_workload *workload,
 void offers_make(const struct scene *scene, struct control_workload *workload,
                  struct candidates *candidates, const struct slot_claims *claims,
                  const struct slot_wish *wishes);
-/* For the holder of an old pod who has no room for the new one beside it: offers the slot to
- * another node, one at a time, until one has made it or all have declined; then again when that is
- * over. */
+/* Offers a slot whose new pod does not fit next to the old one to other nodes, one at a time. If
+ * all decline, retries when the declines expire. */
 void offer_elsewhere(const struct scene *scene, struct control_workload *workload,
                      struct candidates *candidates, uint32_t ordinal);
-/* To that node alone, and only if it then has no more than its share. */
+/* Offers a slot to one node for rebalancing. The node accepts only if it stays below the mean
+ * load. */
 void offer_to(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
               uint64_t node);
-/* Where `vacant` slots would be offered, one after the other; 0: no node has room. */
+/* Predicts the node that each `vacant` slot would be offered to; 0 if no node has capacity. */
 void offers_foresee(const struct scene *scene, struct control_workload *workload,
                     struct candidates *candidates, const bool *vacant, uint64_t *ret_nodes);
-/* An offer of the slot is out and may still be taken; the workload is due when that is over. */
+/* Returns true if the slot has an outstanding offer, and schedules the workload for its expiry. */
 bool offer_is_out(const struct scene *scene, struct control_workload *workload, uint32_t ordinal);
-/* Those of slots that have a pod of the current template are over; all, when `claims` is NULL. */
+/* Drops the offers of slots that have a current pod, or all offers if `assignments` is NULL. */
 void offers_forget(struct control_workload *workload, const struct slot_claims *claims);
 
 /* ---- advance.c */

@@ -1,4 +1,4 @@
-/* Why a slot has no Ready pod, in words, from what every peer knows. */
+/* Explains why a slot has no Ready pod, using only replicated state. */
 #include <stdio.h>
 #include <string.h>
 
@@ -71,7 +71,7 @@ struct bytes why_declined(const struct control_view *view, const struct control_
     return answers.reason;
 }
 
-/* By what its record says, by the pods that run there, else by its own answer. */
+/* Checks the node's member record, then the pods that run there, then its own decline. */
 bool why_not(const struct control_view *view, const struct control_workload *workload,
              const struct spec_workload *spec, const struct neighbours *neighbours,
              const struct wire_slot *slot, const struct control_member *member,
@@ -95,7 +95,7 @@ static void explain_member(const struct control_view *view, const struct control
                            char ret_reason[static PLACE_REASON_BYTES])
 {
     if (!why_not(view, workload, spec, neighbours, slot, member, ret_reason))
-        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "has not answered yet");
+        (void)snprintf(ret_reason, PLACE_REASON_BYTES, "has not responded yet");
 }
 
 static void describe_nodes(const struct control *control, const struct control_view *view,
@@ -143,15 +143,15 @@ static void describe_vacancy(const struct control *control, const struct control
     struct tally tally = {.reasons_count = 0};
     uint64_t node = workload_predecessor_holder(control, view, workload);
     if (node != 0 && workload->controller->names_fixed) {
-        buf_append_text(why, "the deleted pod of the same name has not ended yet on ");
+        buf_append_text(why, "the deleted pod of the same name is still terminating on ");
         why_name_node(view, node, why);
         return;
     }
     boot_ms_t pause_end_boot_ms = deaths_pause_end(workload, view->now.boot_ms);
     if (pause_end_boot_ms > view->now.boot_ms) {
         buf_printf(why,
-                   "back-off %llu s: %u nodes died one after the other, each soon after it had "
-                   "started a pod of this workload",
+                   "back-off %llu s: %u nodes died in a row, each soon after starting a pod of "
+                   "this workload",
                    (unsigned long long)(pause_end_boot_ms - view->now.boot_ms + 999) / 1000,
                    deaths_known(workload, view->now.boot_ms));
         return;
@@ -171,7 +171,7 @@ static void describe_vacancy(const struct control *control, const struct control
             buf_printf(why, " (%u)", tally.counts[i]);
     }
     if (!view->may_heal)
-        buf_append_text(why, "; healing is on hold until the other members are heard");
+        buf_append_text(why, "; rescheduling is on hold until the other nodes respond");
 }
 
 const char *why_node(const struct control *control, const struct control_view *view,
@@ -211,7 +211,7 @@ const char *control_why(const struct control *control, const struct control_view
     if (workload != NULL && workload->frozen) {
         buf_append_text(&why, "the workload is quarantined; see shoal quarantine list");
     } else if (workload == NULL || !workload->spec_valid) {
-        buf_append_text(&why, "the workload is not known here");
+        buf_append_text(&why, "the workload is unknown on this node");
     } else {
         struct search search = {.workload = workload, .template_hash = workload->template_hash};
         store_each_claim_brief_of_slot(view->store, &slot, find_best, &search);

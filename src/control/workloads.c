@@ -8,10 +8,10 @@
 #include "volumes.h"
 #include "where.h"
 
-/* Times the first byte of its uid: within a second. */
+/* Multiplied by the first byte of the UID, which spreads workloads over a second. */
 #define RULED_SPREAD_MS 4
-/* Trying a pod compares its selectors, ports and tolerations, which grow with the object. It costs
- * about this share of decoding it, plus the assignment or decline that results. */
+/* Trying a pod compares its selectors, ports and tolerations, which grow with the object. That
+ * costs about 1/ATTEMPT_SHARE of decoding it, plus the resulting assignment or decline. */
 #define ATTEMPT_SHARE     32
 #define ATTEMPT_BYTES_MIN 256
 
@@ -41,7 +41,7 @@ struct control_workload *workload_find(const struct control *control, const uint
 {
     struct control_workload key;
     struct control_workloads workloads =
-        control->workloads; /* the head is one pointer; finding only reads */
+        control->workloads; /* Copy the head to drop const; RB_FIND only reads. */
     memcpy(key.uid, uid, sizeof(key.uid));
     return RB_FIND(control_workloads, &workloads, &key);
 }
@@ -94,17 +94,17 @@ void workloads_unsettled_due(struct control *control, boot_ms_t boot_ms)
     RB_FOREACH (workload, control_workloads, &control->workloads)
         if (!workload->settled)
             workload_due(control, workload, boot_ms);
-        else if (workload->is_ruled) /* not all at once: nothing of it is urgent */
+        else if (workload->is_ruled) /* Not urgent, so spread these out. */
             workload_due(control, workload,
                          boot_ms + (boot_ms_t)RULED_SPREAD_MS * workload->uid[0]);
 }
 
-/* The first of the name, in uid order. */
+/* Returns the first workload with this key, in UID order. */
 static struct control_workload *first_of_name(const struct control *control, const char *key)
 {
     struct control_workload first = {.uid = {0}};
     struct control_names names = control->names;
-    memcpy(&first.key, &key, sizeof(first.key)); /* searching only reads it */
+    memcpy(&first.key, &key, sizeof(first.key)); /* The search only reads the key. */
     return RB_NFIND(control_names, &names, &first);
 }
 
@@ -125,12 +125,12 @@ struct control_workload *workloads_first(const struct control *control)
 struct control_workload *workloads_after(const struct control_workload *workload)
 {
     struct control_workload *next = NULL;
-    memcpy(&next, &workload, sizeof(next)); /* RB_NEXT only reads */
+    memcpy(&next, &workload, sizeof(next)); /* RB_NEXT only reads. */
     return RB_NEXT(control_names, NULL, next);
 }
 
 struct holder_search {
-    uint64_t node; /* 0: nobody */
+    uint64_t node; /* 0 if none was found. */
 };
 
 static bool find_holder(void *context, const struct store_claim_brief *claim)
@@ -239,8 +239,8 @@ void workload_make_slots(struct control_workload *workload, uint32_t count)
     vacancies_resize(workload, made_before);
 }
 
-/* A slot that is taken away and comes again has no past to keep, but does not go back either: how
- * far it was stays known. */
+/* A slot that is removed and added again forgets its template but keeps its generation, so that it
+ * never reverts. */
 static void resize_slots(struct control_workload *workload, uint32_t slots_count)
 {
     workload_make_slots(workload, slots_count);
@@ -317,7 +317,7 @@ static void decode_spec(const struct scene *scene, struct control_workload *work
     priority_take(scene->control, scene->view->store, workload);
 }
 
-/* Concurrent writes can have one clock: whose it is belongs to the version. */
+/* Concurrent writes can have the same HLC, so the writer is part of the version. */
 static bool is_known(const struct control_workload *workload, const struct wire_version *version)
 {
     return version->hlc == workload->hlc && version->node == workload->writer;
@@ -332,9 +332,8 @@ static void take_version(const struct scene *scene, struct control_workload *wor
     workload->writer = object->version.node;
     workload->written_wall_ms =
         store_written_wall_ms(scene->view->store, scene->view->now, object->version.hlc);
-    /* The version's clock, not metadata.generation: of two concurrent edits the one that wins may
-     * be the one with the smaller count, and what runs in a slot must only go forward
-     * (docs/adr/0006). */
+    /* Use the version's HLC, not metadata.generation. Of two concurrent edits the winner may have
+     * the smaller count, and a slot must only move forward (docs/adr/0006). */
     workload->generation = object->version.hlc;
     if (!workload->spec_valid)
         return;
@@ -342,8 +341,8 @@ static void take_version(const struct scene *scene, struct control_workload *wor
     offers_forget(workload, NULL);
 }
 
-/* Without its progress a Job would run finished work again, and without the autoscaler's decision a
- * workload would shrink. So their quarantine counts as that of the workload. */
+/* Without its progress a Job would repeat finished work, and without the autoscaler's decision a
+ * workload would shrink. Quarantining either object therefore freezes the workload. */
 static bool is_frozen(const struct store *store, const struct control_workload *workload)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -360,8 +359,8 @@ static bool is_frozen(const struct store *store, const struct control_workload *
             store_quarantined_object(store, text) != NULL);
 }
 
-/* A UID that is not current under a name that we know was deleted or lost to another; where the
- * name itself is not known (the disk was lost), its pods go on. */
+/* If the name is known but this UID is not current, the workload was deleted or lost the name to
+ * another. If the name is unknown too, because the disk was lost, its pods keep running. */
 void workload_refresh(const struct scene *scene, struct control_workload *workload)
 {
     struct control *control = scene->control;
@@ -376,7 +375,7 @@ void workload_refresh(const struct scene *scene, struct control_workload *worklo
     if (object == NULL) {
         spec_let_go(control, workload);
         workload->spec_valid = false;
-        workload->hlc = 0; /* taken again when it comes back */
+        workload->hlc = 0; /* Reload the version if the object returns. */
     } else if (!is_known(workload, &object->version) || workload->redecided) {
         take_version(scene, workload, object);
     } else if (workload->spec == NULL && workload->spec_valid) {

@@ -52,13 +52,13 @@ case_pods_that_must_be_apart_wait_with_the_reason() {
     spread_web 1 "s|^    spec:\$|    spec:\n      affinity: $rule|; s|replicas: 4|replicas: 6|" | machine_exec m2 shoal apply -f -
     await_ready m1 5
     expect_equal "pods on one machine" 1 "$(most_together)"
-    expect_match "why the sixth waits" 'podAntiAffinity: a pod that it must be apart from has the same kubernetes.io/hostname' \
+    expect_match "why the sixth waits" 'podAntiAffinity: a conflicting pod has the same kubernetes.io/hostname' \
         "$(machine_exec m4 shoal describe deployment web-1)"
-    expect_match "what each node says" $'Slot .*\nNODE +VERDICT.*\nm3 +podAntiAffinity.*Next: a node takes it as soon as' \
+    expect_match "what each node says" $'Slot .*\nNODE +VERDICT.*\nm3 +podAntiAffinity.*Next: the pod starts as soon as' \
         "$(machine_exec m4 shoal why web-1)"
     expect_equal "the same from another peer" "$(machine_exec m4 shoal why web-1)" "$(machine_exec m1 shoal why deployment/web-1)"
     expect_soon 20 "an event tells it" eval '[[ $(machine_exec m5 shoal events) == *podAntiAffinity* ]]'
-    expect_match "of a pod that runs" 'runs the pod.*Next: it stays; if it lost m[1-5]' \
+    expect_match "of a pod that runs" 'runs the pod.*Next: the pod stays; if it had to leave m[1-5]' \
         "$(machine_exec m1 shoal why pod "$(pods m1 '.items[0].metadata.name')")"
     expect_fail 1 machine_exec m1 shoal why nobody
     expect_match "what is not there" 'namespace default has no pod or workload named nobody' "$output"

@@ -67,7 +67,7 @@ YAML
     expect_soon 10 "the volume goes with its claim" no_volumes
     then_clean
 }
-diary_waits() { machine_exec "$1" shoal describe deployment diary | grep -q "the data of its claim \"diary\" is on $2, which is down"; }
+diary_waits() { machine_exec "$1" shoal describe deployment diary | grep -q "the data of claim \"diary\" is on $2, which is down"; }
 no_volumes() { [[ -z $(machine_exec m2 shoal get pv -o name) ]]; }
 
 # Claims of two namespaces can have the same UID, and with it the same name for their volumes.
@@ -157,7 +157,7 @@ case_a_node_is_emptied_and_an_interrupted_move_cancels_itself() {
 
     machine_exec m1 shoal cordon "$other"
     said=$(! machine_exec m1 shoal volume move diary "$other" 2>&1)
-    expect_match "the refusal" "deployment/diary cannot run on $other: it is cordoned" "$said"
+    expect_match "the refusal" "deployment/diary cannot run on $other: the node is cordoned" "$said"
     machine_exec m1 shoal uncordon "$other"
 
     machine_exec m1 timeout -s KILL 3 shoal volume move diary "$other" || true
@@ -242,7 +242,7 @@ YAML
     expect_soon 20 "the pod sees the folder of m3" _photos_says first "of m3"
     expect_match "the volume" "photos +10Gi +RWX +Retain +Bound" "$(machine_exec m2 shoal get pv)"
     _photos_pod second more
-    expect_soon 20 "the folder is taken" _photos_waits second 'no PersistentVolume fits its claim "more"'
+    expect_soon 20 "the folder is taken" _photos_waits second 'no PersistentVolume matches claim "more"'
     machine_exec m1 shoal delete pod/first pod/second pvc/photos pvc/more pv/photos
     expect_equal "the user's file" "of m3" "$(machine_exec m3 cat /var/lib/photos/name)"
     then_clean

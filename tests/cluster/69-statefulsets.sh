@@ -61,7 +61,7 @@ case_members_of_a_statefulset_keep_their_names() {
     local via=m1
     [[ $node != m1 ]] || via=m2
     machine_power_off "$node"
-    expect_soon 15 "it says why it waits" eval '[[ $(machine_exec '"$via"' shoal describe statefulset db) == *"db-0 may still run on '"$node"'"* ]]'
+    expect_soon 15 "it says why it waits" eval '[[ $(machine_exec '"$via"' shoal describe statefulset db) == *"db-0 may still be running on '"$node"'"* ]]'
     machine_power_on "$node"
     cluster_agent_start "$node"
     expect_soon 30 "it runs again" _members_run "$via" 'db-0=1'

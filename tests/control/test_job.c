@@ -99,7 +99,7 @@ START_TEST(failures_that_do_not_count_have_their_pauses_too)
     slots[0].outcome = (struct slot_outcome){.ignored = 2, .failed_boot_ms = NOW};
     expect_fill("wfww");
     ck_assert_uint_eq(decide(), NOW + 20000);
-    ck_assert_str_eq(wishes[0].idle, "back-off after a failure");
+    ck_assert_str_eq(wishes[0].idle, "backing off after a failure");
 }
 END_TEST
 
@@ -114,7 +114,7 @@ START_TEST(too_many_failures_end_it)
     ck_assert_ptr_null(wishes[1].stop); /* before all members know how it ended */
     strcpy(view.progress.result, "BackoffLimitExceeded");
     (void)decide();
-    ck_assert_str_eq(wishes[1].stop, "the Job has ended");
+    ck_assert_str_eq(wishes[1].stop, "the Job has finished");
     ck_assert_str_eq(reason("Failed"), "BackoffLimitExceeded");
     ck_assert_str_eq(reason("Complete"), "");
 }

@@ -144,7 +144,7 @@ START_TEST(who_declined_is_asked_again_however_often_one_looks)
         for (uint32_t i = 0; i < 5; i++) {
             ask_why(3, i, why, sizeof(why));
             waiting += strstr(why, "available: not enough cpu") != NULL;
-            unanswered += strstr(why, "has not answered yet") != NULL;
+            unanswered += strstr(why, "has not responded yet") != NULL;
         }
     }
     ck_assert_msg(unanswered == 0 && waiting == 12, "%u, %u: %s", unanswered, waiting, why);
@@ -211,7 +211,7 @@ START_TEST(few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had)
     /* Why a slot waits takes a spec. */
     char why[256];
     ask_why(1, 12, why, sizeof(why));
-    ck_assert_msg(strstr(why, "has not answered yet") != NULL, "%s", why);
+    ck_assert_msg(strstr(why, "has not responded yet") != NULL, "%s", why);
     /* Its pods heal and change as before. */
     world_kill(&world, 2);
     world_run(&world, 3000);
@@ -456,7 +456,7 @@ START_TEST(a_pod_that_kills_its_nodes_backs_off_everywhere)
     while (!world.nodes[alive].on)
         alive++;
     ask_why(alive, 0, why, sizeof(why));
-    ck_assert_msg(strstr(why, "died one after the other") != NULL, "%s", why);
+    ck_assert_msg(strstr(why, "died in a row") != NULL, "%s", why);
     world_apply(&world, alive, &(struct world_spec){.replicas = 1, .image = 2});
     world_run(&world, 2000);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 1);

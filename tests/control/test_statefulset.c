@@ -163,7 +163,7 @@ START_TEST(the_heir_waits_until_the_name_is_free)
                                       .may_heal = true};
     ck_assert_ptr_nonnull(
         strstr(control_why(node->control, &view, world.workload_uid, 0, why, sizeof(why)),
-               "s-0 may still run on"));
+               "s-0 may still be running on"));
     await(1, 8000);
 }
 END_TEST

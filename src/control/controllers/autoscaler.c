@@ -1,7 +1,5 @@
-/*
- * HorizontalPodAutoscalers: each node tells the first of an autoscaler's chain what its pods use,
- * and that one decides how many there are (proto/placement.md 8).
- */
+/* The HorizontalPodAutoscaler controller. Each node reports its pods' usage to the autoscaler's
+ * coordinator, which decides the replica count (proto/placement.md 8). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,8 +13,8 @@
 #include "spec/scaling.h"
 #include "spec/stored.h"
 
-/* What was measured is shown to users by the decision: it is written again for that, but seldom,
- * since all members get it. */
+/* The decision also shows users the current metrics. It is rewritten for that purpose only this
+ * often, because every write goes to all nodes. */
 #define SHOW_AGAIN_MS 60000
 
 static const json_t *member(const json_t *json, const char *first, const char *second)
@@ -29,7 +27,8 @@ static json_t *parse(struct bytes body)
     return spec_stored_parse(body.data, body.size_bytes);
 }
 
-/* The key of what it names (`scaleTargetRef`, `describedObject`); false: there can be none. */
+/* Formats the key of a `scaleTargetRef` or `describedObject`. Returns false if the reference is
+ * invalid. */
 static bool reference_key(const struct store_object *autoscaler, const json_t *reference,
                           char ret_key[static SPEC_KEY_TEXT_BYTES_MAX])
 {
@@ -45,7 +44,7 @@ static bool reference_key(const struct store_object *autoscaler, const json_t *r
     return true;
 }
 
-/* NULL: there is none. */
+/* Returns the referenced object, or NULL if it does not exist. */
 static const struct store_object *
 referred(const struct store *store, const struct store_object *autoscaler, const json_t *reference)
 {
@@ -53,7 +52,7 @@ referred(const struct store *store, const struct store_object *autoscaler, const
     return reference_key(autoscaler, reference, key) ? store_object(store, key) : NULL;
 }
 
-/* ---- telling what pods use, and how many requests there are */
+/* ---- reporting usage and request rates */
 
 struct telling {
     const struct scene *scene;
@@ -144,9 +143,9 @@ void control_usage_heard(struct control *control, uint64_t node, const struct wi
     autoscalers_hear(&control->autoscalers, node, usage, now_boot_ms);
 }
 
-/* ---- what the autoscaler's spec says */
+/* ---- the autoscaler's spec */
 
-/* As Kubernetes has them: up at once by 4 pods or to the double, down after five minutes. */
+/* Kubernetes' defaults: scale up immediately by 4 pods or 100%, and down after five minutes. */
 static const struct scaling_rules rules_up = {
     .tolerance_milli = 100,
     .policies = {{.value = 4, .period_seconds = 15},
@@ -209,10 +208,11 @@ static struct scaling_spec spec_of(const json_t *json)
 struct decision {
     uint32_t replicas;
     const char *reason;
-    json_t *metrics; /* as users see them */
+    json_t *metrics; /* The metrics as shown to users. */
 };
 
-/* Of several metrics the one that needs most pods counts; one that is not known lets none go. */
+/* Returns the largest replica count that any metric needs. An unknown metric prevents scaling
+ * down. */
 static uint32_t propose(const struct object_view *view, const json_t *metrics,
                         const struct store_object *target, const struct spec_workload *workload,
                         const struct scaling_spec *scaling, uint32_t current,
@@ -285,9 +285,9 @@ static void decide(const struct object_view *view, const struct object_writer *w
         autoscalers_history(view->autoscalers, view->object->uid, view->now.boot_ms);
     decision.replicas = scaling_decide(history, &scaling, view->now.boot_ms, current, proposal);
     if (decision.reason[0] == '\0')
-        decision.reason = decision.replicas > current   ? "its pods use more than they should"
-                          : decision.replicas < current ? "its pods use less than they should"
-                                                        : "its pods use what they should";
+        decision.reason = decision.replicas > current   ? "pod usage is above the target"
+                          : decision.replicas < current ? "pod usage is below the target"
+                                                        : "pod usage matches the target";
     if (is_to_be_written(view, before, &decision, current))
         write(writer, &key, &decision);
     json_decref(decision.metrics);
@@ -298,7 +298,7 @@ static bool concerns(const struct object_view *view)
     return spec_key_kind(view->object->key) == &spec_kind_horizontalpodautoscaler;
 }
 
-/* A target that users have scaled to 0 is left alone. */
+/* A target that was scaled to 0 is not autoscaled. */
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     struct error error = ERROR_INIT;

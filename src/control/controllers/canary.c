@@ -1,12 +1,11 @@
-/*
- * Canaries with steps (spec/canary.h). The first step begins when all pods behind the canary's
- * Services are Ready. The next begins when the pause is over and all are Ready again. A new
- * template of these pods starts from the beginning, unless the canary has all requests by then.
+/* The controller for canaries with steps (spec/canary.h). The first step begins when all pods
+ * behind the canary's Services are Ready. Each later step begins when the pause is over and all
+ * pods are Ready. A new pod template restarts the steps, unless the canary already receives all
+ * requests.
  *
- * The progress lists the pods that were seen Ready. When one of them fails a probe or restarts, the
- * canary is stopped by an annotation, as it is for too many errors. The death of a machine is not
- * the new version's fault, and stops nothing.
- */
+ * The progress object lists the pods that were seen Ready. If one of them fails a probe or
+ * restarts, the canary is stopped with an annotation, as it is for too many errors. A node failure
+ * is not the new version's fault and does not stop the canary. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,19 +20,21 @@
 #include "spec/service.h"
 #include "spec/stored.h"
 
-/* Claims do not wake an Ingress, so its pods are polled; no probe runs more often than this. */
+/* Pods are polled, because assignment changes do not trigger an Ingress. No probe runs more
+ * often. */
 #define POLL_MS 1000
-/* Limits the pods in a progress, which all members get. A bad version shows in so many, too. */
+/* Limits the pods in a progress object, which all nodes store. This many suffice to detect a bad
+ * version. */
 #define WATCHED_PODS_MAX 64
 
-/* What the pods behind a canary do now. */
+/* The current state of the pods behind a canary. */
 struct survey {
-    const json_t *watched_before; /* by the progress; NULL: it has none */
-    json_t *watched;              /* those of them that are still there, and further Ready ones */
-    uint64_t template_hash;       /* of the workload that is being visited */
-    uint64_t version;             /* a hash of all templates */
+    const json_t *watched_before; /* Pods listed in the progress object; NULL if there are none. */
+    json_t *watched;              /* The listed pods that still exist, plus newly Ready ones. */
+    uint64_t template_hash;       /* The template of the workload being visited. */
+    uint64_t version;             /* A hash of all templates. */
     size_t pods_count, ready_count, new_count;
-    char failure[SPEC_NAME_CHARS_MAX + 64]; /* "": none */
+    char failure[SPEC_NAME_CHARS_MAX + 64]; /* Empty if no pod failed. */
 };
 
 static json_t *parse(const struct store_object *object)
@@ -53,15 +54,15 @@ static json_int_t restarts_of(const struct wire_claim *claim)
     return count;
 }
 
-/* Returns how the pod has failed since it was seen Ready; NULL: it has not. The progress may arrive
- * before the claim that it speaks of, so only a newer claim counts. */
+/* Returns how the pod has failed since it was seen Ready, or NULL. The progress object may arrive
+ * before the assignment it refers to, so only a newer assignment counts. */
 static const char *failure_of(const struct wire_claim *claim, const json_t *seen)
 {
     if (claim->seq <= (uint64_t)field_number(seen, "sequence", 0))
         return NULL;
     if (restarts_of(claim) > field_number(seen, "restarts", 0))
         return "has restarted";
-    return claim->ready ? NULL : "is not Ready any more";
+    return claim->ready ? NULL : "is no longer Ready";
 }
 
 static bool survey_pod(void *context, const struct wire_claim *claim)
@@ -73,14 +74,14 @@ static bool survey_pod(void *context, const struct wire_claim *claim)
         return true;
     survey->pods_count++;
     survey->ready_count += claim->ready && claim->template_hash == survey->template_hash;
-    /* After a restart of its node, a pod has to become Ready anew. */
+    /* After its node restarts, a pod must become Ready again. */
     (void)snprintf(id, sizeof(id), "%s.%" PRIu64, spec_uid_format(claim->pod_uid, uid),
                    claim->node_generation);
     json_t *seen = json_object_get(survey->watched_before, id);
     if (seen != NULL) {
         const char *failure = failure_of(claim, seen);
         if (failure != NULL)
-            (void)snprintf(survey->failure, sizeof(survey->failure), "its pod %.*s %s",
+            (void)snprintf(survey->failure, sizeof(survey->failure), "pod %.*s %s",
                            (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data,
                            failure);
         (void)json_object_set(survey->watched, id, seen);
@@ -106,7 +107,7 @@ static void survey_workload(const struct object_view *view, const struct spec_se
     store_each_claim_of(view->store, workload->uid, survey_pod, survey);
 }
 
-/* O(workloads). */
+/* Surveys the pods behind one Service. O(workloads). */
 static void survey_service(const struct object_view *view, const char *namespace_name,
                            const char *name, struct survey *survey)
 {
@@ -141,17 +142,18 @@ static void survey_ingress(const struct object_view *view, const struct spec_ing
 
 /* ---- steps */
 
-/* One look at a canary. */
+/* State for one reconciliation of a canary. */
 struct canary {
     const struct object_view *view;
     const struct object_writer *writer;
     struct spec_ingress ingress;
     struct spec_key progress_key;
-    json_t *progress; /* NULL: the first step has not begun */
+    json_t *progress; /* NULL before the first step. */
     struct survey survey;
 };
 
-/* A node whose clock is behind must not date a step back, which would cut its pause short. */
+/* Returns the cluster's time. A node with a slow clock must not backdate a step, which would
+ * shorten its pause. */
 static wall_ms_t cluster_wall_ms(const struct object_view *view)
 {
     wall_ms_t seen_wall_ms = hlc_wall_ms(store_hlc(view->store));
@@ -205,11 +207,11 @@ static void advance(const struct canary *canary)
     size_t step = spec_canary_step_at(steps, weight);
     bool is_due =
         step + 1 < steps->count && now_wall_ms >= since_wall_ms + steps->items[step].pause_ms;
-    /* The steps were edited, or a wrong clock dated this one. */
+    /* The steps were edited, or a wrong clock set this step's start time. */
     if (steps->items[step].weight != weight || hlc_is_future(since_wall_ms, now_wall_ms))
         write_progress(canary, step, now_wall_ms);
     else if (weight == canary->ingress.canary.weight_total)
-        return; /* it has all requests; the version before may have no pods left to take them */
+        return; /* The canary gets all requests, and the old version may have no pods left. */
     else if (canary->survey.failure[0] != '\0')
         stop(canary);
     else if (is_due && all_ready(&canary->survey))

@@ -1,12 +1,9 @@
-/*
- * The PersistentVolumeClaims of a StatefulSet's members: one for each of its volumeClaimTemplates
- * ("data-db-0"). They outlive their pod, and the set unless persistentVolumeClaimRetentionPolicy
- * says otherwise:
+/* Creates the PersistentVolumeClaims of a StatefulSet, one per replica and volumeClaimTemplate
+ * ("data-db-0"). They outlive their pod and the set, unless persistentVolumeClaimRetentionPolicy
+ * specifies:
  *
- *   whenDeleted: Delete   the set owns the claims, and they are deleted after it (garbage.c)
- *   whenScaled: Delete    the claims of a member that is not wanted any more go once its pod is
- * gone
- */
+ * - whenDeleted: Delete. The set owns the PVCs, which are deleted after it (garbage.c).
+ * - whenScaled: Delete. The PVCs of a removed replica are deleted once its pod is gone. */
 #include <string.h>
 
 #include "../control_internal.h"
@@ -17,25 +14,26 @@
 #include "spec/stored.h"
 #include "spec/workload.h"
 
-/* In one look: a set may have thousands of members. */
+/* Maximum writes per reconciliation. A set may have thousands of replicas. */
 #define WRITES_MAX    64
 #define LOOK_AGAIN_MS 500
-/* Users may bring claims of these names, with data, in the file that has the set. Gossip does not
- * keep the order, so the claims get this time to arrive before others are made in their place. */
+/* Users may supply PVCs with these names, and with data, in the same file as the set. Gossip does
+ * not preserve order, so those PVCs get this long to arrive before the controller creates its
+ * own. */
 #define USERS_FIRST_MS 200
-/* A longer wait means that the set was written at a node whose clock was wrong: nobody waits until
- * that time comes. */
+/* A longer wait means that the set was written on a node with a wrong clock, and is skipped. */
 #define USERS_FIRST_MS_MAX 1000
-/* Between looks at a set whose namespace is deleted: a new one may be on its way. */
+/* Retry interval for a set whose namespace is deleted, because a new namespace may be in
+ * transit. */
 #define NAMESPACE_WAIT_MS 2000
 
 struct members {
     const struct object_view *view;
     const struct object_writer *writer;
     struct spec_workload spec;
-    json_t *json; /* of the set */
+    json_t *json; /* The StatefulSet. */
     uint8_t uid[16];
-    char (*keys)[SPEC_KEY_TEXT_BYTES_MAX]; /* of claims that nobody needs; room for WRITES_MAX */
+    char (*keys)[SPEC_KEY_TEXT_BYTES_MAX]; /* Keys of unneeded PVCs; holds up to WRITES_MAX. */
     size_t keys_count;
     uint32_t writes_count;
     boot_ms_t again_boot_ms;
@@ -66,9 +64,9 @@ static bool deletes(const struct members *members, const char *when)
     return strcmp(field_text(policy, when), "Delete") == 0;
 }
 
-/* ---- members that are wanted */
+/* ---- wanted replicas */
 
-/* With the labels by which the set selects its pods, as in Kubernetes. */
+/* Builds a PVC from its template. As in Kubernetes, the PVC gets the set's selector labels. */
 static json_t *claim_of(const struct members *members, const struct spec_claim_use *use,
                         const struct spec_key *key)
 {
@@ -93,7 +91,7 @@ static bool owns(const struct members *members, const struct store_object *claim
     return false;
 }
 
-/* What one member lacks. */
+/* Creates one replica's missing PVCs and updates their ownership. */
 static void furnish(struct members *members, uint32_t ordinal, bool owned)
 {
     for (size_t i = 0; i < members->spec.claims_count && !has_written_enough(members); i++) {
@@ -111,12 +109,12 @@ static void furnish(struct members *members, uint32_t ordinal, bool owned)
         else
             object_own(members->writer, text, owned);
         if (claim == NULL && owned)
-            look_in(members, LOOK_AGAIN_MS); /* to own it */
+            look_in(members, LOOK_AGAIN_MS); /* The next pass adds the owner. */
         members->writes_count++;
     }
 }
 
-/* ---- members that are not */
+/* ---- removed replicas */
 
 static bool note_pod(void *context, const struct store_claim_brief *claim)
 {
@@ -134,7 +132,7 @@ static bool has_pod(const struct members *members, uint32_t ordinal)
     return found;
 }
 
-/* Only claims with the set's labels: others are a user's. */
+/* Collects unneeded PVCs. A PVC without the set's labels belongs to the user and is skipped. */
 static bool note_surplus(void *context, const struct store_object *claim)
 {
     struct members *members = context;
@@ -162,7 +160,7 @@ static void clear_out(struct members *members)
             !spec_claim_of_slot(&members->spec, &members->spec.claims[i], 0, &key))
             continue;
         (void)spec_key_format(&key, prefix);
-        prefix[strlen(prefix) - 1] = '\0'; /* "...data-db-" */
+        prefix[strlen(prefix) - 1] = '\0'; /* Leaves "...data-db-". */
         store_each_object(members->view->store, prefix, note_surplus, members);
     }
     for (size_t i = 0; i < members->keys_count; i++)
@@ -179,7 +177,7 @@ static bool concerns(const struct object_view *view)
     return spec_key_kind(view->object->key) == &spec_kind_statefulset;
 }
 
-/* A claim that is made after its namespace was deleted would stay (garbage.c). */
+/* A PVC created after its namespace was deleted would never be collected (garbage.c). */
 static bool is_namespace_deleted(const struct members *members)
 {
     struct spec_key key;

@@ -1,4 +1,4 @@
-/* CronJobs: one Job for each time of the schedule. */
+/* The CronJob controller, which creates one Job for each scheduled time. */
 #include <string.h>
 
 #include "../schedule.h"

@@ -1,13 +1,14 @@
-/* A DaemonSet: one pod on each node that it fits. Its slots are these nodes. */
+/* The DaemonSet controller: one pod on each eligible node. Each node is one slot. */
 #include "../controller.h"
 
 static uint32_t slots(const struct spec_workload *spec)
 {
     (void)spec;
-    return 1; /* of each node */
+    return 1; /* Per node. */
 }
 
-/* So many nodes may be without an available pod; rounded up as Kubernetes does it here. */
+/* Returns how many nodes may lack an available pod. Rounds up, as Kubernetes does for
+ * DaemonSets. */
 static uint64_t unavailable_max(const struct workload_view *workload)
 {
     uint64_t count =
@@ -15,15 +16,16 @@ static uint64_t unavailable_max(const struct workload_view *workload)
     return count > 0 ? count : 1;
 }
 
-/* All nodes count in the same order, so that few old pods are replaced at a time though each node
- * decides about its own alone. An old pod that serves nobody is replaced at once. */
+/* Each node decides only about its own pod, but all count in the same order, which limits how many
+ * pods are replaced at once. An old pod that is not serving is replaced immediately. */
 static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *wishes)
 {
-    /* If not 0, so many nodes may have the new pod beside the old one, and none may be without. */
+    /* If nonzero, this many nodes may run both pods, and no node may be without one. */
     const uint64_t surge =
         spec_share_resolve(workload->spec->strategy.surge, workload->slots_count, true);
     const uint64_t unavailable = surge > 0 ? 0 : unavailable_max(workload);
-    uint64_t missing = 0, place = 0; /* among the nodes that are not done */
+    /* `place` is the position among the nodes that are not updated yet. */
+    uint64_t missing = 0, place = 0;
     if (workload->spec->strategy.on_delete)
         return BOOT_MS_NEVER;
     for (uint32_t i = 0; i < workload->slots_count; i++)
@@ -37,7 +39,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *
         wishes[i].tidy = slot_has_failed(slot);
         wishes[i].beside = slot->serves && before < surge;
         wishes[i].instead = !slot->serves || missing < unavailable;
-        missing += slot->serves; /* those before it stop first */
+        missing += slot->serves; /* Earlier slots stop first. */
     }
     return BOOT_MS_NEVER;
 }

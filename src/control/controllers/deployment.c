@@ -1,4 +1,4 @@
-/* A Deployment: as many equal pods as it has replicas, replaced step by step. */
+/* The Deployment controller: identical replicas with rolling updates. */
 #include "../controller.h"
 
 static uint32_t slots(const struct spec_workload *spec)

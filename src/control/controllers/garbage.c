@@ -1,8 +1,6 @@
-/*
- * Deletes what has lost its namespace or all of its owners. Only a tombstone counts: an owner or a
- * namespace that is not known here may still be on its way. A namespace that was deleted and made
- * again keeps what was made since.
- */
+/* The garbage collector: deletes objects whose namespace or owners were all deleted. Only a
+ * tombstone counts, because an unknown owner or namespace may still be in transit. A recreated
+ * namespace keeps the objects that were created after its deletion. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,20 +11,20 @@
 #include "spec/deletion.h"
 #include "spec/owner.h"
 
-/* Long enough for the owner to come from a member that was cut off for a moment. */
+/* Long enough for the owner to arrive from a briefly partitioned node. */
 #define UNKNOWN_OWNER_MS 60000
 #define REPORT_AGAIN_MS  3600000
 
-/* Deleting one of these can delete volume data. */
+/* Returns true if deleting an object of this kind can delete volume data. */
 static bool may_hold_data(enum spec_kind kind)
 {
     return kind == SPEC_KIND_PERSISTENTVOLUMECLAIM || kind == SPEC_KIND_VOLUMEBINDING ||
            kind == SPEC_KIND_STATEFULSET;
 }
 
-/* Clocks of members differ; an object made in the same millisecond belongs to the new namespace.
- * One that was made after the deletion may have arrived before its new namespace, so that it is
- * deleted only if no data depends on it. */
+/* Returns true if the object's namespace was deleted. Clocks differ, so an object created in the
+ * same millisecond belongs to the new namespace. An object created after the deletion may have
+ * arrived before its new namespace, so it is deleted only if no data depends on it. */
 static bool has_lost_namespace(const struct object_view *view)
 {
     struct spec_key key, namespace;
@@ -47,8 +45,8 @@ static bool has_lost_namespace(const struct object_view *view)
             (is_older || !hlc_is_future(hlc_wall_ms(deleted_hlc), view->now.wall_ms)));
 }
 
-/* An owner that was created twice is named twice: the one that won adds itself after the one that
- * lost, which never gets a tombstone. */
+/* An owner that was created twice is listed twice. The winner adds itself after the loser, which
+ * never gets a tombstone. */
 static bool is_owner_deleted(const struct store *store, const struct spec_owner *owners,
                              size_t count, size_t index)
 {
@@ -59,7 +57,7 @@ static bool is_owner_deleted(const struct store *store, const struct spec_owner 
     return false;
 }
 
-/* The binding of a duplicate claim goes when the claim's name is deleted. Its volume stays. */
+/* The binding of a duplicate PVC is deleted when the PVC's name is. Its volume is kept. */
 static bool binds_deleted_claim(const struct object_view *view, const struct spec_owner *claim)
 {
     struct spec_binding binding;
@@ -87,13 +85,13 @@ static enum owners owners_of(const struct object_view *view)
     return deleted_count == count ? OWNERS_DELETED : OWNERS_UNKNOWN;
 }
 
-/* ---- deletion in the foreground: the object goes when nothing is left of what it owns */
+/* ---- foreground deletion: the object is deleted after all its dependents */
 
-#define DEPENDENTS_MAX 64 /* that are deleted in one look */
+#define DEPENDENTS_MAX 64 /* Deleted per reconciliation. */
 #define LOOK_AGAIN_MS  500
 
 struct dependents {
-    const char *owner; /* which may name itself as its owner */
+    const char *owner; /* Skipped, because an object may own itself. */
     char keys[DEPENDENTS_MAX][SPEC_KEY_TEXT_BYTES_MAX];
     size_t count;
 };
@@ -152,7 +150,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         return end_dependents(view, writer);
     if (view->now.wall_ms < view->object->created_wall_ms + UNKNOWN_OWNER_MS)
         return view->now.boot_ms + UNKNOWN_OWNER_MS;
-    object_report(writer, "it stays although its owner is not known in this cluster");
+    object_report(writer, "not garbage collected: its owner is unknown in this cluster");
     return view->now.boot_ms + REPORT_AGAIN_MS;
 }
 

@@ -1,11 +1,8 @@
-/*
- * A Job: slots are its completions, of which so many run at a time as `parallelism` says, the first
- * ones first. A pod that failed is followed by another one after a growing pause, until the Job has
- * had more failures than backoffLimit allows.
+/* The Job controller. Each completion is a slot, and `parallelism` slots run at a time, lowest
+ * first. A failed pod is retried with exponential backoff until the failures exceed backoffLimit.
  *
- * What is done is written into an object of the Job (JobProgress). Pods of a Job that has ended
- * stop only after that object says so, so that all members agree on how it ended.
- */
+ * Progress is recorded in a JobProgress object. The pods of a finished Job stop only after that
+ * object records the result, so that all nodes agree on it. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,19 +14,19 @@
 #include "spec/stored.h"
 #include "spec/when.h"
 
-/* Kubernetes' pause after a failure, doubled with each one. */
+/* Kubernetes' delay after a failure, which doubles each time. */
 #define RETRY_MS     10000
 #define RETRY_MS_MAX 360000
 
-/* By then the end of a Job that was just written down is known here, and its ttl begins. */
+/* Time for a just-written Job result to be readable here, after which the TTL applies. */
 #define RECORDED_MS 1000
-/* So much later than a pod was made it may be one too many: by then this node has heard which
- * others had ended before. */
+/* A pod counts as surplus only at this age, by which this node knows which other pods had
+ * finished. */
 #define SURPLUS_MS 3000
 
 #define RESULT_COMPLETE "Complete"
 
-/* How a Job fails: reasons and messages of its condition. */
+/* The reasons and messages of the Failed condition. */
 static const struct {
     const char *reason, *message;
 } failures[] = {
@@ -37,7 +34,7 @@ static const struct {
     {"DeadlineExceeded", "Job was active longer than specified deadline"},
     {"FailedIndexes", "Job has failed indexes"},
     {"MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes"},
-    {"PodFailurePolicy", "a pod failed as a FailJob rule of podFailurePolicy says"},
+    {"PodFailurePolicy", "a pod failure matched a FailJob rule of podFailurePolicy"},
 };
 
 static uint32_t slots(const struct spec_workload *spec)
@@ -45,7 +42,7 @@ static uint32_t slots(const struct spec_workload *spec)
     return spec->replicas;
 }
 
-/* job-x8k2p, or job-3-x8k2p of an Indexed one */
+/* Appends job-x8k2p, or job-3-x8k2p for an Indexed Job. */
 static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name)
 {
@@ -55,11 +52,11 @@ static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
     name_suffix(uid, name);
 }
 
-/* ---- how it stands */
+/* ---- Job state */
 
 struct run {
     uint32_t succeeded, failures, failed_indexes;
-    const char *result; /* NULL: it has not ended */
+    const char *result; /* NULL until the Job has finished. */
     boot_ms_t deadline_boot_ms;
 };
 
@@ -108,7 +105,7 @@ static struct run run_of(const struct workload_view *workload)
     return run;
 }
 
-/* ---- what each slot should run */
+/* ---- desired actions */
 
 static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)
 {
@@ -133,12 +130,12 @@ static const char *why_stop(const struct workload_view *workload, const struct s
     if (!slot->own.present)
         return NULL;
     if (workload->progress.result[0] != '\0')
-        return "the Job has ended";
+        return "the Job has finished";
     if (workload->spec->run.suspended)
         return "the Job is suspended";
     if (slot->outcome.succeeded)
-        return "another pod has finished this";
-    return too_many && settled ? "the Job runs fewer pods now" : NULL;
+        return "another pod has completed this slot";
+    return too_many && settled ? "the Job exceeds its parallelism" : NULL;
 }
 
 static const char *why_idle(const struct workload_view *workload, const struct run *run,
@@ -146,16 +143,16 @@ static const char *why_idle(const struct workload_view *workload, const struct r
 {
     const struct spec_run *spec = &workload->spec->run;
     if (run->result != NULL)
-        return "the Job has ended";
+        return "the Job has finished";
     if (spec->suspended)
         return "the Job is suspended";
     if (slot->outcome.succeeded || (spec->any_completes && run->succeeded > 0))
-        return "its work is done";
+        return "the slot is complete";
     if (index_failed(workload, slot))
-        return "its index has failed";
+        return "the index has failed";
     if (too_many)
         return "the Job runs as many pods as its parallelism allows";
-    return retry_at(&slot->outcome) > workload->now.boot_ms ? "back-off after a failure" : NULL;
+    return retry_at(&slot->outcome) > workload->now.boot_ms ? "backing off after a failure" : NULL;
 }
 
 static bool is_over(const struct workload_view *workload)
@@ -163,24 +160,21 @@ static bool is_over(const struct workload_view *workload)
     return run_of(workload).result != NULL;
 }
 
-/* ---- gangs */
+/* ---- gang scheduling */
 
-/*
- * Pods of a gang start when all of them have a place, or are done. Until then each has its
- * resources, and gives them back if others find none: two gangs that each took a part of the
- * cluster would wait for each other for ever. All nodes know when, by the time at which the Job
- * began.
- */
-#define GANG_GATHER_MS         10000 /* places are taken */
-#define GANG_START_MS_MAX      13000 /* pods start */
-#define GANG_HOLD_MS           15000 /* places are given back */
-#define GANG_REST_MS           10000 /* at least; as much again for some, so that not all return at once */
+/* The pods of a gang start when all are assigned or finished. Until then each holds its resources,
+ * and releases them if the others do not fit; otherwise two partly placed gangs would deadlock. All
+ * nodes derive these phases from the Job's start time. */
+#define GANG_GATHER_MS         10000 /* Slots are assigned until this time. */
+#define GANG_START_MS_MAX      13000 /* Pods may start until this time. */
+#define GANG_HOLD_MS           15000 /* Assignments are released at this time. */
+#define GANG_REST_MS           10000 /* Minimum pause; jitter of up to the same length is added. */
 #define GANG_CYCLE_MS(rest_ms) (GANG_HOLD_MS + (rest_ms))
 
 struct gang {
-    bool begun;              /* a pod has started, or has done its part */
-    bool complete;           /* each pod has a place */
-    uint64_t at_ms, rest_ms; /* in the present try; of the pause behind it */
+    bool begun;              /* Some pod has started or succeeded. */
+    bool complete;           /* Every pod is assigned. */
+    uint64_t at_ms, rest_ms; /* Time into the current attempt, and length of the pause after it. */
 };
 
 static struct gang gang_of(const struct workload_view *workload)
@@ -208,7 +202,7 @@ static bool may_start(const struct workload_view *workload)
     return gang.complete && (gang.begun || gang.at_ms < GANG_START_MS_MAX);
 }
 
-/* Returns when that changes by itself. */
+/* Applies the gang's current phase to `actions`. Returns when the next phase begins. */
 static boot_ms_t gather(const struct workload_view *workload, struct slot_wish *wishes)
 {
     const struct gang gang = gang_of(workload);
@@ -223,7 +217,7 @@ static boot_ms_t gather(const struct workload_view *workload, struct slot_wish *
         if (phase > 0)
             wishes[i].fill = SLOT_FILL_WAIT;
         if (phase == 3 && wishes[i].stop == NULL && workload->slots[i].own.present)
-            wishes[i].stop = "not all pods of the gang have a place";
+            wishes[i].stop = "not all pods of the gang could be scheduled";
     }
     return workload->now.boot_ms + ends_ms[phase] - gang.at_ms;
 }
@@ -234,7 +228,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *
     const struct run run = run_of(workload);
     boot_ms_t next_boot_ms = run.result == NULL ? run.deadline_boot_ms : BOOT_MS_NEVER;
     bool none = spec->suspended || run.result != NULL || (spec->any_completes && run.succeeded > 0);
-    uint32_t before = 0; /* slots that are not done */
+    uint32_t before = 0; /* The number of earlier unfinished slots. */
     for (uint32_t i = 0; i < workload->slots_count; i++) {
         const struct slot_claims *slot = &workload->slots[i];
         bool over = slot->outcome.succeeded || index_failed(workload, slot);
@@ -255,7 +249,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *
     return next_boot_ms;
 }
 
-/* ---- what users see */
+/* ---- status */
 
 static bool has_succeeded(const struct workload_view *workload, const struct slot_claims *slot)
 {
@@ -279,7 +273,8 @@ static void set_indexes(json_t *status, const char *key, const struct workload_v
     buf_fini(&indexes);
 }
 
-/* Kubernetes announces a Job's end by the condition `early_type`; clients wait for either. */
+/* Kubernetes announces the end of a Job with the condition `early_type` first. Clients wait for
+ * either condition. */
 static void set_end(json_t *status, const struct run_progress *progress, const char *type,
                     const char *early_type, const char *reason, const char *message)
 {
@@ -331,7 +326,7 @@ const struct controller controller_job = {
     .status = status,
 };
 
-/* ---- what all members remember */
+/* ---- the progress object */
 
 static bool concerns(const struct object_view *view)
 {
@@ -377,7 +372,8 @@ static json_t *document_of(const struct workload_view *workload, const struct ru
     return document;
 }
 
-/* By which the pods of a gang find the first of them, also before they are Ready. */
+/* Builds the headless Service through which a gang's pods find the first pod, even before they are
+ * Ready. */
 static json_t *service_of(const struct spec_workload *spec)
 {
     return json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:b, s:{s:s}}}", "apiVersion", "v1", "kind",

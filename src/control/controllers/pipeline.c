@@ -1,4 +1,4 @@
-/* Pipelines with a schedule: one PipelineRun for each time of it. */
+/* The controller for scheduled Pipelines, which creates one PipelineRun for each scheduled time. */
 #include <string.h>
 
 #include "../schedule.h"

@@ -1,8 +1,6 @@
-/*
- * Runs of pipelines: one Job for each step, made when the steps before it have succeeded. How each
- * step stands is written into an object of the run (PipelineRunProgress), which users see as its
- * status. The rest follows from the run and its Jobs, so any node can go on.
- */
+/* The PipelineRun controller. It creates one Job per step once the step's dependencies have
+ * succeeded. Step states are recorded in a PipelineRunProgress object, which users see as the run's
+ * status. Everything else derives from the run and its Jobs, so any node can take over. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,15 +19,15 @@
 #include "spec/stored.h"
 #include "spec/when.h"
 
-/* How a step stands; a run is never "Waiting" or "Skipped". */
+/* Step phases. A run itself is never "Waiting" or "Skipped". */
 #define WAITING   "Waiting"
 #define RUNNING   "Running"
 #define SUCCEEDED "Succeeded"
 #define FAILED    "Failed"
 #define SKIPPED   "Skipped"
 
-/* So often at least a run is looked at until it has ended, and once more then: a node that knew
- * less may have written its status last, and died. */
+/* A run is reconciled at least this often, and once more after it finishes, because a node with
+ * stale information may have written the last status and died. */
 #define LOOK_MS 10000
 
 struct run {
@@ -38,9 +36,9 @@ struct run {
     const struct store *store;
     const struct object_writer *writer;
     wall_ms_t created_wall_ms, now_wall_ms;
-    json_t *object;  /* as it was written */
-    json_t *states;  /* how its steps stand, by name */
-    json_t *outputs; /* of the steps that have succeeded, by name */
+    json_t *object;  /* The PipelineRun. */
+    json_t *states;  /* Step states, by name. */
+    json_t *outputs; /* Outputs of the succeeded steps, by name. */
 };
 
 static void set_time(json_t *object, const char *key, wall_ms_t wall_ms)
@@ -69,7 +67,7 @@ end_step(json_t *state, const char *phase, const char *format, ...)
     va_end(arguments);
 }
 
-/* ---- its Job */
+/* ---- a step's Job */
 
 static bool find_job(const struct run *run, const json_t *step, struct spec_key *ret_key,
                      const struct store_object **ret_object)
@@ -82,7 +80,7 @@ static bool find_job(const struct run *run, const json_t *step, struct spec_key 
     return true;
 }
 
-/* Whose Job it is that has the name of the step's. */
+/* The owner of the Job that has the step's Job name. */
 enum holder { HOLDER_NONE, HOLDER_RUN, HOLDER_FORMER_RUN, HOLDER_OTHER };
 
 static enum holder holder_of(const struct run *run, const struct store_object *job)
@@ -97,7 +95,8 @@ static enum holder holder_of(const struct run *run, const struct store_object *j
     return memcmp(owners[0].uid, run->uid, sizeof(run->uid)) == 0 ? HOLDER_RUN : HOLDER_FORMER_RUN;
 }
 
-/* Writes the step's Job, or says what is wrong with it. Takes it; NULL: it is made now. */
+/* Writes the step's Job, or returns an error if it is invalid. Takes ownership of `job`, or builds
+ * it if NULL. */
 static int write_job(const struct run *run, const json_t *step, json_t *job, struct error *error)
 {
     char *body = NULL;
@@ -106,7 +105,8 @@ static int write_job(const struct run *run, const json_t *step, json_t *job, str
         job = spec_pipeline_job(run->object, step, run->outputs, error);
     if (job == NULL)
         return -1;
-    if (spec_canonicalize(job, &body, &size_bytes, error) < 0) { /* by a value in it */
+    /* A substituted value is invalid. */
+    if (spec_canonicalize(job, &body, &size_bytes, error) < 0) {
         json_decref(job);
         return -1;
     }
@@ -115,9 +115,9 @@ static int write_job(const struct run *run, const json_t *step, json_t *job, str
     return 0;
 }
 
-/* ---- a step */
+/* ---- steps */
 
-/* True if it may begin. */
+/* Returns true if the step may start. */
 static bool is_due(const struct run *run, const json_t *step, json_t *state)
 {
     const json_t *after = json_object_get(step, "after");
@@ -135,7 +135,7 @@ static bool is_due(const struct run *run, const json_t *step, json_t *state)
     return due;
 }
 
-/* True if an earlier run has done the same, which then counts for this one. */
+/* Returns true if an earlier run has done the same work, and copies its result. */
 static bool take_over(const struct run *run, const json_t *step, const json_t *job, json_t *state)
 {
     char digest[SPEC_STEP_DIGEST_CHARS + 1];
@@ -183,15 +183,16 @@ static void begin_step(const struct run *run, const json_t *step, json_t *state)
     if (spec_pipeline_wants(run->object, step, run->outputs, &wanted, &error) < 0) {
         end_step(state, FAILED, "%s", error.message);
     } else if (!wanted) {
-        end_step(state, SKIPPED, "not %s", field_text(step, "when"));
+        end_step(state, SKIPPED, "condition is false: %s", field_text(step, "when"));
     } else if (holder == HOLDER_OTHER) {
-        end_step(state, FAILED, "there is another Job %s", key.name);
-    } else if (holder != HOLDER_FORMER_RUN) { /* whose Jobs go by themselves */
+        end_step(state, FAILED, "a Job named %s already exists", key.name);
+    } else if (holder != HOLDER_FORMER_RUN) { /* An earlier run's Jobs are garbage collected. */
         run_step(run, step, key.name, state);
     }
 }
 
-/* Those of the best combination stand for the step; all are kept in its state. */
+/* Returns the step's outputs. For a grid, these are the best combination's, and `state` keeps all
+ * results. */
 static json_t *outputs_of(const json_t *step, json_t *state, const json_t *progress)
 {
     const json_t *grid = json_object_get(step, "grid"), *best = json_object_get(step, "best");
@@ -233,7 +234,7 @@ static void follow_step(const struct run *run, const json_t *step, json_t *state
     const struct store_object *job = NULL;
     if (!find_job(run, step, &key, &job))
         return;
-    if (job == NULL) { /* it could not be written, or was deleted: then the step begins anew */
+    if (job == NULL) { /* The Job was not written or was deleted; start the step again. */
         if (write_job(run, step, NULL, &error) < 0)
             end_step(state, FAILED, "%s", error.message);
         return;
@@ -244,7 +245,7 @@ static void follow_step(const struct run *run, const json_t *step, json_t *state
     json_decref(progress);
 }
 
-/* True if the step has ended, for which others may wait. */
+/* Advances a step. Returns true if it has just finished, which may unblock others. */
 static bool advance(const struct run *run, const json_t *step)
 {
     json_t *state = json_object_get(run->states, field_text(step, "name"));
@@ -257,7 +258,7 @@ static bool advance(const struct run *run, const json_t *step)
     return has_ended(state);
 }
 
-/* ---- what all members remember, and users see */
+/* ---- the progress object */
 
 static void read_states(struct run *run, const json_t *status)
 {
@@ -273,7 +274,7 @@ static void read_states(struct run *run, const json_t *status)
     }
 }
 
-/* "step train failed: ..." of the first that did; NULL: none. */
+/* Returns the first failed step, or NULL. */
 static const json_t *first_failed(const json_t *steps)
 {
     for (size_t i = 0; i < json_array_size(steps); i++)
@@ -312,14 +313,14 @@ static json_t *status_of(const struct run *run)
     return status;
 }
 
-/* ---- the contract */
+/* ---- the controller */
 
 static bool concerns(const struct object_view *view)
 {
     return spec_key_kind(view->object->key) == &spec_kind_pipelinerun;
 }
 
-/* Takes it. */
+/* Takes ownership of `status`. */
 static void write_status(const struct run *run, json_t *status)
 {
     struct spec_key progress = run->key;
@@ -331,11 +332,11 @@ static void write_status(const struct run *run, json_t *status)
                  false);
 }
 
-/* Returns when to look again. */
+/* Advances all steps and writes the status. Returns when to reconcile again. */
 static boot_ms_t go_on(const struct run *run, struct instant now)
 {
     const json_t *steps = field_at(run->object, "spec.steps");
-    for (bool again = true; again;) { /* at most once for each step that ends */
+    for (bool again = true; again;) { /* Repeats at most once per finished step. */
         again = false;
         for (size_t i = 0; i < json_array_size(steps); i++)
             again = advance(run, json_array_get(steps, i)) || again;
@@ -366,7 +367,7 @@ json_t *pipelinerun_progress(const struct store *store, const struct spec_key *r
     return status;
 }
 
-/* When to look at a run that has ended, whose time to live may be over. */
+/* Deletes a finished run whose TTL has expired. Returns when to check again. */
 static boot_ms_t expire(const struct object_view *view, const struct object_writer *writer,
                         const json_t *status, int64_t ttl_seconds)
 {
@@ -380,7 +381,7 @@ static boot_ms_t expire(const struct object_view *view, const struct object_writ
     return BOOT_MS_NEVER;
 }
 
-/* Returns when its MLflow server is to hear of a run that has ended. */
+/* Reports a finished run to its MLflow server when due. Returns when to check again. */
 static boot_ms_t track(const struct run *run, json_t *status, struct instant now)
 {
     wall_ms_t due_wall_ms = spec_mlflow_due(run->object, status);

@@ -1,4 +1,4 @@
-/* A Pod that users wrote: one slot, and the pod has the name of the object. */
+/* The controller for standalone Pods: one slot, whose pod has the object's name. */
 #include "../controller.h"
 
 static uint32_t slots(const struct spec_workload *spec)

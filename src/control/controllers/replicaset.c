@@ -1,5 +1,5 @@
-/* ReplicaSets and ReplicationControllers that users write: as many pods as they have replicas. What
- * runs stays when the template changes; pods that are made later follow it. */
+/* The controller for user-created ReplicaSets and ReplicationControllers. A template change affects
+ * only pods that are created later. */
 #include "../controller.h"
 
 static uint32_t slots(const struct spec_workload *spec)

@@ -1,10 +1,8 @@
-/*
- * The history of a workload: each new template becomes a small object that every member has. The
- * one with the greatest revision is the current template; going back to an older one gives that one
- * a new revision, as in Kubernetes. A kind gets all of it by spec_kind_info.revisions, which says
- * as what clients see its versions: a Deployment's as ReplicaSets, all others as
- * ControllerRevisions.
- */
+/* Keeps the revision history of a workload: each new template becomes a small replicated object.
+ * The highest revision is the current template, and a rollback gives an old template a new
+ * revision, as in Kubernetes. `model_kind_info.revisions` enables this for a kind and selects how
+ * clients see the revisions: as ReplicaSets for Deployments, and otherwise as
+ * ControllerRevisions. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,11 +15,11 @@
 #include "spec/slice.h"
 #include "spec/stored.h"
 
-/* Old ones that are kept, whatever revisionHistoryLimit says: the store has a limit, too. */
+/* Caps revisionHistoryLimit, because the store's size is limited. */
 #define REVISIONS_KEPT_MAX 50
-/* Those that pods still run come on top. Of more than this the others wait for the next look. */
+/* Revisions handled per reconciliation, including those that pods still run. */
 #define REVISIONS_MAX 100
-/* Until pods of a version beyond the limit have ended. */
+/* Retry interval while pods still run a revision beyond the limit. */
 #define TRIM_AGAIN_MS 30000
 
 struct revision {
@@ -34,7 +32,7 @@ struct revisions {
     const struct store *store;
     const struct spec_kind_info *workload;
     const uint8_t *owner_uid;
-    struct revision items[REVISIONS_MAX]; /* the newest first */
+    struct revision items[REVISIONS_MAX]; /* Newest first. */
     size_t count;
 };
 
@@ -74,12 +72,12 @@ static void note_revision(void *context, const char *key)
     revisions->items[at] = revision;
 }
 
-/* ---- the images that a version runs */
+/* ---- the images of a revision */
 
 struct images_search {
     uint64_t template_hash;
     wall_ms_t created_wall_ms;
-    struct buf text; /* of the oldest pod that has all of its images */
+    struct buf text; /* From the oldest pod that reports all its images. */
 };
 
 static bool note_images(void *context, const struct wire_claim *claim)
@@ -102,7 +100,7 @@ static bool note_images(void *context, const struct wire_claim *claim)
     return true;
 }
 
-/* An annotation of the revision with that hash (new reference); NULL: it has none. */
+/* Returns a new reference to an annotation of the revision with this hash, or NULL. */
 static json_t *annotation_of(const struct revisions *revisions, const char *hash, const char *name)
 {
     json_t *found = NULL;
@@ -115,7 +113,7 @@ static json_t *annotation_of(const struct revisions *revisions, const char *hash
     return found;
 }
 
-/* As they were found first, so that an undo brings the same bytes back. */
+/* Returns the image IDs as first observed, so that a rollback restores the same images. */
 static json_t *images_of(const struct revisions *revisions, const struct spec_workload *spec,
                          const char *hash)
 {
@@ -129,9 +127,9 @@ static json_t *images_of(const struct revisions *revisions, const struct spec_wo
     return images;
 }
 
-/* ---- the object */
+/* ---- the revision object */
 
-/* What is being written down. */
+/* The revision being recorded. */
 struct subject {
     const struct spec_kind_info *kind;
     json_t *workload;
@@ -146,11 +144,12 @@ static json_t *with_hash(const struct subject *subject, const json_t *labels)
     return copy;
 }
 
-/* Those of the workload come along, since clients that go back to a revision take them from it. */
+/* Includes the workload's annotations, because clients restore them from the revision on
+ * rollback. */
 static json_t *annotations_of(const struct subject *subject, json_t *images, json_t *rollout)
 {
     static const char *const own[] = {SPEC_ANNOTATION_APPLIED, SPEC_ANNOTATION_UNDONE,
-                                      /* a client may copy these back */
+                                      /* A client may copy these back to the workload. */
                                       SPEC_ANNOTATION_IMAGES, SPEC_ANNOTATION_ROLLOUT};
     json_t *annotations = json_deep_copy(field_at(subject->workload, "metadata.annotations"));
     if (annotations == NULL)
@@ -164,7 +163,7 @@ static json_t *annotations_of(const struct subject *subject, json_t *images, jso
     return annotations;
 }
 
-/* A ReplicaSet: its pods have one label more, by which it selects them. */
+/* Fills in a ReplicaSet, which selects its pods by an additional hash label. */
 static void fill_replica_set(const struct subject *subject, json_t *document)
 {
     const json_t *spec = json_object_get(subject->workload, "spec");
@@ -186,7 +185,7 @@ static void fill_replica_set(const struct subject *subject, json_t *document)
                   selector, "template", template));
 }
 
-/* A ControllerRevision: `data` is the patch that brings the template back. */
+/* Fills in a ControllerRevision, whose `data` is a patch that restores the template. */
 static void fill_controller_revision(const struct subject *subject, json_t *document)
 {
     json_t *template = json_deep_copy(field_at(subject->workload, "spec.template"));
@@ -196,7 +195,7 @@ static void fill_controller_revision(const struct subject *subject, json_t *docu
     (void)json_object_set_new(document, "revision", json_integer(subject->number));
 }
 
-/* Takes `images` and `rollout`. */
+/* Takes ownership of `images` and `rollout`. */
 static json_t *document_of(const struct subject *subject, const char *name, json_t *images,
                            json_t *rollout)
 {
@@ -237,8 +236,8 @@ static bool find_use(void *context, const struct store_claim_brief *claim)
     return !use->found;
 }
 
-/* Keeps revisionHistoryLimit old ones, and those that pods still run. False: one of these is to go
- * when they have ended. */
+/* Deletes old revisions beyond `limit` unless pods still run them. Returns false if any had to be
+ * kept for that reason. */
 static bool trim(const struct object_writer *writer, const struct revisions *revisions,
                  const char *current_hash, uint32_t limit)
 {
@@ -268,7 +267,7 @@ static void record(const struct object_view *view, const struct object_writer *w
                               .number = is_newest ? newest : newest + 1};
     struct buf name = BUF_INIT;
     spec_revision_name(subject.kind, spec->name, spec->template_hash, &name);
-    /* One that comes back has to work anew. */
+    /* A restored revision loses its earlier rollout result. */
     json_t *rollout = is_newest ? annotation_of(revisions, hash, SPEC_ANNOTATION_ROLLOUT) : NULL;
     json_t *images = images_of(revisions, spec, hash);
     object_write(writer, document_of(&subject, buf_text(&name), images, rollout), false);
@@ -285,7 +284,8 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     if (spec_workload_decode(view->object->body, &spec, &error) < 0)
         return BOOT_MS_NEVER;
     struct revisions *revisions = MEM_NEW(struct revisions);
-    memcpy(uid, view->object->uid, sizeof(uid)); /* the object is valid until the first write */
+    /* The object is valid only until the first write. */
+    memcpy(uid, view->object->uid, sizeof(uid));
     revisions->store = view->store;
     revisions->workload = spec_kind_info(spec.kind);
     revisions->owner_uid = uid;

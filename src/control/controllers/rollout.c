@@ -1,12 +1,10 @@
-/*
- * What became of each rollout of a Deployment: "complete" when all pods had the new template and
- * were available, "failed" when for progressDeadlineSeconds nothing got on. It is written down at
- * the template's revision, because later nobody can tell: a Deployment whose rollout was complete
- * may miss pods for other reasons.
+/* Records the result of each Deployment rollout: "complete" once all pods run the new template and
+ * are available, or "failed" after progressDeadlineSeconds without progress. The result is stored
+ * on the revision because it cannot be derived later: a fully rolled out Deployment may lack pods
+ * for other reasons.
  *
- * A Deployment that asks for it by an annotation gets the newest complete template back after a
- * failed one. The status says so until its template is changed, or the mark is taken off.
- */
+ * If an annotation requests it, a failed rollout is rolled back to the newest complete template.
+ * The status reports this until the template changes or the rollback annotation is removed. */
 #include <stdio.h>
 #include <string.h>
 
@@ -50,7 +48,7 @@ static void annotate(json_t *object, const char *name, const char *value)
     (void)json_object_set_new(annotations, name, json_string(value));
 }
 
-/* The object of the template that the workload has now; NULL: there is none yet. */
+/* Returns the revision of the workload's current template, or NULL if there is none yet. */
 static const struct store_object *
 revision_now(const struct store *store, const struct store_object *workload, uint64_t template_hash)
 {
@@ -62,7 +60,8 @@ revision_now(const struct store *store, const struct store_object *workload, uin
     return object != NULL && revision_is_of(workload->uid, object) ? object : NULL;
 }
 
-/* When the Deployment was written, or a pod of its template became Ready last. */
+/* Returns when the Deployment was written or a pod of its template last became Ready, whichever is
+ * later. */
 static wall_ms_t progressed_wall_ms(const struct object_view *view)
 {
     const struct workload_view *workload = view->workload;
@@ -77,13 +76,13 @@ static wall_ms_t progressed_wall_ms(const struct object_view *view)
     return last_wall_ms;
 }
 
-/* ---- undo */
+/* ---- automatic rollback */
 
 struct search {
     const struct store *store;
     const uint8_t *owner_uid;
     long newest;
-    json_t *revision; /* the newest complete one */
+    json_t *revision; /* The newest complete revision. */
 };
 
 static void find_complete(void *context, const char *key)
@@ -104,8 +103,8 @@ static void find_complete(void *context, const char *key)
     json_decref(revision);
 }
 
-/* The Deployment with the newest complete template, marked with that template's hash; NULL: it is
- * not asked for, or there is none. */
+/* Returns the Deployment with its newest complete template, annotated with that template's hash.
+ * Returns NULL if no rollback is requested or possible. */
 static json_t *undo(const struct object_view *view, const struct object_writer *writer, long failed)
 {
     struct search search = {.store = view->store, .owner_uid = view->object->uid};
@@ -119,7 +118,8 @@ static json_t *undo(const struct object_view *view, const struct object_writer *
     char mark[160];
     const char *hash = json_string_value(json_object_get(
         field_at(search.revision, "metadata.labels"), spec_revision_label(&spec_kind_deployment)));
-    (void)snprintf(mark, sizeof(mark), "%s revision %ld made no progress for %u s; %ld is back",
+    (void)snprintf(mark, sizeof(mark),
+                   "%s revision %ld made no progress for %u s; rolled back to %ld",
                    hash != NULL ? hash : "", failed,
                    view->workload->spec->progress_deadline_seconds, search.newest);
     annotate(deployment, SPEC_ANNOTATION_UNDONE, mark);
@@ -131,7 +131,7 @@ static json_t *undo(const struct object_view *view, const struct object_writer *
 
 /* ---- the controller */
 
-/* What is written down now; `ret_next_boot_ms`: when that may change. */
+/* Returns the result to record now. Sets `ret_next_boot_ms` to when it may change. */
 static const char *result_of(const struct object_view *view, const char *before,
                              boot_ms_t *ret_next_boot_ms)
 {
@@ -155,7 +155,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         return BOOT_MS_NEVER;
     const struct store_object *object =
         revision_now(view->store, view->object, view->workload->spec->template_hash);
-    if (object == NULL) /* it could not be written; if it can be, the engine tries again */
+    if (object == NULL) /* The revision could not be written; the engine retries. */
         return BOOT_MS_NEVER;
     char before[sizeof(COMPLETE)];
     (void)slice_text(slice_annotation(object->body, SPEC_ANNOTATION_ROLLOUT), before,
@@ -183,7 +183,7 @@ void rollout_status(const struct control_view *view, const struct control_worklo
 {
     json_t *progressing = field_find(json_object_get(status, "conditions"), "type", "Progressing");
     if (progressing == NULL)
-        return; /* its kind has no rollouts, or none that can fail */
+        return; /* This kind has no rollouts that can fail. */
     const struct store_object *object = store_object_by_uid(view->store, workload->uid);
     const struct store_object *now =
         object != NULL ? revision_now(view->store, object, workload->template_hash) : NULL;
@@ -198,7 +198,7 @@ void rollout_status(const struct control_view *view, const struct control_worklo
     if (strncmp(mark, hash, strlen(hash)) == 0 && mark[strlen(hash)] == ' ')
         message = mark + strlen(hash) + 1;
     else if (strcmp(json_text(result), FAILED) == 0)
-        message = "no new pod has become Ready for progressDeadlineSeconds";
+        message = "no new pod became Ready within progressDeadlineSeconds";
     if (message != NULL) {
         (void)json_object_set_new(progressing, "status", json_string("False"));
         (void)json_object_set_new(progressing, "reason", json_string("ProgressDeadlineExceeded"));

@@ -1,19 +1,17 @@
-/*
- * A StatefulSet: pods with lasting names, web-0, web-1 and so on. A slot's number is the one in its
- * pod's name. The engine sees to it that no two pods of one name run at once (leases.c); this file
- * says in which order they start, change and stop:
+/* The StatefulSet controller: pods with stable names (web-0, web-1, ...), numbered by slot. The
+ * engine ensures that two pods of one name never run at once (leases.c). This file decides the
+ * order:
  *
- *   in order   a pod starts when all before it serve; of several that are to go the last stops
- *              first, when all that remain serve
- *   rollout    from the last slot down to spec.updateStrategy.rollingUpdate.partition; at most
- *              maxUnavailable pods are missing at a time, 1 if it does not say
+ * - Scaling: a pod starts when all earlier pods serve. The highest surplus pod stops first, once
+ *   all remaining pods serve.
+ * - Rollout: from the last slot down to spec.updateStrategy.rollingUpdate.partition, with at most
+ *   maxUnavailable (default 1) pods missing.
  *
- * A pod that serves nobody is replaced whatever is missing, so that a new template repairs a set
- * that does not start. Kubernetes waits there until somebody deletes the pod.
- */
+ * A pod that is not serving is replaced however many are missing, so that a new template repairs a
+ * set that cannot start. Kubernetes instead waits for the pod to be deleted. */
 #include "../controller.h"
 
-/* More are no names (spec/kinds/statefulset.c). */
+/* Higher ordinals would not fit into pod names (spec/kinds/statefulset.c). */
 #define ORDINALS_MAX 10000
 
 static uint32_t slots(const struct spec_workload *spec)
@@ -29,7 +27,7 @@ static bool wants(const struct spec_workload *spec, uint32_t ordinal)
 
 /* ---- order */
 
-/* Returns whether all members serve. */
+/* Decides which slots may be filled. Returns true if all replicas serve. */
 static bool fill(const struct workload_view *workload, struct slot_wish *wishes)
 {
     bool all_serve = true;
@@ -37,8 +35,8 @@ static bool fill(const struct workload_view *workload, struct slot_wish *wishes)
         bool wanted = wants(workload->spec, i);
         if (!wanted || (workload->spec->in_order && !all_serve)) {
             wishes[i].fill = SLOT_FILL_WAIT;
-            wishes[i].idle = wanted ? "the members before it have to be Ready first"
-                                    : "the set has no such member";
+            wishes[i].idle = wanted ? "waiting for earlier replicas to become Ready"
+                                    : "the StatefulSet has no such replica";
         }
         all_serve = all_serve && (!wanted || workload->slots[i].serves);
     }
@@ -62,9 +60,9 @@ static void dismiss(const struct workload_view *workload, bool all_serve, struct
 
 struct rollout {
     uint32_t unavailable_max;
-    uint32_t missing;  /* members without a pod that serves */
-    uint32_t starting; /* members whose pod of the current template does not serve yet */
-    /* Of those that have been looked at, what may happen to them just now: */
+    uint32_t missing;  /* Replicas without a serving pod. */
+    uint32_t starting; /* Replicas whose current-template pod is not serving yet. */
+    /* Counts of the replicas visited so far that may be replaced now, serving and not serving. */
     uint32_t stopping;
     uint32_t renewed;
 };
@@ -84,8 +82,8 @@ static struct rollout rollout_of(const struct workload_view *workload)
     return rollout;
 }
 
-/* A member that keeps its template, and one that a user renews by deleting its pod, are replaced
- * only where their node wants them to go. */
+/* Decides whether to replace one replica. Replicas below the partition or with the OnDelete
+ * strategy are replaced only if they must leave their node. */
 static void advance(const struct workload_view *workload, uint32_t ordinal, struct rollout *rollout,
                     struct slot_wish *wish)
 {
@@ -115,7 +113,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_wish *
     return BOOT_MS_NEVER;
 }
 
-/* ---- what users see */
+/* ---- status */
 
 static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name)
@@ -124,7 +122,7 @@ static void name_pod(const struct spec_workload *spec, uint32_t ordinal,
     buf_printf(name, "%s-%u", spec->name, ordinal);
 }
 
-/* The template that members run who have not got the newest one; that one if all have. */
+/* Returns the template of the replicas that are not updated yet, or the current one if all are. */
 static uint64_t former_template(const struct workload_view *workload)
 {
     for (uint32_t i = 0; i < workload->slots_count; i++) {

@@ -1,8 +1,6 @@
-/*
- * The PersistentVolumes of claims that are bound to a machine's disk: made once a claim is bound,
- * for people to see and to keep, and deleted with the claim unless their reclaim policy is Retain.
- * The data follows the object (src/volume).
- */
+/* Manages the PersistentVolumes of PVCs that are bound to a node's disk. A volume object is created
+ * once its PVC is bound, and is deleted with the PVC unless its reclaim policy is Retain. The data
+ * follows the object (src/volume). */
 #include <string.h>
 
 #include "../objects.h"
@@ -12,8 +10,8 @@
 #include "spec/volume.h"
 
 /* The volume's node deletes the data only if it has seen the last version of the PersistentVolume
- * (volume/state.h). This gives that version time to arrive, and also a change to Retain that was
- * written just before the claim was deleted. */
+ * (volume/state.h). This delay lets that version arrive, as well as a change to Retain that was
+ * written just before the PVC was deleted. */
 #define RECLAIM_DELAY_MS 2000
 
 static json_t *parse(struct bytes body)
@@ -21,8 +19,8 @@ static json_t *parse(struct bytes body)
     return spec_stored_parse(body.data, body.size_bytes);
 }
 
-/* As the claim's StorageClass says; without one, the data goes with the claim. A volume that
- * replaces a deleted one is retained, because the policy of that one is not known any more. */
+/* Returns the policy of the PVC's StorageClass, or Delete if it has none. A volume that replaces a
+ * deleted one is retained, because the old policy is no longer known. */
 static const char *reclaim_policy(const struct store *store, const json_t *claim,
                                   const char *volume)
 {
@@ -66,9 +64,9 @@ static json_t *volume_of(const struct store *store, const struct store_object *c
     return volume;
 }
 
-/* A retained volume that another claim has taken names that one, so that it is not free for all
- * once that claim is deleted. A volume that a user has described names the claim's namespace,
- * because its files outlast the claim. */
+/* Sets the volume's claimRef. A retained volume records its new PVC, so that it does not become
+ * free once that PVC is deleted. A user-defined volume records the PVC's namespace, because its
+ * files outlive the PVC. */
 static void name_claim(const struct object_view *view, const struct object_writer *writer,
                        const struct store_object *claim, const struct spec_binding *binding)
 {
@@ -113,7 +111,7 @@ static boot_ms_t make_volume(const struct object_view *view, const struct object
     return BOOT_MS_NEVER;
 }
 
-/* Of a volume that was made for a claim: returns the version of the claim's deletion, or 0. */
+/* Returns the version at which a provisioned volume's PVC was deleted, or 0. */
 static uint64_t claim_deletion(const struct object_view *view, const json_t *volume)
 {
     struct spec_key key;

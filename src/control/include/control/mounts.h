@@ -1,4 +1,5 @@
-/* Whether the pods that mount a PersistentVolumeClaim could follow its data to another node. */
+/* Checks whether the pods that mount a PersistentVolumeClaim could follow its data to another
+ * node. */
 #ifndef SHOAL_CONTROL_MOUNTS_H
 #define SHOAL_CONTROL_MOUNTS_H
 
@@ -11,7 +12,7 @@ struct control_claim_move {
     void *context;
 };
 
-/* See brain_claim_can_move (shoal/volume_moves.h). */
+/* See `core_pvc_can_move` (shoal/volume_moves.h). */
 bool control_claim_can_move(const struct control *control, const struct control_view *view,
                             const struct control_claim_move *move, struct buf *why);
 
