@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 
-/* Domain separation: a slot hash is never another protocol hash of the same bytes. */
+/* Domain separation: keeps slot hashes distinct from other protocol hashes of the same bytes. */
 #define CHAIN_SEED 0x73686F616C636861u
 
 uint64_t place_neg_log2(uint64_t hash)

@@ -79,8 +79,8 @@ bool place_is_chosen(const struct spec_workload *workload, const struct wire_mem
     return selector_matches(&workload->node_selector, member) && affinity_matches(workload, member);
 }
 
-/* An empty term fits every node here, unlike a required one (Kubernetes: PreferredSchedulingTerm).
- */
+/* Unlike a required term, an empty preferred term matches every node (Kubernetes:
+ * PreferredSchedulingTerm). */
 int64_t place_node_points(const struct spec_workload *workload, const struct wire_member *member)
 {
     int64_t points = 0;
@@ -105,7 +105,7 @@ static enum spec_taint_effect effect_of(struct bytes effect)
         return SPEC_TAINT_PREFER_NO_SCHEDULE;
     if (bytes_equal_text(effect, "NoExecute"))
         return SPEC_TAINT_NO_EXECUTE;
-    return SPEC_TAINT_NO_SCHEDULE; /* an effect we do not know keeps pods away */
+    return SPEC_TAINT_NO_SCHEDULE; /* An unknown effect keeps pods away. */
 }
 
 static bool tolerates(const struct spec_workload *workload, const char *key, const char *value,
@@ -126,7 +126,7 @@ static bool tolerated(const struct spec_workload *workload, const struct wire_ta
     return tolerates(workload, key, value, effect_of(taint->effect));
 }
 
-/* Even when it is empty. `reason` may be NULL. */
+/* Returns true if the requests exceed the node's total capacity. `reason` may be NULL. */
 static bool is_too_small(const struct spec_requests *requests,
                          const struct wire_resources *capacity, char *reason)
 {
@@ -215,15 +215,15 @@ static const char *verdict_text(enum place_verdict verdict)
     case PLACE_OTHER_NODE_NAMED:
         return "spec.nodeName names another node";
     case PLACE_CORDONED:
-        return "it is cordoned";
+        return "the node is cordoned";
     case PLACE_SELECTOR:
-        return "its labels do not match spec.nodeSelector";
+        return "the node's labels do not match spec.nodeSelector";
     case PLACE_AFFINITY:
-        return "its labels do not match what spec.affinity.nodeAffinity requires";
+        return "the node's labels do not match spec.affinity.nodeAffinity";
     case PLACE_TAINT:
-        return "it has a taint that the pod does not tolerate";
+        return "the node has a taint that the pod does not tolerate";
     case PLACE_TOO_SMALL:
-        return "it is too small";
+        return "the node is too small";
     }
     UNREACHABLE();
 }

@@ -14,7 +14,7 @@ struct place_entry {
     uint8_t pod_uid[16];
     uint64_t cpu_milli, memory_bytes, ephemeral_bytes;
     uint64_t devices[PLACE_DEVICES_MAX];
-    struct spec_host_port *host_ports; /* host_ip is owned too */
+    struct spec_host_port *host_ports; /* Owned, including each `host_ip`. */
     size_t host_ports_count;
 };
 
@@ -58,7 +58,7 @@ void place_ledger_set_devices(struct place_ledger *ledger, const struct wire_res
                        (const char *)capacity->devices[i].name.data);
         while (at < ledger->devices_count && strcmp(ledger->devices[at].name, name) != 0)
             at++;
-        if (at == PLACE_DEVICES_MAX) /* of kinds that came and went */
+        if (at == PLACE_DEVICES_MAX) /* The table is full of device kinds that have disappeared. */
             return;
         if (at == ledger->devices_count)
             (void)snprintf(ledger->devices[ledger->devices_count++].name, sizeof(name), "%s", name);
@@ -82,7 +82,7 @@ static struct place_entry *find(const struct place_ledger *ledger, const uint8_t
     struct place_entry key;
     struct place_entries *entries = NULL;
     const struct place_entries *const_entries = &ledger->entries;
-    memcpy(&entries, &const_entries, sizeof(entries)); /* RB_FIND only reads */
+    memcpy(&entries, &const_entries, sizeof(entries)); /* RB_FIND only reads. */
     memcpy(key.pod_uid, pod_uid, sizeof(key.pod_uid));
     return RB_FIND(place_entries, entries, &key);
 }
@@ -100,12 +100,12 @@ static bool ports_taken(const struct place_ledger *ledger, const struct spec_wor
 {
     struct place_entry *entry = NULL;
     struct place_ledger *mutable = NULL;
-    memcpy(&mutable, &ledger, sizeof(mutable)); /* RB_FOREACH only reads */
+    memcpy(&mutable, &ledger, sizeof(mutable)); /* RB_FOREACH only reads. */
     RB_FOREACH (entry, place_entries, &mutable->entries) {
         for (size_t i = 0; i < entry->host_ports_count; i++)
             for (size_t j = 0; j < workload->host_ports_count; j++)
                 if (spec_host_port_conflicts(&entry->host_ports[i], &workload->host_ports[j])) {
-                    (void)snprintf(reason, PLACE_REASON_BYTES, "host port %u is taken",
+                    (void)snprintf(reason, PLACE_REASON_BYTES, "host port %u is in use",
                                    workload->host_ports[j].port);
                     return true;
                 }
@@ -125,7 +125,7 @@ bool place_ledger_fits(const struct place_ledger *ledger, const struct spec_work
         return false;
     }
     if (workload->own_users && ledger->no_own_users[0] != '\0') {
-        (void)snprintf(reason, PLACE_REASON_BYTES, "no hostUsers: false here: %.130s",
+        (void)snprintf(reason, PLACE_REASON_BYTES, "cannot use hostUsers: false: %.130s",
                        ledger->no_own_users);
         return false;
     }
@@ -222,7 +222,7 @@ bool place_ledger_is_clear(const struct place_ledger *ledger, const uint8_t pod_
     const struct wire_resources *capacity = &ledger->capacity;
     struct place_entry *entry = NULL;
     struct place_ledger *mutable = NULL;
-    memcpy(&mutable, &ledger, sizeof(mutable)); /* RB_FOREACH only reads */
+    memcpy(&mutable, &ledger, sizeof(mutable)); /* RB_FOREACH only reads. */
     if (own == NULL || ledger->pods > capacity->pods || ledger->cpu_milli > capacity->cpu_milli ||
         ledger->memory_bytes > capacity->memory_bytes ||
         ledger->ephemeral_bytes > capacity->ephemeral_bytes)
@@ -244,7 +244,7 @@ void place_ledger_validate(const struct place_ledger *ledger)
     uint32_t pods = 0;
     struct place_entry *entry = NULL;
     struct place_ledger *mutable = NULL;
-    memcpy(&mutable, &ledger, sizeof(mutable)); /* RB_FOREACH only reads */
+    memcpy(&mutable, &ledger, sizeof(mutable)); /* RB_FOREACH only reads. */
     RB_FOREACH (entry, place_entries, &mutable->entries) {
         cpu_milli += entry->cpu_milli;
         memory_bytes += entry->memory_bytes;

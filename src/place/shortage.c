@@ -33,18 +33,18 @@ bool is_short_of(const char *resource, enum amount_unit unit, uint64_t asked, ui
         return true;
     format(unit, asked, false, asked_text);
     format(unit, free, false, free_text);
-    /* Rounded, "3.8Gi" does not exceed "3.8Gi". */
+    /* Use exact numbers if rounding would make both amounts read the same. */
     bool exact = strcmp(asked_text, free_text) == 0;
     format(unit, asked, exact, asked_text);
     format(unit, free, exact, free_text);
     format(unit, capacity, exact, capacity_text);
     if (asked > capacity)
         (void)snprintf(reason, PLACE_REASON_BYTES,
-                       PLACE_SHORTAGE_PREFIX "%s: the pod asks for %s, the node has %s", resource,
+                       PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, the node has %s", resource,
                        asked_text, capacity_text);
     else
         (void)snprintf(reason, PLACE_REASON_BYTES,
-                       PLACE_SHORTAGE_PREFIX "%s: the pod asks for %s, %s of %s free", resource,
+                       PLACE_SHORTAGE_PREFIX "%s: the pod requests %s, %s of %s free", resource,
                        asked_text, free_text, capacity_text);
     return true;
 }

@@ -1,4 +1,4 @@
-/* What a pod asks for and does not get, in words. */
+/* Formats "not enough RESOURCE" messages. */
 #ifndef SHOAL_PLACE_SHORTAGE_H
 #define SHOAL_PLACE_SHORTAGE_H
 
@@ -9,9 +9,9 @@
 
 enum amount_unit { AMOUNT_COUNT, AMOUNT_MILLI, AMOUNT_BYTES };
 
-/* True if `asked` does not fit beside `used` in `capacity`; `reason` (may be NULL, else
- * PLACE_REASON_BYTES) then names the resource and the figures. What is not asked for is never
- * short, even where more than the capacity is used. */
+/* Returns true if `requested` does not fit into `capacity` next to `used`. `reason`, which is NULL
+ * or holds PLACE_REASON_BYTES, then names the resource and the amounts. A request of 0 always fits,
+ * even on an overcommitted node. */
 bool is_short_of(const char *resource, enum amount_unit unit, uint64_t asked, uint64_t used,
                  uint64_t capacity, char *reason);
 

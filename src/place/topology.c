@@ -7,11 +7,11 @@
 #include "base/hash.h"
 #include "base/memory.h"
 
-/* Open addressing: a domain's number by the hash of its value. */
+/* An open-addressing table from the hash of a label value to its domain number. */
 struct place_domain_index {
     size_t mask;
-    uint64_t *hashes;  /* of each domain */
-    uint32_t *numbers; /* plus 1; 0: a free place */
+    uint64_t *hashes;  /* One per domain. */
+    uint32_t *numbers; /* The domain number plus 1; 0 marks a free bucket. */
 };
 
 void place_topology_init(struct place_topology *topology, size_t nodes_max)
@@ -152,19 +152,17 @@ void place_rule_explain(const struct spec_pod_rule *rule, const struct place_top
 {
     if (rule->kind == SPEC_RULE_APART)
         (void)snprintf(reason, PLACE_REASON_BYTES,
-                       "podAntiAffinity: a pod that it must be apart from has the same %s",
-                       rule->topology_key);
+                       "podAntiAffinity: a conflicting pod has the same %s", rule->topology_key);
     else if (topology->domains[node] == PLACE_NO_DOMAIN)
-        (void)snprintf(reason, PLACE_REASON_BYTES, "it has no label %s, which %s needs",
+        (void)snprintf(reason, PLACE_REASON_BYTES, "the node has no label %s, which %s needs",
                        rule->topology_key,
                        rule->kind == SPEC_RULE_NEAR ? "podAffinity" : "topologySpreadConstraints");
     else if (rule->kind == SPEC_RULE_NEAR)
-        (void)snprintf(reason, PLACE_REASON_BYTES,
-                       "podAffinity: no pod that it must be near has the same %s",
+        (void)snprintf(reason, PLACE_REASON_BYTES, "podAffinity: no matching pod has the same %s",
                        rule->topology_key);
     else
         (void)snprintf(reason, PLACE_REASON_BYTES,
-                       "topologySpreadConstraints: its %s has enough pods (maxSkew %u)",
+                       "topologySpreadConstraints: the node's %s has enough pods (maxSkew %u)",
                        rule->topology_key, rule->skew_max);
 }
 

@@ -12,7 +12,7 @@ bool place_price_is_less(const struct place_price *a, const struct place_price *
     return a->count < b->count;
 }
 
-/* Those that stay first stand first. */
+/* Sorts the pods that should be spared first. */
 static int compare_occupants(const void *left, const void *right)
 {
     const struct place_occupant *a = left, *b = right;

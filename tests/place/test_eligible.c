@@ -301,11 +301,11 @@ static const struct {
     struct spec_requests requests;
     const char *reason;
 } shortages[] = {
-    {{.cpu_milli = 900000}, "not enough cpu: the pod asks for 900, the node has 4"},
+    {{.cpu_milli = 900000}, "not enough cpu: the pod requests 900, the node has 4"},
     {{.memory_bytes = (uint64_t)100 << 40},
-     "not enough memory: the pod asks for 100Ti, the node has 1000"},
+     "not enough memory: the pod requests 100Ti, the node has 1000"},
     {{.ephemeral_bytes = 2001},
-     "not enough ephemeral storage: the pod asks for 2001, the node has 2000"},
+     "not enough ephemeral storage: the pod requests 2001, the node has 2000"},
 };
 
 START_TEST(a_shortage_names_the_resource_and_the_figures)

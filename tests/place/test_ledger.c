@@ -69,19 +69,19 @@ static const struct {
 } dimensions[] = {
     {{.requests = {.cpu_milli = 4000}},
      {.requests = {.cpu_milli = 1}},
-     "not enough cpu: the pod asks for 1m, 0 of 4 free"},
+     "not enough cpu: the pod requests 1m, 0 of 4 free"},
     {{.requests = {.memory_bytes = 1000}},
      {.requests = {.memory_bytes = 1}},
-     "not enough memory: the pod asks for 1, 0 of 1000 free"},
+     "not enough memory: the pod requests 1, 0 of 1000 free"},
     {{.requests = {.ephemeral_bytes = 2000}},
      {.requests = {.ephemeral_bytes = 1}},
-     "not enough ephemeral storage: the pod asks for 1, 0 of 1.9Ki free"},
+     "not enough ephemeral storage: the pod requests 1, 0 of 1.9Ki free"},
     {{.requests = {.extended = &gpus_4, .extended_count = 1}},
      {.requests = {.extended = &gpus_1, .extended_count = 1}},
-     "not enough nvidia.com/gpu: the pod asks for 1, 0 of 4 free"},
+     "not enough nvidia.com/gpu: the pod requests 1, 0 of 4 free"},
     {{.host_ports = &port_80, .host_ports_count = 1},
      {.host_ports = &port_80, .host_ports_count = 1},
-     "host port 80 is taken"},
+     "host port 80 is in use"},
 };
 
 START_TEST(each_dimension_is_counted)
@@ -117,7 +117,7 @@ START_TEST(users_of_its_own_are_refused_with_the_reason)
     ck_assert(admit(1, &own, false));
     (void)snprintf(ledger.no_own_users, sizeof(ledger.no_own_users), "Linux 5.10 is older");
     ck_assert(!admit(2, &own, false));
-    ck_assert_str_eq(reason, "no hostUsers: false here: Linux 5.10 is older");
+    ck_assert_str_eq(reason, "cannot use hostUsers: false: Linux 5.10 is older");
     ck_assert(admit(3, &(struct spec_workload){.own_users = false}, false));
 }
 END_TEST
@@ -128,7 +128,7 @@ START_TEST(pods_are_counted)
     for (uint8_t i = 0; i < 5; i++)
         ck_assert(admit(i, &nothing, false));
     ck_assert(!admit(5, &nothing, false));
-    ck_assert_str_eq(reason, "not enough pods: the pod asks for 1, 0 of 5 free");
+    ck_assert_str_eq(reason, "not enough pods: the pod requests 1, 0 of 5 free");
     release(3);
     ck_assert(admit(5, &nothing, false));
 }
@@ -138,7 +138,7 @@ START_TEST(a_device_the_node_has_not)
 {
     struct spec_workload workload = {.requests = {.extended = &strange_1, .extended_count = 1}};
     ck_assert(!admit(1, &workload, false));
-    ck_assert_str_eq(reason, "not enough amd.com/gpu: the pod asks for 1, the node has 0");
+    ck_assert_str_eq(reason, "not enough amd.com/gpu: the pod requests 1, the node has 0");
 }
 END_TEST
 
@@ -176,7 +176,7 @@ START_TEST(what_runs_is_booked_by_force)
     ck_assert_uint_eq(ledger.cpu_milli, 6000);
     struct spec_workload one = {.requests = {.cpu_milli = 1}};
     ck_assert(!admit(3, &one, false));
-    ck_assert_str_eq(reason, "not enough cpu: the pod asks for 1m, 0 of 4 free");
+    ck_assert_str_eq(reason, "not enough cpu: the pod requests 1m, 0 of 4 free");
     release(1);
     ck_assert(admit(3, &one, false));
 }

@@ -1,4 +1,4 @@
-/* Whether a node may run a workload's pods at all: what does not depend on how full it is. */
+/* Decides whether a node may run a workload's pods at all, regardless of its current load. */
 #ifndef SHOAL_PLACE_ELIGIBLE_H
 #define SHOAL_PLACE_ELIGIBLE_H
 
@@ -9,45 +9,46 @@
 #include "spec/workload.h"
 #include "wire/wire.h"
 
-/* The taint of a node that leaves for good. No pod tolerates it, whatever its tolerations say: what
- * stays would only be stopped a little later. */
+/* The taint of a node that is leaving the cluster. No toleration matches it, because a pod that
+ * stayed would be stopped shortly afterward anyway. */
 #define PLACE_TAINT_LEAVING "shoal.dev/leaving"
 
 enum place_verdict {
     PLACE_ELIGIBLE,
-    PLACE_OTHER_NODE_NAMED, /* spec.nodeName is another node */
-    PLACE_CORDONED,         /* and node.kubernetes.io/unschedulable is not tolerated */
-    PLACE_SELECTOR,         /* nodeSelector does not match its labels */
-    PLACE_AFFINITY,         /* nor does nodeAffinity */
-    PLACE_TAINT,            /* a NoSchedule or NoExecute taint is not tolerated */
-    PLACE_TOO_SMALL,        /* would not fit even when empty */
+    PLACE_OTHER_NODE_NAMED, /* spec.nodeName names another node. */
+    PLACE_CORDONED,         /* Cordoned, and node.kubernetes.io/unschedulable is not tolerated. */
+    PLACE_SELECTOR,         /* The node's labels do not match nodeSelector. */
+    PLACE_AFFINITY,         /* The node's labels do not match nodeAffinity. */
+    PLACE_TAINT,            /* A NoSchedule or NoExecute taint is not tolerated. */
+    PLACE_TOO_SMALL,        /* The pod would not fit even on the empty node. */
 };
 
-/* Labels a node has without being told: kubernetes.io/hostname, kubernetes.io/os,
- * kubernetes.io/arch and topology.kubernetes.io/zone are expected in the record (the agent puts
- * them there). */
+/* Expects the well-known labels kubernetes.io/hostname, kubernetes.io/os, kubernetes.io/arch and
+ * topology.kubernetes.io/zone in the member record, where the agent puts them. */
 enum place_verdict place_eligible(const struct spec_workload *workload,
                                   const struct wire_member *member);
 
-/* The same, and why in words for `describe`: "it is cordoned", "not enough memory: the pod asks for
- * 100Gi, the node has 7.7Gi". */
+/* Like `place_eligible`, and also writes the reason for `describe`, such as "the node is
+ * cordoned". */
 enum place_verdict place_explain(const struct spec_workload *workload,
                                  const struct wire_member *member,
                                  char reason[static PLACE_REASON_BYTES]);
 
-/* The node wants pods to go: it has a NoExecute taint. Cheap. */
+/* Returns true if the node has a NoExecute taint. Cheap. */
 bool place_repels(const struct wire_member *member);
-/* And this workload's do not tolerate it. */
+/* Returns true if the node has a NoExecute taint that the workload does not tolerate. */
 bool place_evicts(const struct spec_workload *workload, const struct wire_member *member);
 
-/* Its labels are as nodeSelector and the required nodeAffinity want them. */
+/* Returns true if the node's labels match nodeSelector and the required nodeAffinity. */
 bool place_is_chosen(const struct spec_workload *workload, const struct wire_member *member);
-/* It is cordoned, or has a NoSchedule or NoExecute taint, and the pod does not tolerate that. */
+/* Returns true if the pod does not tolerate the node's cordon or one of its NoSchedule or NoExecute
+ * taints. */
 bool place_is_tainted(const struct spec_workload *workload, const struct wire_member *member);
-/* The sum of the weights of the preferred nodeAffinity that the node fits. */
+/* Returns the total weight of the preferred nodeAffinity terms that the node matches. */
 int64_t place_node_points(const struct spec_workload *workload, const struct wire_member *member);
 
-/* True when a PreferNoSchedule taint is not tolerated: such nodes come last in a chain. */
+/* Returns true if a PreferNoSchedule taint is not tolerated. Such nodes come last in a preference
+ * list. */
 bool place_avoided(const struct spec_workload *workload, const struct wire_member *member);
 
 #endif

@@ -1,4 +1,4 @@
-/* Which pods have to go from a node so that one of a higher priority fits. */
+/* Chooses the pods to preempt on a node so that a pod of higher priority fits. */
 #ifndef SHOAL_PLACE_VICTIMS_H
 #define SHOAL_PLACE_VICTIMS_H
 
@@ -10,23 +10,22 @@
 
 struct place_occupant {
     uint8_t pod_uid[16];
-    uint64_t amounts[PLACE_AMOUNTS_MAX]; /* of each resource that matters, in the caller's order */
+    uint64_t amounts[PLACE_AMOUNTS_MAX]; /* One amount per resource, in the caller's order. */
     int32_t priority;
     uint64_t created_wall_ms;
-    bool goes; /* out */
+    bool goes; /* Output: the pod is a victim. */
 };
 
-/* What that costs; the less the better, in this order. */
+/* The cost of a preemption. Fields are compared in order, and lower is better. */
 struct place_price {
-    int32_t highest_priority; /* of those that go */
+    int32_t highest_priority; /* Among the victims. */
     uint32_t count;
 };
 bool place_price_is_less(const struct place_price *a, const struct place_price *b);
 
-/* Marks those that go: of lower priority than `priority`, and no more than needed. Those of
- * higher priority stay first, then the older ones, as in Kubernetes.
- * False: it would not fit without any of them. `occupants` are put into another order.
- * O(n log n + n * amounts). */
+/* Marks as few victims as necessary among the pods below `priority`. As in Kubernetes,
+ * higher-priority pods are spared first, then older ones. Returns false if the pod would not fit
+ * even after preempting them all. Reorders `occupants`. O(n log n + n * amounts). */
 bool place_choose_victims(const uint64_t *capacity, const uint64_t *asked, size_t amounts_count,
                           int32_t priority, struct place_occupant *occupants, size_t count,
                           struct place_price *ret_price);
