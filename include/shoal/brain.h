@@ -1,18 +1,13 @@
-/*
- * The brain: the pure, deterministic state machine that is one peer of a Shoal cluster.
+/* The core: the pure, deterministic state machine of one Shoal node. All input arrives through
+ * `core_step`. The driver must also call it with EVENT_TIMER no later than `core_deadline`.
  *
- *     brain_step(brain, now, event, effects);      everything that happens comes in here
- *     brain_deadline(brain)                        call brain_step with EVENT_TIMER no later than
- * this
+ * The core performs no I/O, reads no clock, uses no entropy and has no globals: the same config and
+ * events produce the same effects, byte for byte. Its two drivers are the agent and the simulator.
+ * It is single-threaded.
  *
- * It does no I/O, reads no clock, draws no entropy and keeps no global: the same config and events
- * give the same effects, byte for byte. The agent and the simulator are two bodies around it.
- * Single-threaded.
- *
- * Life: brain_new -> brain_restore_* for what the disk holds -> EVENT_START -> EVENT_POD_ADOPTED
- * for each pod found running -> EVENT_ADOPTION_DONE -> anything -> brain_free. Encoded records
- * (struct bytes) are the map form of proto/gossip.toml, as produced by wire_*_encode.
- */
+ * Lifecycle: `core_new`, `core_restore` for each record on disk, EVENT_START, EVENT_POD_ADOPTED for
+ * each running pod, EVENT_ADOPTION_DONE, any other events, `core_free`. Encoded records use the map
+ * form of proto/gossip.toml, as produced by `wire_*_encode`. */
 #ifndef SHOAL_BRAIN_H
 #define SHOAL_BRAIN_H
 
@@ -33,7 +28,7 @@
 #include "wire/wire.h"
 
 enum brain_profile {
-    BRAIN_PROFILE_LAN, /* default: 500 ms period */
+    BRAIN_PROFILE_LAN, /* The default, with a 500 ms probe period. */
     BRAIN_PROFILE_WAN,
     BRAIN_PROFILE_LOCAL,
     BRAIN_PROFILE_FAST,
@@ -46,28 +41,28 @@ enum brain_profile {
 #define BRAIN_PRESSURE_BYTES_MAX 160
 
 struct brain_config {
-    /* The member record as it will be advertised: node, generation, name, address, zone, labels,
-     * taints, capacity, software, public_key. Copied. Incarnation, status and signature are the
-     * brain's. */
+    /* The member record to advertise: node, generation, name, address, zone, labels, taints,
+     * capacity, software and public_key. Copied. The core sets incarnation, status and
+     * signature. */
     struct wire_member self;
-    struct signer signer; /* all zero: member records are neither signed nor verified */
-    uint64_t seed;        /* of every random choice */
+    struct signer signer; /* If all zero, member records are neither signed nor verified. */
+    uint64_t seed;        /* Seeds every random choice. */
     enum brain_profile profile;
     struct address seeds[BRAIN_SEEDS_MAX];
     size_t seeds_count;
-    uint32_t forbidden; /* privileges that no pod gets here (spec/podsecurity.h) */
-    /* Why no pod can have users of its own (hostUsers: false) here; "": they can. */
+    uint32_t forbidden; /* Privileges that no pod on this node may have (spec/podsecurity.h). */
+    /* Why user namespaces (hostUsers: false) are unavailable; "" if they work. */
     char no_own_users[BRAIN_PRESSURE_BYTES_MAX];
-    bool safe_mode; /* objects are replicated and can be written, but nothing else reads them */
-    bool joining;   /* there are peers to be found, even if no seed's address is known yet */
-    /* Of the machines, for HTTP and HTTPS to Ingresses, while there are some; 0: none. */
+    bool safe_mode; /* Objects are replicated and writable, but nothing acts on them. */
+    bool joining;   /* The node expects peers, even if no seed address is known yet. */
+    /* Host ports for HTTP and HTTPS while any Ingress exists; 0 for none. */
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;
-    size_t objects_max;    /* 0: 100,000 */
-    size_t claims_max;     /* 0: 200,000 */
-    size_t tombstones_max; /* of the young ones, and of the old ones; 0: 100,000 and 65,536 */
-    /* Where the immutable records are kept that other brains of this process hold, too; outlives
-     * them. NULL: this one shares with nobody. */
+    size_t objects_max;    /* 0 selects 100,000. */
+    size_t claims_max;     /* 0 selects 200,000. */
+    size_t tombstones_max; /* Limits both young and old tombstones; 0 selects 100,000 and 65,536. */
+    /* A pool of immutable records shared by the cores of one process, which must outlive them; or
+     * NULL. */
     struct intern *shared;
 };
 
@@ -76,150 +71,158 @@ struct brain;
 struct brain *brain_new(const struct brain_config *config, struct instant now);
 void brain_free(struct brain *brain);
 
-/* Before EVENT_START: what the disk holds. ERROR_CORRUPT when the bytes do not decode. */
+/* Loads one record from disk, before EVENT_START. Fails with ERROR_CORRUPT if it does not
+ * decode. */
 int brain_restore(struct brain *brain, enum effect_table table, struct bytes key,
                   struct bytes payload, struct error *error);
 
-/* For bodies that begin in the middle, after EVENT_START. What a brain says of itself, until its
- * next step... */
+/* A started core's own records, valid until its next step. Lets a simulation start from a formed
+ * cluster. */
 struct brain_introduction {
-    const void *record, *status; /* for brain_introduce only */
+    const void *record, *status; /* Only for `core_introduce`. */
 };
 struct brain_introduction brain_introduction(const struct brain *brain);
-/* ... and another, with the same `shared`, that takes it, not banned, for alive, as if gossip had
- * brought all that. Nothing is sent or written for it. O(n). */
+/* Adds another core with the same `shared` pool as a live, unbanned member, as if learned by
+ * gossip. Nothing is sent or written. O(n). */
 void brain_introduce(struct brain *brain, struct instant now,
                      const struct brain_introduction *introduction);
 
 enum event_kind {
     EVENT_START,
     EVENT_TIMER,
-    EVENT_DATAGRAM,    /* node (authenticated sender), address, payload */
-    EVENT_STREAM,      /* the same, one reliable message */
-    EVENT_UNREACHABLE, /* address; refused: nobody listens there (ICMP), else a local send error */
-    EVENT_STREAM_FAILED, /* node (may be 0), address */
-    EVENT_WATCH_LOST,    /* node: the connection of EFFECT_WATCH has ended, or did not come about */
-    EVENT_TWIN,       /* address: a datagram under our own id, of a later boot, came from there */
-    EVENT_SEEDS,      /* seeds: names looked up again */
-    EVENT_MOVED,      /* address: from now on others reach this node there */
-    EVENT_POD_SUBNET, /* payload: from now on the node's pods have addresses of it, as in its member
-                         record */
-    EVENT_MARKED,     /* payload: an encoded wire_member, whose labels, taints, cordon and devices
-                         this node has from now on */
-    EVENT_REQUEST,    /* request */
-    EVENT_POD_ADOPTED, /* payload = tag given with EFFECT_POD_START; pod */
+    EVENT_DATAGRAM, /* `payload` arrived from `address` and the authenticated `node`. */
+    EVENT_STREAM,   /* Like EVENT_DATAGRAM, for a reliable message. */
+    /* Sending to `address` failed. `refused` means ICMP port unreachable, otherwise a local
+     * error. */
+    EVENT_UNREACHABLE,
+    EVENT_STREAM_FAILED, /* A stream to `address` failed. `node` may be 0. */
+    EVENT_WATCH_LOST,    /* The EFFECT_WATCH connection to `node` closed or could not be opened. */
+    EVENT_TWIN,          /* A datagram with this node's ID and a later boot came from `address`. */
+    EVENT_SEEDS,         /* `seeds` holds the newly resolved seed addresses. */
+    EVENT_MOVED,         /* Peers now reach this node at `address`. */
+    EVENT_POD_SUBNET, /* `payload` is the node's new pod subnet, encoded as in its member record. */
+    /* `payload` is an encoded wire_member with this node's new labels, taints, cordon and
+     * devices. */
+    EVENT_MARKED,
+    EVENT_REQUEST,     /* A client's `request`. */
+    EVENT_POD_ADOPTED, /* `pod` was found running. `payload` is its tag from EFFECT_POD_START. */
     EVENT_ADOPTION_DONE,
-    EVENT_POD_STATUS, /* pod */
-    /* payload: why the node takes no new pods for now, for people, at most
-     * BRAIN_PRESSURE_BYTES_MAX; empty: it does */
+    EVENT_POD_STATUS, /* The status of `pod` changed. */
+    /* `payload` says why the node accepts no new pods, in at most CORE_PRESSURE_BYTES_MAX bytes;
+     * empty if it accepts them. */
     EVENT_PRESSURE,
-    /* payload: why the node's pods do not reach other machines, likewise; empty: they do */
+    /* `payload` says why the node's pods cannot reach other nodes; empty if they can. */
     EVENT_CUT_OFF,
-    /* payload: which route of the machine overlaps a subnet of the cluster, likewise; empty: none
-     */
+    /* `payload` describes a host route that overlaps a cluster subnet; empty if none does. */
     EVENT_OVERLAP,
-    EVENT_USAGE,     /* usage: what this node's pods use and its proxy passes on, every 15 s */
-    EVENT_PERSISTED, /* sequence: everything up to it is on disk */
+    EVENT_USAGE,     /* `usage` has this node's pod usage and proxy request rates, every 15 s. */
+    EVENT_PERSISTED, /* All writes up to `sequence` are on disk. */
 };
 
-/* What the runtime says of one pod. state: starting, running, waiting, stopping, succeeded, failed,
- * or released = nothing of it is left. Pointers live during the step only. */
+/* The runtime's report on one pod. `state` is starting, running, waiting, stopping, succeeded,
+ * failed, or released (fully removed). Pointers are valid only during the step. */
 struct brain_pod {
     uint8_t pod_uid[16];
     enum wire_claim_state state;
     bool ready;
-    bool refused;        /* it cannot be started here, for `reason`; it is tried again, ever more
-                            seldom. With released: it is not */
-    uint8_t ip[16];      /* all zero: none */
-    const char *reason;  /* may be NULL */
-    const char *message; /* may be NULL */
+    /* The pod cannot start here, for `reason`. It is retried with backoff unless it is released. */
+    bool refused;
+    uint8_t ip[16];      /* All zero if the pod has no address. */
+    const char *reason;  /* May be NULL. */
+    const char *message; /* May be NULL. */
     const struct wire_container_status *containers;
     size_t containers_count;
 };
 
 enum brain_verb {
-    BRAIN_CREATE,   /* ERROR_EXISTS when there */
-    BRAIN_REPLACE,  /* ERROR_NOT_FOUND when not there; no-op writes keep the version */
-    BRAIN_APPLY,    /* create or replace */
-    BRAIN_REGISTER, /* what `strong` says, of the register `key`; answered with a
-                       wire_register_answer */
-    BRAIN_DELETE, /* object, or a single pod "pods/ns/name" that a workload owns (it is replaced) */
-    /* The cluster's key ring, step by step (proto/keys.md 4). */
-    BRAIN_KEY_INSTALL, /* ring_key: brings it in; ERROR_CONFLICT: another one is being brought in.
-                          With another purpose than the cluster's it is used at once; ERROR_EXISTS:
-                          there is one already (unless `force`). A new authority replaces the
-                          others */
-    BRAIN_KEY_USE, /* key_id seals from now on; ERROR_UNAVAILABLE while a living member lacks it */
-    BRAIN_KEY_REMOVE, /* key_id opens nothing any more; ERROR_UNAVAILABLE while a living member
-                         seals with it, ERROR_CONFLICT when it would lock a member out that is away
-                         (unless `force`). A key with another purpose is named by ring_key (purpose,
-                         fingerprint); ERROR_CONFLICT: it is the one that counts */
-    /* This node leaves: its pods start elsewhere first, for ack_timeout_ms at most; then those that
-     * are left stop, and the others are told. Answered at the end. */
+    BRAIN_CREATE, /* Fails with ERROR_EXISTS if the object exists. */
+    /* Fails with ERROR_NOT_FOUND if the object is missing. A no-op write keeps the version. */
+    BRAIN_REPLACE,
+    BRAIN_APPLY, /* Creates or replaces. */
+    /* Runs the operation `strong` on the register `key`. The reply is a wire_register_answer. */
+    BRAIN_REGISTER,
+    /* Deletes an object, or one pod ("pods/ns/name") of a workload, which is then replaced. */
+    BRAIN_DELETE,
+    /* The steps of a key rotation (proto/keys.md 4). */
+    /* Installs `ring_key`; ERROR_CONFLICT if another key is being installed. A non-cluster key is
+     * used immediately; ERROR_EXISTS if there is one, unless `force`. A new authority key replaces
+     * the others. */
+    BRAIN_KEY_INSTALL,
+    /* Seals with `key_id` from now on. ERROR_UNAVAILABLE while a live member lacks it. */
+    BRAIN_KEY_USE,
+    /* Removes `key_id`. ERROR_UNAVAILABLE while a live member seals with it; ERROR_CONFLICT if an
+     * unreachable member would be locked out, unless `force`. A non-cluster key is named by the
+     * purpose and fingerprint of `ring_key`; ERROR_CONFLICT if it is active. */
+    BRAIN_KEY_REMOVE,
+    /* Leaves the cluster. Pods get up to `ack_timeout_ms` to start elsewhere; then the rest stop
+     * and peers are notified. The reply comes at the end. */
     BRAIN_LEAVE,
-    /* For the object `key` that this node has set aside (shoal/set_aside.h); ERROR_NOT_FOUND: there
-     * is none. */
-    BRAIN_SET_ASIDE_RESTORE, /* creates it again, with a new UID; fails like BRAIN_CREATE */
-    BRAIN_SET_ASIDE_DISCARD, /* an empty key discards all of them */
+    /* These act on the set-aside object `key` (shoal/set_aside.h), and fail with ERROR_NOT_FOUND if
+     * there is none. */
+    BRAIN_SET_ASIDE_RESTORE, /* Recreates the object with a new UID; fails like CORE_CREATE. */
+    BRAIN_SET_ASIDE_DISCARD, /* An empty key discards all set-aside objects. */
 };
 
-/* Strong registers and leases (proto/registers.md): each answer needs a majority of the roster's
- * voters, and waits for it up to 5 s. Codes: ERROR_CONFLICT, the condition does not hold (the
- * answer has what is there); ERROR_UNAVAILABLE, no majority, nothing was changed; ERROR_TIMEOUT, no
- * majority, it may have been changed. */
+/* Operations on strong registers and leases (proto/registers.md). Each needs a majority of the
+ * voters and waits up to 5 s. ERROR_CONFLICT: the condition does not hold, and the reply has the
+ * current value. ERROR_UNAVAILABLE: no majority, nothing changed. ERROR_TIMEOUT: no majority, the
+ * value may have changed. */
 enum brain_register_verb {
     BRAIN_REGISTER_READ,
-    BRAIN_REGISTER_LIST,  /* those whose keys begin with `key` */
-    BRAIN_REGISTER_WRITE, /* body: request.body */
-    BRAIN_LEASE_ACQUIRE,  /* holder, duration_ms */
-    BRAIN_LEASE_RENEW,    /* token */
-    BRAIN_LEASE_RELEASE,  /* token */
-    BRAIN_LEASE_REPLACE, /* holder, duration_ms: renew if it holds it, otherwise acquire; no holder:
-                            release; ERROR_CONFLICT if there is no lease */
-    BRAIN_REGISTER_DELETE, /* ERROR_CONFLICT if there is no value */
-    BRAIN_ROSTER_RESET,    /* an operator: the other voters are lost for good */
+    BRAIN_REGISTER_LIST,  /* Lists the registers whose keys start with `key`. */
+    BRAIN_REGISTER_WRITE, /* Writes the request's `body`. */
+    BRAIN_LEASE_ACQUIRE,  /* Uses `holder` and `duration_ms`. */
+    BRAIN_LEASE_RENEW,    /* Uses `token`. */
+    BRAIN_LEASE_RELEASE,  /* Uses `token`. */
+    /* Renews the lease if `holder` has it, otherwise acquires it; an empty holder releases it.
+     * ERROR_CONFLICT if there is no lease. */
+    BRAIN_LEASE_REPLACE,
+    BRAIN_REGISTER_DELETE, /* ERROR_CONFLICT if there is no value. */
+    BRAIN_ROSTER_RESET,    /* An operator declares the other voters permanently lost. */
 };
 
 struct brain_register_request {
     enum brain_register_verb verb;
-    struct bytes holder; /* who it is: 1 to 128 bytes */
+    struct bytes holder; /* The holder's identity, 1 to 128 bytes. */
     uint64_t token;
-    uint32_t duration_ms; /* 1,000 to 600,000 */
-    bool check_sequence;  /* only if the value's sequence is `sequence` (0: there is none) */
+    uint32_t duration_ms; /* 1,000 to 600,000. */
+    /* Require the value's sequence number to be `sequence` (0 for no value). */
+    bool check_sequence;
     uint64_t sequence;
 };
 
-/* Whose disks must hold a write before it is answered (proto/state.md 9). */
+/* Which disks must hold a write before it is acknowledged (proto/state.md 9). */
 enum brain_ack {
-    BRAIN_ACK_LOCAL,    /* this member's */
-    BRAIN_ACK_MAJORITY, /* of more than half of the known members, dead ones counted until they left
-                           or are forgotten */
-    BRAIN_ACK_ALL,      /* that, and of every living member */
-    BRAIN_ACK_SHOWN, /* this member's, and every living one shows it; after ack_timeout_ms only the
-                        first. Clients read what they wrote, whom they ask next */
+    BRAIN_ACK_LOCAL, /* This node's disk. */
+    /* More than half of the known members. Dead members count until they leave or are forgotten. */
+    BRAIN_ACK_MAJORITY,
+    BRAIN_ACK_ALL, /* A majority, and every live member. */
+    /* This node's disk, and visible on every live member, so that clients read their writes on any
+     * node. After `ack_timeout_ms`, the local disk suffices. */
+    BRAIN_ACK_SHOWN,
 };
 #define BRAIN_ACK_TIMEOUT_MS 10000
 
 struct brain_request {
-    uint64_t id; /* comes back in EFFECT_REPLY; chosen by the body, not 0 */
+    uint64_t id; /* Nonzero, chosen by the driver, and returned in EFFECT_REPLY. */
     enum brain_verb verb;
-    const char *key;                 /* plural[.group]/namespace/name */
-    struct bytes body;               /* canonical JSON; empty for delete */
-    uint64_t precondition_hlc;       /* resourceVersion, 0: none; ERROR_CONFLICT when it is not of
-                                        the current version */
-    const uint8_t *precondition_uid; /* 16 bytes or NULL */
+    const char *key;   /* "plural[.group]/namespace/name". */
+    struct bytes body; /* Canonical JSON; empty for a deletion. */
+    /* The expected resourceVersion, or 0. A mismatch fails with ERROR_CONFLICT. */
+    uint64_t precondition_hlc;
+    const uint8_t *precondition_uid; /* 16 bytes, or NULL. */
     bool dry_run;
-    bool orphans;    /* with delete: what the object owns stays, without an owner */
-    bool foreground; /* with delete: the object stays until what it owns is gone */
-    /* Of BRAIN_DELETE: how long the containers of the pod have to end; 0: as long as its spec says.
-     * A pod that ends already only ends sooner. */
+    bool orphans;    /* For a deletion: orphan the dependents. */
+    bool foreground; /* For a deletion: keep the object until its dependents are gone. */
+    /* For CORE_DELETE: the pod's grace period, or 0 for the one in its spec. The grace period of a
+     * terminating pod can only be shortened. */
     uint32_t grace_ms;
-    const struct brain_register_request *strong; /* of BRAIN_REGISTER */
-    /* Answered with ERROR_TIMEOUT, and the object, when too few disks have it after ack_timeout_ms
-     * (0: BRAIN_ACK_TIMEOUT_MS): the write stands all the same. */
+    const struct brain_register_request *strong; /* For CORE_REGISTER. */
+    /* If too few disks have the write after `ack_timeout_ms` (0 selects CORE_ACK_TIMEOUT_MS), the
+     * reply is ERROR_TIMEOUT with the object. The write is kept anyway. */
     enum brain_ack ack;
     uint32_t ack_timeout_ms;
-    const struct wire_ring_key *ring_key; /* fingerprint, id, created_wall_ms, secret */
+    const struct wire_ring_key *ring_key; /* Uses fingerprint, id, created_wall_ms and secret. */
     uint8_t key_id;
     bool force;
 };
@@ -230,8 +233,8 @@ struct event {
     struct address address;
     bool refused;
     struct bytes payload;
-    uint8_t key_id; /* of a datagram or stream: the cluster's key it came under; 0: not told */
-    bool by_token;  /* of a stream: the sender holds a join token, not the key */
+    uint8_t key_id; /* The cluster key that sealed a datagram or stream; 0 if unknown. */
+    bool by_token;  /* The stream's sender has a join token instead of the key. */
     uint64_t sequence;
     const struct address *seeds;
     size_t seeds_count;
@@ -240,54 +243,56 @@ struct event {
     struct brain_pod pod;
 };
 
-/* Appends to `effects` (not cleared here). Bounded work per call, except that a stream message
- * costs O(its size). */
+/* Processes one event and appends to `effects`, without clearing it. Does bounded work, except that
+ * a stream message costs O(size). */
 void brain_step(struct brain *brain, struct instant now, const struct event *event,
                 struct effects *effects);
-/* When EVENT_TIMER is due; BOOT_MS_NEVER: nothing planned. O(log n) or better. */
+/* Returns when EVENT_TIMER is due, or BOOT_MS_NEVER. O(log n) or better. */
 boot_ms_t brain_deadline(const struct brain *brain);
-/* While `paused`, steps handle their event but run no controllers, which continue at the first step
- * after the pause. For a caller that has been busy for too long. */
+/* While `paused`, steps handle their events but run no controllers. Controllers resume at the first
+ * step after the pause. For a driver that has been busy for too long. */
 void brain_pause_control(struct brain *brain, bool paused);
 
-/* From now on (or no longer) every message in and out is told as an EFFECT_TRACE that is `fine`,
- * with its fields in words; records that travel as rumours are counted, not listed. Changes nothing
- * else. Costs a second decoding of each packet. */
+/* Turns message tracing on or off. Every incoming and outgoing message then produces an
+ * EFFECT_TRACE with `fine` set; gossip records are only counted. Tracing decodes each packet a
+ * second time and changes nothing else. */
 void brain_watch_protocol(struct brain *brain, bool on);
 
-/* ---- Reading. Everything below is valid until the next brain_step. */
+/* ---- Reading. All results below are valid until the next `core_step`. */
 
 struct brain_object {
     const char *key;
     uint8_t uid[16];
-    struct wire_version version; /* hlc is the resourceVersion */
+    struct wire_version version; /* `hlc` is the resourceVersion. */
     uint64_t generation;
     wall_ms_t created_wall_ms;
-    struct bytes body; /* canonical JSON */
+    struct bytes body; /* Canonical JSON. */
 };
 
-/* False when there is none, only a tombstone, or a quarantined version (shoal/quarantine.h).
- * O(log n). */
+/* Returns false if the object is missing, deleted or quarantined (shoal/quarantine.h). O(log n). */
 bool brain_object(const struct brain *brain, const char *key, struct brain_object *ret_object);
-/* In key order, those that begin with `prefix` ("" for all). The callback returns false to stop. */
+/* Visits the objects whose keys start with `prefix` ("" for all), in key order. The callback
+ * returns false to stop. */
 typedef bool (*brain_object_visit)(void *context, const struct brain_object *object);
 void brain_each_object(const struct brain *brain, const char *prefix, brain_object_visit visit,
                        void *context);
-/* The same from the first key behind `after` on; "": from the beginning. */
+/* Like `core_each_object`, but starts after the key `after`; "" starts at the beginning. */
 void brain_each_object_after(const struct brain *brain, const char *prefix, const char *after,
                              brain_object_visit visit, void *context);
-/* The resourceVersion that clients see: that of its version, or a later one where its claims have
- * changed since (store/revision.h). A write may name either as its precondition. O(log n). */
+/* Returns the resourceVersion that clients see: the object's version, or a later one if its
+ * assignments have changed since (store/revision.h). A write may use either as its precondition.
+ * O(log n). */
 uint64_t brain_revision(const struct brain *brain, const struct brain_object *object);
-/* One of the same version, above `above`: for what changed without a new revision of its own. */
+/* Returns a revision of the same version that is greater than `above`, for a change that has no
+ * revision of its own. */
 uint64_t brain_revision_raise(uint64_t revision, uint64_t above);
-/* Earlier and losing versions, newest first, the current one left out. lost: whoever replaced it
- * had not seen it. */
+/* Visits earlier and losing versions, newest first, without the current one. `lost` means that the
+ * writer that replaced the version had not seen it. */
 typedef bool (*brain_version_visit)(void *context, const struct brain_object *object, bool lost);
 void brain_each_version(const struct brain *brain, const char *key, brain_version_visit visit,
                         void *context);
-/* It knows what its peers know, as far as it can tell: false for a moment after the start of a
- * member that has peers. */
+/* Returns true if this node believes that it has caught up with its peers. False briefly after a
+ * node with peers starts. */
 bool brain_synced(const struct brain *brain);
 /* Returns false from the moment a node joins without any state until it has received the cluster's
  * state from a synchronized peer, across restarts (proto/state.md 10). Meanwhile writes of objects
@@ -297,14 +302,14 @@ bool brain_has_synchronized(const struct brain *brain);
     "this node has not received the cluster's state since it joined, and serves no objects until " \
     "it has; "                                                                                     \
     "if this lasts, check that it can reach a node that was in the cluster before"
-/* The newest version seen: a list's resourceVersion. */
+/* Returns the newest version seen, which is the resourceVersion of a list. */
 uint64_t brain_hlc(const struct brain *brain);
 
-/* The object of that uid was deleted, and that is still remembered. */
+/* Returns true if this node still has the tombstone of the object with this UID. */
 bool brain_is_deleted(const struct brain *brain, const char *key, const uint8_t uid[static 16]);
 
 enum brain_member_status {
-    BRAIN_MEMBER_UNKNOWN, /* heard of, has not answered yet */
+    BRAIN_MEMBER_UNKNOWN, /* Known, but has not responded yet. */
     BRAIN_MEMBER_ALIVE,
     BRAIN_MEMBER_SUSPECT,
     BRAIN_MEMBER_DEAD,
@@ -316,58 +321,58 @@ const char *brain_member_status_name(enum brain_member_status status);
 
 struct brain_member {
     uint64_t node;
-    const struct wire_member *record; /* generation and incarnation are in it */
+    const struct wire_member *record; /* Includes the generation and incarnation. */
     enum brain_member_status status;
     bool self;
-    bool evictable; /* its claims may be taken over */
+    bool evictable; /* Other nodes may take over its slots. */
     bool banned;
     bool claims_complete;
-    boot_ms_t since_boot_ms;               /* in this status since */
-    boot_ms_t last_heard_boot_ms;          /* any authenticated packet; 0: never */
-    uint32_t rtt_us;                       /* smoothed; 0: unknown */
-    uint32_t distance_us;                  /* from us, by network coordinates; 0: unknown */
-    bool name_shared;                      /* another live member has its name */
-    uint64_t accusers[BRAIN_ACCUSERS_MAX]; /* while suspect */
+    boot_ms_t since_boot_ms;               /* When the member entered this status. */
+    boot_ms_t last_heard_boot_ms;          /* The last authenticated packet; 0 if none. */
+    uint32_t rtt_us;                       /* Smoothed; 0 if unknown. */
+    uint32_t distance_us;                  /* Estimated from network coordinates; 0 if unknown. */
+    bool name_shared;                      /* Another live member has the same name. */
+    uint64_t accusers[BRAIN_ACCUSERS_MAX]; /* Set while the member is suspect. */
     size_t accusers_count;
-    const struct wire_resources *allocated; /* NULL: not known yet */
-    struct bytes pressure;                  /* why it takes no new pods for now; empty: it does */
-    struct bytes cut_off; /* why its pods do not reach other machines; empty: they do */
-    struct bytes overlap; /* which of its routes overlaps a subnet of the cluster; empty: none */
-    const struct wire_problem *problems; /* see shoal/problems.h; errors first */
+    const struct wire_resources *allocated; /* NULL until known. */
+    struct bytes pressure; /* Why it accepts no new pods; empty if it accepts them. */
+    struct bytes cut_off;  /* Why its pods cannot reach other nodes; empty if they can. */
+    struct bytes overlap;  /* A route of the node that overlaps a cluster subnet; empty if none. */
+    const struct wire_problem *problems; /* Errors first; see shoal/problems.h. */
     size_t problems_count;
-    /* How far we are behind it: the newest of its own records that came (0: none in this
-     * generation), and when its digest was last seen equal to ours and different (0: never). */
+    /* Replication lag: the newest record received from the member in this generation, and when its
+     * digest last matched and last differed from this node's. Each is 0 if there is none. */
     uint64_t records_seq;
     boot_ms_t digest_equal_boot_ms, digest_differs_boot_ms;
 };
 
 typedef bool (*brain_member_visit)(void *context, const struct brain_member *member);
-/* In node id order, self and the dead included. */
+/* Visits all members in node ID order, including this node and dead ones. */
 void brain_each_member(const struct brain *brain, brain_member_visit visit, void *context);
-/* false when unknown. */
+/* Returns false if the node is unknown. */
 bool brain_member(const struct brain *brain, uint64_t node, struct brain_member *ret_member);
-/* Whether every member that has not left, dead ones included, implements this version of the wire
- * schema. A feature that older agents would misunderstand stays off until then. O(n). */
+/* Returns true if every member that has not left, including dead ones, implements this version of
+ * the wire schema. A feature that older agents would misunderstand stays off until then. O(n). */
 bool brain_all_support(const struct brain *brain, uint16_t schema);
-/* Estimated round trip between any two members (proto/gossip.md 4.10); false when it is not known
- * where one of them is. O(log n). */
+/* Estimates the round-trip time between two members (proto/gossip.md 4.10). Returns false if either
+ * has no known coordinate. O(log n). */
 bool brain_latency_us(const struct brain *brain, uint64_t a, uint64_t b, uint32_t *ret_latency_us);
-/* Where this member is, as it tells the others. */
+/* Returns the network coordinate that this node advertises. */
 struct wire_coordinate brain_coordinate(const struct brain *brain);
 
-/* Keys of the objects that ban a node: this, then its id in 16 hex digits. */
+/* The key of a ban is this prefix followed by the node ID in 16 hex digits. */
 #define BRAIN_BAN_PREFIX "bans.shoal.dev//"
-/* The node that a key under BRAIN_BAN_PREFIX names; 0: none. */
+/* Returns the node that a ban key names, or 0 for any other key. */
 uint64_t brain_ban_node(const char *key);
 /* O(log n). */
 bool brain_is_banned(const struct brain *brain, uint64_t node);
 
-/* Claims of living members (void ones are left out), in (workload, ordinal, node, pod) order. */
+/* Visits the assignments that are not stale, ordered by workload, ordinal, node and pod. */
 typedef bool (*brain_claim_visit)(void *context, const struct wire_claim *claim);
 void brain_each_claim(const struct brain *brain, brain_claim_visit visit, void *context);
 void brain_each_claim_of(const struct brain *brain, const uint8_t workload_uid[static 16],
                          brain_claim_visit visit, void *context);
-/* From behind a place on, which outlives every change; zeroed: from the beginning. */
+/* An iteration cursor that stays valid across changes. A zeroed cursor starts at the beginning. */
 struct brain_claim_place {
     uint8_t workload_uid[16];
     uint32_t ordinal;
@@ -378,41 +383,43 @@ void brain_each_claim_after(const struct brain *brain, const struct brain_claim_
                             brain_claim_visit visit, void *context);
 void brain_each_claim_of_slot(const struct brain *brain, const struct wire_slot *slot,
                               brain_claim_visit visit, void *context);
-/* Those of the workloads of a namespace with whose name the pod's begins. O(workloads). */
+/* Visits the assignments of the namespace's workloads whose names are a prefix of `pod_name`.
+ * O(workloads). */
 void brain_each_claim_like(const struct brain *brain, const char *namespace_name,
                            const char *pod_name, brain_claim_visit visit, void *context);
 const struct wire_claim *brain_claim_of_pod(const struct brain *brain,
                                             const uint8_t pod_uid[static 16]);
 
-/* The version of its workload that the claim's pod runs (canonical JSON), which an edit meanwhile
- * does not change; empty: the history no longer holds it, or the workload is deleted. */
+/* Returns the workload version that the pod runs, as canonical JSON; later edits do not affect it.
+ * Empty if it is no longer in the history or the workload is deleted. */
 struct bytes brain_claim_body(struct brain *brain, const struct wire_claim *claim);
 
-/* Why a slot has no Ready pod, in words; "" when it has one. Returns `text`. */
+/* Writes why a slot has no Ready pod, or "" if it has one. Returns `text`. */
 const char *brain_why_pending(struct brain *brain, const uint8_t workload_uid[static 16],
                               uint32_t ordinal, char *text, size_t text_bytes_max);
 
-/* What `shoal why` shows of a workload, or of one of its pods (a claim; NULL: of all): an array,
- * see control_explain. Owned by the caller. */
+/* Returns the data for `shoal why`, for one pod or, if `pod` is NULL, the whole workload; see
+ * `control_explain`. The caller owns the result. */
 json_t *brain_explain(struct brain *brain, const uint8_t workload_uid[static 16],
                       const struct wire_claim *pod);
 
-/* What writing a workload would do to pods (control_plan); nothing is changed. Owned by the caller.
- */
+/* Returns what writing a workload would do to its pods, without changing anything; see
+ * `control_plan`. The caller owns the result. */
 json_t *brain_plan(struct brain *brain, const char *key, struct bytes body);
 
-/* The `status` of a workload's object, as JSON, which is the same at every peer that has heard the
- * same: counts of pods, conditions, and why slots have none. {}: the workload is not known here.
- * Owned by the caller. O(claims of the workload). */
+/* Returns a workload's `status` as JSON: pod counts, conditions, and why slots are pending. Nodes
+ * with the same state return the same status. Returns {} for an unknown workload. The caller owns
+ * the result. O(assignments of the workload). */
 json_t *brain_workload_status(struct brain *brain, const uint8_t workload_uid[static 16]);
 
-/* What Services come to, after an EFFECT_SERVICES or whenever somebody asks; valid until the next
- * brain_step or call of these two. The second computes what has changed: cheap, but for the first
- * time. Where that could take long, call the first in one turn of the loop after the other, until
- * it returns true: it looks at `steps_max` objects and workloads at most. */
+/* `core_services` returns the resolved Services, valid until the next `core_step` or call of either
+ * function. It recomputes only what has changed, which is cheap except the first time. To avoid
+ * blocking, first call `core_refresh_services` once per event loop iteration until it returns true;
+ * each call processes at most `steps_max` objects and workloads. */
 bool brain_refresh_services(struct brain *brain, size_t steps_max);
 const struct services *brain_services(struct brain *brain);
-/* What NetworkPolicies come to for the pods of this node (service/policy.h); lies in `arena`. */
+/* Compiles the NetworkPolicies for this node's pods (service/policy.h). The result is allocated in
+ * `arena`. */
 struct policy_result brain_fences(struct brain *brain, struct arena *arena);
 /* Returns NULL if the agent may connect to `to` on behalf of a namespace, or else the reason.
  * Replaces the address of a Service by that of an endpoint. */
@@ -422,71 +429,72 @@ const char *brain_route_request(struct brain *brain, const struct tenant_request
 
 #define BRAIN_KEYS_MAX 8
 
-/* The keys of an encoded key_ring that count, the one that seals first, as the brain would choose
- * them. ERROR_CORRUPT: it does not decode, or has none. */
+/* Decodes the live keys of a key_ring, with the sealing key first. Fails with ERROR_CORRUPT if the
+ * ring is invalid or has no key. */
 int brain_keys_decode(struct bytes ring, struct wire_ring_key ret_keys[BRAIN_KEYS_MAX],
                       size_t *ret_count, struct error *error);
 
-/* Its used keys with another purpose than to seal packets (proto/keys.md 8), the one that counts
- * first. Returns how many. */
+/* Decodes a ring's used keys of a non-cluster purpose (proto/keys.md 8), with the active key first.
+ * Returns their number. */
 size_t brain_keys_of_purpose(struct bytes ring, enum wire_key_purpose purpose,
                              struct wire_ring_key ret_keys[BRAIN_KEYS_MAX]);
 
-/* The live keys, the one that seals first. Who has confirmed one says so in its member record. */
+/* A live key. The sealing key is visited first. Members list the keys they have confirmed in their
+ * member records. */
 struct brain_key {
     uint8_t id;
     uint64_t fingerprint;
     bool seals;
-    bool used; /* seals, or has sealed; else it was only brought in */
+    bool used; /* The key seals or has sealed; otherwise it is only installed. */
     wall_ms_t created_wall_ms;
 };
 typedef bool (*brain_key_visit)(void *context, const struct brain_key *key);
 void brain_each_key(const struct brain *brain, brain_key_visit visit, void *context);
-/* A key of that id was in the ring and is not any more. */
+/* Returns true if a key with this ID has been removed from the ring. */
 bool brain_key_was_removed(const struct brain *brain, uint8_t key_id);
 
 struct brain_stats {
     uint64_t datagrams_received, streams_received,
-        messages_refused;    /* refused: did not decode or made no sense */
-    uint64_t versions_ahead; /* of a writer whose clock was more than 500 ms ahead of ours */
-    uint64_t versions_ahead_refused; /* more than a day */
-    uint64_t records_forged;         /* member records that their subject did not sign */
-    uint64_t banned_refused;         /* messages of banned nodes, and records about them */
-    uint64_t records_implausible; /* claims and the like that the node named cannot have written */
-    uint64_t refused_by_verdict[16]; /* index: enum wire_verdict */
+        messages_refused;            /* Rejected messages were undecodable or invalid. */
+    uint64_t versions_ahead;         /* Versions whose writer's clock was more than 500 ms ahead. */
+    uint64_t versions_ahead_refused; /* Versions more than a day ahead. */
+    uint64_t records_forged;         /* Member records that their subject did not sign. */
+    uint64_t banned_refused;         /* Messages from banned nodes, and records about them. */
+    uint64_t records_implausible;    /* Records that the node they name cannot have written. */
+    uint64_t refused_by_verdict[16]; /* Indexed by `enum wire_verdict`. */
     uint64_t probes_sent, probes_failed, suspicions_raised, refutations, deaths_declared;
     uint64_t verifications, restarts, push_pulls, stale_messages, name_conflicts, gaps;
-    uint32_t local_health; /* Lifeguard 0 (well) to 8 */
+    uint32_t local_health; /* Lifeguard's local health, from 0 (healthy) to 8. */
     uint32_t members_unknown, members_alive, members_suspect, members_dead, members_left;
-    uint64_t members_hash; /* equal on peers that agree who lives */
+    uint64_t members_hash; /* Equal on nodes that agree on which members are alive. */
     uint32_t rumours_system_queued, rumours_state_queued;
-    uint64_t rumours_bytes; /* of those queued */
+    uint64_t rumours_bytes; /* Size of the queued updates. */
     uint64_t rumours_taken, rumours_told, rumours_hinted, rumours_superseded, rumours_dropped;
     uint64_t anti_entropy_rounds, anti_entropy_equal, anti_entropy_repairs;
     uint64_t objects, claims, declines, tombstones, versions, conflicts_lost;
-    uint64_t records_bytes;                      /* of all that is replicated, encoded */
-    uint64_t workload_looks;                     /* at a workload of which something changed */
-    uint64_t writes_unpersisted, replies_queued; /* what waits for the disk */
-    bool holding;                                /* isolation guard */
-    uint64_t digest_root;                        /* equal on peers that agree */
+    uint64_t records_bytes; /* Encoded size of all replicated state. */
+    uint64_t workload_looks;
+    uint64_t writes_unpersisted, replies_queued; /* Writes and replies that wait for the disk. */
+    bool holding;                                /* The isolation guard is active. */
+    uint64_t digest_root;                        /* Equal on nodes with the same state. */
 };
 void brain_stats(const struct brain *brain, struct brain_stats *ret_stats);
 
-/* What is known of clocks (proto/state.md 2). */
+/* The state of clock synchronization (proto/state.md 2). */
 struct brain_clocks {
-    int64_t ahead_ms;     /* the system clock minus the peers' time */
-    int64_t base_ms;      /* the time that the core uses, minus the boot clock */
-    bool is_checked;      /* base_ms is more reliable than a new reading of the system clock */
-    bool rejects_writes;  /* it cannot stamp versions safely */
-    uint32_t peers_count; /* compared with; 0: nothing is known yet */
-    /* Versions whose writer's clock was more than 500 ms ahead of ours, and those rejected
-     * for being too far ahead; the last such writer (0: none). */
+    int64_t ahead_ms;     /* The system clock minus the peers' time. */
+    int64_t base_ms;      /* The time that the core uses, minus the boot clock. */
+    bool is_checked;      /* `base_ms` is more reliable than a new reading of the system clock. */
+    bool rejects_writes;  /* This node cannot safely timestamp versions. */
+    uint32_t peers_count; /* Peers compared so far; 0 if nothing is known yet. */
+    /* Versions whose writer's clock was more than 500 ms ahead, versions rejected for being too far
+     * ahead, and the last such writer (0 if none). */
     uint64_t versions_ahead, versions_refused;
     uint64_t last_writer, last_ahead_ms;
 };
 void brain_clocks(const struct brain *brain, struct brain_clocks *ret_clocks);
 
-/* Checks every invariant of every module; asserts. For tests and the simulator. O(n). */
+/* Asserts the invariants of every module. For tests and the simulator. O(n). */
 void brain_validate(struct brain *brain);
 
 #endif

@@ -1,11 +1,10 @@
-/*
- * The identity check: may this disk start as its node (proto/gossip.md 4.9, docs/adr/0065)? A copy
- * of a disk has the original's node key, and its first packet under that key would displace the
- * original. So before an agent uses the key, it asks under a temporary one whether the node runs.
+/* The identity check decides whether this disk may start as its node (proto/gossip.md 4.9,
+ * docs/adr/0065). A copy of a disk has the original's node key, and its first packet with that key
+ * would displace the original. Before an agent uses the key, it therefore queries with a temporary
+ * key whether the node is running.
  *
- * A pure state machine like the core. Its only effects are EFFECT_STREAM, to whoever is at an
- * address.
- */
+ * Like the core, this is a pure state machine. Its only effect is EFFECT_STREAM, addressed to any
+ * node at an address. */
 #ifndef SHOAL_IDENTITY_H
 #define SHOAL_IDENTITY_H
 
@@ -16,25 +15,26 @@
 
 enum identity_verdict {
     IDENTITY_UNDECIDED,
-    IDENTITY_FREE,        /* the agent may start */
-    IDENTITY_IN_USE,      /* the node responded from another process */
-    IDENTITY_UNREACHABLE, /* peers keep seeing it alive elsewhere, but it does not respond here */
-    IDENTITY_SUPERSEDED,  /* it has run elsewhere, on a copy, since this disk last ran here */
+    IDENTITY_FREE,   /* The agent may start. */
+    IDENTITY_IN_USE, /* Another process responded as this node. */
+    /* Peers see the node alive elsewhere, but it does not respond to this agent. */
+    IDENTITY_UNREACHABLE,
+    IDENTITY_SUPERSEDED, /* A copy has run elsewhere since this disk last ran here. */
 };
 
 struct identity_config {
     uint64_t node;
-    struct address address; /* where the agent is about to listen */
+    struct address address; /* Where the agent is about to listen. */
     struct signer signer;
 };
 
 struct identity_result {
     enum identity_verdict verdict;
-    struct address other; /* of the other process, unless the verdict is IDENTITY_FREE */
-    uint64_t generation;  /* the largest that the node is known to have had; 0: none */
-    bool was_here; /* this disk last ran at this address, and the other process is elsewhere */
-    /* IDENTITY_FREE only because no peer responded. The agent may start, but must continue the
-     * check and send nothing under its key until this is false. */
+    struct address other; /* The other process, unless the verdict is IDENTITY_FREE. */
+    uint64_t generation;  /* The node's highest known generation; 0 if none. */
+    bool was_here; /* This disk last ran at this address, and the other process is elsewhere. */
+    /* The verdict is IDENTITY_FREE only because no peer responded. The agent may start, but must
+     * continue the check and send nothing with its key until this is false. */
     bool is_unconfirmed;
 };
 
@@ -45,17 +45,17 @@ struct identity_check *identity_check_new(const struct identity_config *config,
                                           boot_ms_t now_boot_ms);
 void identity_check_free(struct identity_check *check);
 
-/* Asks at this address too. When there are too many, it replaces one that has not responded. */
+/* Adds an address to query. If there are too many, it replaces one that has not responded. */
 void identity_check_add_peer(struct identity_check *check, const struct address *address);
-/* Before the first tick: each value of EFFECT_TABLE_MEMBER on the disk. One that does not decode is
- * skipped. */
+/* Loads one EFFECT_TABLE_MEMBER value from disk, before the first tick. Skips a value that does not
+ * decode. */
 void identity_check_restore(struct identity_check *check, struct bytes payload);
 
 /* Sends the queries that are due. */
 void identity_check_tick(struct identity_check *check, boot_ms_t now_boot_ms,
                          struct effects *effects);
-/* Takes EVENT_STREAM and EVENT_STREAM_FAILED. The sender must be authenticated. A failure is
- * `refused` if an agent is there but does not accept the key of the cluster. */
+/* Handles EVENT_STREAM and EVENT_STREAM_FAILED. The sender must be authenticated. A failure has
+ * `refused` set if an agent is there but does not accept the cluster key. */
 void identity_check_take(struct identity_check *check, boot_ms_t now_boot_ms,
                          const struct event *event);
 struct identity_result identity_check_result(const struct identity_check *check,

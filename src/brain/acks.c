@@ -1,55 +1,55 @@
-/*
- * Writes that are answered only when other members have them on disk (proto/state.md 9). The asker
- * sends the record and a question to members that have not confirmed it, again and again; a member
- * answers once it holds the version, or what took its place, and its own disk has said so. Nothing
- * is ever concluded from silence, and no majority is taken of the living alone.
- */
+/* Acknowledges writes only once other nodes have them on disk (proto/state.md 9). The writer
+ * repeatedly sends the record and a query to the members that have not confirmed it. A member
+ * confirms once the version, or a successor of it, is durable there. Silence never counts as a
+ * confirmation, and a majority is counted over all members, not only the live ones. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "brain_internal.h"
 
-/* Writes that wait at once; further ones are refused before anything is written. */
+/* Maximum waiting writes. Further ones are rejected before anything is written. */
 #define ACKS_MAX 1024
-/* Questions of others that wait for our disk; those beyond are asked again. */
+/* Maximum peer queries that wait for the local disk. Peers repeat dropped queries. */
 #define CONFIRMATIONS_MAX 4096
-/* Members asked in one breath, of records that fit a datagram and of those that do not, and the
- * pause before the next ones. */
+/* Members queried per batch, for records that fit a datagram and for larger ones, and the pause
+ * between batches. */
 #define ASK_SMALL_MAX 128
 #define ASK_LARGE_MAX 16
 #define ASK_PAUSE_MS  20
-/* Who has not confirmed is asked again: a commit takes milliseconds, a busy disk a second. */
+/* Retry delay for members that have not confirmed. A commit takes milliseconds, or a second under
+ * load. */
 #define ASK_AGAIN_MIN_MS 250
 #define ASK_AGAIN_MAX_MS 1000
-/* In larger clusters rumours bring a write to all within the time that its writer waits: asking
- * each member about each write would cost more than it saves. */
+/* In larger clusters, gossip delivers a write within the time its writer waits, and querying every
+ * member would cost more than it saves. */
 #define ASK_SHOWN_MEMBERS_MAX 64
-/* A member that has been dead for longer does not count any more: membership forgets it. */
+/* A member that has been dead for longer no longer counts, because membership forgets it. */
 #define DEAD_COUNTS_MS UINT64_C(86400000)
 
-/* A member that has it on disk, and how many members it said that it counts. */
+/* A member that has the write on disk, and the number of members that it knows. */
 struct holder {
     uint64_t node;
     uint32_t known;
 };
 
-/* Invariant: `holders` ascend strictly by node and do not name ourselves. */
+/* A write that waits for confirmations. `holders` is strictly sorted by node and excludes this
+ * node. */
 struct ack {
     uint64_t request;
-    uint64_t sequence; /* of our own disk */
+    uint64_t sequence; /* The local disk sequence number. */
     enum brain_ack level;
     uint32_t timeout_ms;
     boot_ms_t deadline_boot_ms, ask_boot_ms;
     uint64_t ask_again_ms;
-    uint64_t asked_up_to; /* node: who comes after it is asked next */
-    bool own_stored;      /* our own disk has it */
-    bool changed;         /* somebody's has, since it was looked at */
+    uint64_t asked_up_to; /* The next batch starts after this node. */
+    bool own_stored;      /* The write is on the local disk. */
+    bool changed;         /* A confirmation arrived since the last check. */
     struct wire_version version;
     uint8_t uid[16];
-    struct buf payload;     /* the answer */
-    struct buf question;    /* record and stored_query */
-    struct holder *holders; /* that said so */
+    struct buf payload;     /* The reply. */
+    struct buf question;    /* The record followed by a stored_query. */
+    struct holder *holders; /* The members that have confirmed. */
     size_t holders_count, holders_capacity;
 };
 
@@ -62,8 +62,8 @@ struct confirmation {
 
 struct tally {
     uint32_t known, stored;
-    uint32_t sure;   /* of `stored`: to whom those are more than half, as many as they know */
-    bool all_living; /* have it */
+    uint32_t sure;   /* Holders for which `stored` is a majority of the members they know. */
+    bool all_living; /* All live members have the write. */
 };
 
 static void ack_fini(struct ack *ack)
@@ -125,9 +125,10 @@ void acks_add(struct brain *brain, const struct brain_request *request, struct b
     wire_put_stored_query(&ack->question, &query);
 }
 
-/* ---- who has it */
+/* ---- counting confirmations */
 
-/* NULL: has not said so; *ret_at is where it would stand. */
+/* Returns the holder, or NULL if the node has not confirmed. Sets `*ret_at` to its insertion
+ * index. */
 static struct holder *find_holder(const struct ack *ack, uint64_t node, size_t *ret_at)
 {
     size_t low = 0, high = ack->holders_count;
@@ -197,10 +198,10 @@ static bool is_enough(const struct brain *brain, const struct ack *ack)
     if (ack->level == BRAIN_ACK_SHOWN)
         return ack->own_stored && ack->holders_count + 1 >= member_live_count(brain->members) &&
                tally_of(brain, ack).all_living;
-    /* Who has met nobody cannot say of how many it is one. */
+    /* A node that has not joined yet does not know the cluster's size. */
     if (brain->stranger)
         return false;
-    /* The living are known: fewer than half of them are no majority of all. */
+    /* Shortcut: less than a majority of the live members cannot be a majority of all. */
     if (ack->holders_count + 1 < member_live_count(brain->members) / 2 + 1)
         return false;
     struct tally tally = tally_of(brain, ack);
@@ -210,12 +211,12 @@ static bool is_enough(const struct brain *brain, const struct ack *ack)
 static const char *what_lacks(const struct brain *brain, const struct tally *tally)
 {
     if (brain->stranger)
-        return "this node has not met those that it is to join";
+        return "this node has not joined the cluster yet";
     if (tally->stored <= tally->known / 2)
-        return "a majority counts members that are dead, too";
+        return "dead members also count toward the majority";
     if (tally->sure <= tally->known / 2)
-        return "those know of more members than this node does";
-    return "a living member has not confirmed it";
+        return "the confirming nodes know more members than this node does";
+    return "a live member has not confirmed it";
 }
 
 static void give_up(struct brain *brain, const struct ack *ack)
@@ -229,15 +230,15 @@ static void give_up(struct brain *brain, const struct ack *ack)
     effects_reply(brain->effects, ack->request, ERROR_TIMEOUT,
                   (struct bytes){ack->payload.data, ack->payload.size_bytes},
                   "stored on %u of %u known members after %u.%u s, which is not enough for --ack "
-                  "%s (%s); the write stands and will reach the others",
+                  "%s (%s); the write is kept and will reach the other nodes",
                   tally.stored, tally.known, ack->timeout_ms / 1000, ack->timeout_ms % 1000 / 100,
                   ack->level == BRAIN_ACK_ALL ? "all" : "majority", what_lacks(brain, &tally));
 }
 
-/* ---- asking */
+/* ---- sending queries */
 
-/* One pass over the living that have not confirmed, or that counted more members than have it
- * (some may have left since), a part at a time. */
+/* Queries the next batch of live members that have not confirmed. Also queries those whose member
+ * count was too high for a majority, because some members may have left since. */
 static void ask(struct brain *brain, struct ack *ack)
 {
     struct bytes question = {ack->question.data, ack->question.size_bytes};
@@ -298,7 +299,7 @@ void acks_take_stored(struct brain *brain, uint64_t node, const struct wire_stor
     }
 }
 
-/* ---- being asked */
+/* ---- handling queries */
 
 static void confirm(struct brain *brain, const struct confirmation *confirmation, uint32_t known)
 {
@@ -335,7 +336,7 @@ void acks_take_query(struct brain *brain, uint64_t node, const struct wire_store
 static void confirm_stored(struct brain *brain)
 {
     size_t kept_count = 0;
-    uint32_t known = 0; /* not counted yet */
+    uint32_t known = 0; /* Computed on first use. */
     for (size_t i = 0; i < brain->confirmations_count; i++) {
         struct confirmation *confirmation = &brain->confirmations[i];
         if (confirmation->sequence > brain->persisted_sequence) {
@@ -349,13 +350,14 @@ static void confirm_stored(struct brain *brain)
     brain->confirmations_count = kept_count;
 }
 
-/* Nothing is answered that a crash of this node would lose. */
+/* A write that a crash of this node could lose is never acknowledged. */
 static bool waits_for_own_disk(const struct ack *ack)
 {
     return ack->level == BRAIN_ACK_SHOWN && !ack->own_stored;
 }
 
-/* False: answered. Members that come and go are noticed when the others are asked again. */
+/* Returns false once the reply has been sent. Membership changes are noticed with the next
+ * query. */
 static bool ack_settle(struct brain *brain, struct ack *ack)
 {
     if (!ack->own_stored && ack->sequence <= brain->persisted_sequence)

@@ -10,7 +10,7 @@
 #include "brain_internal.h"
 #include "shoal/set_aside.h"
 
-/* A copy whose next page takes longer is abandoned. */
+/* A copy is abandoned if its next page takes longer than this. */
 #define PAGE_TIMEOUT_MS 5000
 /* A copy that brings nothing new came from a peer that is behind, or that has other limits. The
  * pause after it doubles, up to the maximum. */
@@ -88,7 +88,7 @@ static void take_page(struct brain *brain, const struct address *address,
     archive->next_boot_ms = brain->now.boot_ms + archive->pause_ms;
     archive->caught_up = true;
     if (brain->bootstrap.pending)
-        rounds_sync_with(brain, archive->source); /* the reply may complete the synchronization */
+        rounds_sync_with(brain, archive->source); /* The reply may complete the synchronization. */
     archive->source = 0;
 }
 
@@ -133,8 +133,8 @@ void archive_settle(struct brain *brain)
     size_t budget = SWEEP_ENTRIES_MAX;
     for (size_t i = 0; i < SWEEP_OBJECTS_MAX && store_sweep_deleted(brain->store, &budget, &change);
          i++) {
-        effects_trace(brain->effects, "%s was deleted while this node was away, and is set aside",
-                      change.key);
+        effects_trace(brain->effects,
+                      "%s was deleted while this node was away and has been set aside", change.key);
         record_changed(brain, &change);
     }
     if (!store_sweep_is_due(brain->store))
@@ -153,7 +153,7 @@ static void discard(struct brain *brain, const char *key)
     record_changed(brain, &change);
 }
 
-/* The copy stays if the creation fails. */
+/* Recreates a set-aside object. The copy is kept if the creation fails. */
 static void restore(struct brain *brain, const struct brain_request *request, struct bytes body)
 {
     struct brain_request creation = *request;

@@ -1,8 +1,6 @@
-/*
- * Banned nodes (proto/keys.md 5): replicated objects under BRAIN_BAN_PREFIX, one a node, named by
- * its id. What a banned node says is dropped, what is said of it does not count, and what it runs
- * is void. The list here is made of the objects, and of nothing else.
- */
+/* Banned nodes (proto/keys.md 5). Each ban is a replicated object under CORE_BAN_PREFIX, named
+ * after the node's ID. Messages from a banned node are dropped, updates about it are ignored, and
+ * its assignments are stale. The ban list is derived solely from these objects. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,7 +32,7 @@ bool brain_is_banned(const struct brain *brain, uint64_t node)
     return false;
 }
 
-/* 16 hex digits, as node ids are shown everywhere; 0: it is none. */
+/* Parses the 16 hex digits of the node ID. Returns 0 if `key` is not a ban. */
 uint64_t brain_ban_node(const char *key)
 {
     uint64_t node = 0;
@@ -65,7 +63,7 @@ static bool collect(void *context, const struct store_object *object)
     return true;
 }
 
-/* This node itself: others do what it did, so it stops doing it. */
+/* Stops all local pods if this node is banned, because other nodes take over its slots. */
 static void judge_self(struct brain *brain)
 {
     bool banned = brain_is_banned(brain, brain->node);
@@ -77,8 +75,8 @@ static void judge_self(struct brain *brain)
         effects_trace(brain->effects, "this node is no longer banned");
         return;
     }
-    effects_trace(brain->effects, "this node has been banned from the cluster: it stops its pods; "
-                                  "`shoal node unban` on another node takes it back");
+    effects_trace(brain->effects, "this node has been banned from the cluster and is stopping its "
+                                  "pods; run `shoal node unban` on another node to readmit it");
     struct control_view view = control_view_of(brain);
     struct control_output output = control_output_of(brain);
     control_stop_all(brain->control, &view, &output);
@@ -92,10 +90,12 @@ void bans_apply(struct brain *brain)
     if (brain->bans.count > 0)
         qsort(brain->bans.nodes, brain->bans.count, sizeof(uint64_t), compare_nodes);
     if (brain->bans.overflowed && !before.overflowed)
-        effects_trace(brain->effects, "more than %d nodes are banned: the rest is not", BANS_MAX);
+        effects_trace(brain->effects, "more than %d nodes are banned: further bans are ignored",
+                      BANS_MAX);
     for (size_t i = 0; i < brain->bans.count; i++)
         member_expel(brain->members, brain->now, brain->bans.nodes[i], &brain->member_output);
-    for (size_t i = 0; i < brain->bans.count; i++) /* pods may be waiting for a dead one */
+    /* Pods may be waiting for a dead node that is now banned. */
+    for (size_t i = 0; i < brain->bans.count; i++)
         records_mark_holder(brain, brain->bans.nodes[i]);
     brain->members_changed = brain->candidates_stale = true;
     for (size_t i = 0; i < before.count; i++)
@@ -106,7 +106,7 @@ void bans_apply(struct brain *brain)
     judge_self(brain);
 }
 
-/* Whom the message is about, if that one alone may write it; 0: nobody. */
+/* Returns the node that the message describes, if only that node may write it; otherwise 0. */
 static uint64_t subject_of(const struct wire_message *message)
 {
     switch (message->type) {

@@ -5,19 +5,19 @@
 #include "brain_internal.h"
 #include "spec/binding_register.h"
 
-/* After the last outdated node is gone, other nodes may still create legacy keys until they hear
- * of it. No current key is created for so long, so that one claim cannot get both. */
+/* After the last outdated node is gone, other nodes may create legacy keys until they learn of it.
+ * No current key is created for this long, so that one PVC cannot get both. */
 #define SWITCH_MS 5000
 
 struct lookup {
-    uint64_t id; /* of the read */
+    uint64_t id; /* The ID of the read. */
     struct register_request request;
-    uint8_t body[REGISTER_BODY_BYTES_MAX]; /* of the request */
+    uint8_t body[REGISTER_BODY_BYTES_MAX]; /* The body of `request`. */
     struct spec_binding_keys keys;
-    bool mixed; /* it reads the current key and would create the legacy one; else the reverse */
+    bool mixed; /* Reads the current key and would create the legacy one; if false, the reverse. */
 
     bool answered;
-    struct register_result result; /* points into the two below */
+    struct register_result result; /* Points into the two buffers below. */
     uint8_t found[REGISTER_BODY_BYTES_MAX];
     char text[400];
 };
@@ -90,7 +90,8 @@ bool bindings_take_answer(struct brain *brain, const struct register_result *res
     return false;
 }
 
-/* Whether the legacy register belongs to another claim or volume, whose key has the same hash. */
+/* Returns true if the legacy register belongs to another PVC or volume whose key has the same
+ * hash. */
 static bool is_foreign(const struct brain *brain, const struct lookup *lookup)
 {
     struct spec_binding_holder holder;
@@ -120,9 +121,9 @@ static void carry_out(struct brain *brain, struct lookup *lookup, struct registe
     if (result->outcome != REGISTER_DONE || (found && reads)) {
         output->reply(output->context, result);
     } else if (found && request->check_sequence && request->sequence != result->value.sequence) {
-        /* Not sent: if the value were freed meanwhile, it could create the wrong key. */
+        /* Do not send it: if the value were freed meanwhile, it could create the wrong key. */
         result->outcome = REGISTER_CONFLICT;
-        result->text = "it has changed";
+        result->text = "the value has changed";
         output->reply(output->context, result);
     } else if (!found && !reads && is_switching(brain, lookup)) {
         output->reply(output->context,
@@ -152,7 +153,7 @@ void bindings_continue(struct brain *brain, struct register_output *output)
     }
 }
 
-/* A claim that has taken the deleted one's name may be about to inherit its binding. */
+/* A PVC that has taken the deleted one's name may be about to inherit its binding. */
 bool bindings_is_obsolete(const struct brain *brain, struct bytes key, struct bytes value)
 {
     struct spec_binding_holder holder;

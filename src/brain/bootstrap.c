@@ -11,7 +11,7 @@
 #include "brain_internal.h"
 
 #define PENDING_KEY EFFECT_META_PREFIX "unsynchronized"
-/* An ordinary join is over long before, and is not reported as a problem. */
+/* A normal join finishes much sooner and is not reported as a problem. */
 #define REPORT_AFTER_MS 2000
 #define ALL_BUCKETS     UINT64_MAX
 
@@ -40,7 +40,7 @@ void bootstrap_start(struct brain *brain)
     if (brain->bootstrap.pending || brain->bootstrap.has_state || !joins)
         return;
     brain->bootstrap.pending = true;
-    persist_pending(brain); /* reaches the disk no later than the first record */
+    persist_pending(brain); /* Reaches the disk no later than the first record. */
 }
 
 static uint64_t equal_buckets(const struct brain *brain, const struct wire_digest *digest)
@@ -54,14 +54,14 @@ static uint64_t equal_buckets(const struct brain *brain, const struct wire_diges
     return equal;
 }
 
-/* Under constant writes two roots may never be equal, so each bucket has to be equal only once. */
+/* Under constant writes the roots may never match, so each bucket only has to match once. */
 bool bootstrap_take_digest(struct brain *brain, uint64_t node, const struct wire_digest *digest)
 {
     struct bootstrap *bootstrap = &brain->bootstrap;
     if (!bootstrap->pending)
         return true;
     if (!digest->reply)
-        return false; /* only synchronized nodes reply, which is how they are recognized */
+        return false; /* Only synchronized nodes reply, which is how they are recognized. */
     bootstrap->source = node;
     bootstrap->equal_buckets |= equal_buckets(brain, digest);
     if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(brain, digest)) {

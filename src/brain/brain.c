@@ -9,8 +9,8 @@
 #include "brain_internal.h"
 #include "store/archive.h"
 
-/* Decoded lists of one received message, far above any that passes the limits of proto/gossip.toml.
- */
+/* Memory for the decoded lists of one received message; far more than the limits of
+ * proto/gossip.toml allow. */
 #define ARENA_BYTES_MAX ((size_t)32 << 20)
 
 static struct store *new_store(const struct brain_config *config)
@@ -114,7 +114,7 @@ static int restore_object(struct brain *brain, struct bytes payload, struct erro
     struct store_change change;
     enum wire_verdict verdict = wire_object_decode(payload, &brain->arena, &message.as.object);
     if (verdict != WIRE_OK)
-        return error_set(error, ERROR_CORRUPT, "an object on disk does not decode: %s",
+        return error_set(error, ERROR_CORRUPT, "cannot decode an object on disk: %s",
                          wire_verdict_name(verdict));
     (void)store_apply(brain->store, brain->now, STORE_DISK, &message, &change);
     return 0;
@@ -125,7 +125,7 @@ static int restore_claim(struct brain *brain, struct bytes payload, struct error
     struct wire_claim claim;
     enum wire_verdict verdict = wire_claim_decode(payload, &brain->arena, &claim);
     if (verdict != WIRE_OK)
-        return error_set(error, ERROR_CORRUPT, "a claim on disk does not decode: %s",
+        return error_set(error, ERROR_CORRUPT, "cannot decode a pod assignment on disk: %s",
                          wire_verdict_name(verdict));
     MEM_GROW(brain->resumables, brain->resumables_count, brain->resumables_capacity);
     struct resumable *resumable = &brain->resumables[brain->resumables_count++];
@@ -139,7 +139,7 @@ static int restore_member(struct brain *brain, struct bytes payload, struct erro
     struct wire_member member;
     enum wire_verdict verdict = wire_member_decode(payload, &brain->arena, &member);
     if (verdict != WIRE_OK)
-        return error_set(error, ERROR_CORRUPT, "a member on disk does not decode: %s",
+        return error_set(error, ERROR_CORRUPT, "cannot decode a member record on disk: %s",
                          wire_verdict_name(verdict));
     member_restore(brain->members, &member);
     return 0;
@@ -155,7 +155,7 @@ int brain_restore(struct brain *brain, enum effect_table table, struct bytes key
     case EFFECT_TABLE_META:
         return store_restore_meta(brain->store, key, payload)
                    ? 0
-                   : error_set(error, ERROR_CORRUPT, "a record of a deletion does not decode");
+                   : error_set(error, ERROR_CORRUPT, "cannot decode a deletion record on disk");
     case EFFECT_TABLE_OBJECT:
     case EFFECT_TABLE_HISTORY:
         return restore_object(brain, payload, error);
@@ -166,14 +166,14 @@ int brain_restore(struct brain *brain, enum effect_table table, struct bytes key
     case EFFECT_TABLE_REGISTER:
         return strong_restore(brain, key, payload)
                    ? 0
-                   : error_set(error, ERROR_CORRUPT, "a register on disk does not decode");
+                   : error_set(error, ERROR_CORRUPT, "cannot decode a register on disk");
     case EFFECT_TABLE_KEYS:
         return keys_restore(brain, payload, error);
     }
     UNREACHABLE();
 }
 
-/* ---- pods at start */
+/* ---- pods at startup */
 
 static struct wire_claim claim_of_pod(const struct brain_pod *pod)
 {
@@ -188,11 +188,11 @@ static struct wire_claim claim_of_pod(const struct brain_pod *pod)
     memcpy(claim.pod_uid, pod->pod_uid, sizeof(claim.pod_uid));
     if (memcmp(pod->ip, none, sizeof(none)) != 0)
         claim.ip = (struct bytes){pod->ip, sizeof(pod->ip)};
-    memcpy(&claim.containers, &pod->containers, sizeof(claim.containers)); /* encoders only read */
+    memcpy(&claim.containers, &pod->containers, sizeof(claim.containers)); /* Encoders only read. */
     return claim;
 }
 
-/* Finds the claim that the disk had of the pod, and notes that the pod runs. False: it had none. */
+/* Finds the pod's persisted assignment and marks it as adopted. Returns false if there is none. */
 static bool take_resumable(struct brain *brain, const uint8_t pod_uid[static 16],
                            struct wire_claim *ret_claim)
 {
@@ -214,7 +214,7 @@ static void adopt(struct brain *brain, const struct event *event)
     struct wire_claim claim, last;
     wire_arena_reset(&brain->arena);
     if (wire_claim_decode(event->payload, &brain->arena, &claim) != WIRE_OK) {
-        effects_pod_stop(brain->effects, event->pod.pod_uid, 0, "its tag is not one of ours");
+        effects_pod_stop(brain->effects, event->pod.pod_uid, 0, "the pod has an unrecognized tag");
         return;
     }
     bool known = take_resumable(brain, claim.pod_uid, &last);
@@ -271,7 +271,7 @@ static void note(char text[static BRAIN_PRESSURE_BYTES_MAX + 1], struct bytes re
     text[size_bytes] = '\0';
 }
 
-/* Pending slots look at this node again when it has room. */
+/* Records resource pressure. When it ends, pending slots are retried on this node. */
 static void note_pressure(struct brain *brain, struct bytes reason)
 {
     note(brain->pressure, reason);
@@ -288,7 +288,7 @@ static bool mark_restored(void *context, const struct store_object *object)
     return true;
 }
 
-/* No body of an object is read before it is known which ones are quarantined. */
+/* No object body is read until the quarantined objects are known. */
 static void start(struct brain *brain)
 {
     ASSERT(!brain->started);
@@ -382,19 +382,19 @@ static void dispatch(struct brain *brain, const struct event *event)
     UNREACHABLE();
 }
 
-/* Until all pods found running are booked, the ledger would admit what there is no room for. And
- * who came with nothing, and is being told everything, would look at each workload again with each
- * part of it that comes. */
+/* Returns true if the controllers may run. Until all running pods are adopted, the allocator would
+ * admit pods that do not fit. A node that is still receiving the initial state would reconcile each
+ * workload again for every part that arrives. */
 static bool may_decide(const struct brain *brain)
 {
     bool blank = brain->bootstrap.pending || (brain->stranger && !brain->synced);
     return brain->adoption_done && !brain->clock.unverified && !blank;
 }
 
-/* What is due by time, and what the event left to do. */
+/* Runs due timers and the work that the event left behind. */
 static void settle(struct brain *brain)
 {
-    rounds_due(brain); /* first: what membership sends now carries it */
+    rounds_due(brain); /* First, so that the digest piggybacks on what membership sends now. */
     member_timer(brain->members, brain->now, &brain->member_output);
     swim_carry_out(brain);
     clocks_tend(brain);
@@ -419,7 +419,7 @@ static void settle(struct brain *brain)
         struct control_view view = control_view_of(brain);
         struct control_output output = control_output_of(brain);
         control_run(brain->control, &view, &output);
-        store_tick(brain->store, brain->now); /* a decline that was taken back ends at once */
+        store_tick(brain->store, brain->now); /* Expire retracted declines immediately. */
     }
     if (brain->leave.step != LEAVE_NOT)
         leaving_tend(brain);

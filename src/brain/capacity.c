@@ -1,16 +1,16 @@
-/* See capacity.h and proto/state.md 7. */
+/* Cluster-wide object limits. See capacity.h and proto/state.md 7. */
 #include <stdio.h>
 
 #include "brain_internal.h"
 #include "spec/load.h"
 
 #define OBJECTS_MAX_DEFAULT 100000
-/* The schema that raised the limits, and what they are in agents that are older. */
+/* The schema that raised the limits, and the limits of older agents. */
 #define CAPACITY_SCHEMA         10
 #define OUTDATED_OBJECTS_MAX    20000
 #define OUTDATED_BODY_BYTES_MAX ((size_t)1 << 20)
 
-/* How soon it is noticed that an object which is too large for outdated nodes is gone. */
+/* How often to check whether an object that is too large for outdated nodes is gone. */
 #define SIZE_PERIOD_MS 10000
 
 _Static_assert(SPEC_DATA_OBJECT_BYTES_MAX == WIRE_OBJECT_BODY_BYTES_MAX, "a Secret fits the wire");
@@ -57,7 +57,8 @@ static void survey(struct brain *brain)
                        mixed ? OUTDATED_BODY_BYTES_MAX : WIRE_OBJECT_BODY_BYTES_MAX);
 }
 
-/* The node itself cannot tell what it lacks, and an outdated one cannot report it. */
+/* Reports a node whose limit is too low. That node cannot tell what it lacks, and an outdated one
+ * cannot report it. */
 static void report_count(struct brain *brain)
 {
     const struct capacity *capacity = &brain->capacity;
@@ -88,7 +89,8 @@ static bool find_large(void *context, const struct store_object *object)
     return false;
 }
 
-/* Such objects are only written while no node is outdated, but one may join or return later. */
+/* Reports objects that are too large for outdated nodes. They are written only while no node is
+ * outdated, but one may join or return later. */
 static void report_size(struct brain *brain)
 {
     char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1] = "";

@@ -1,4 +1,5 @@
-/* Keeps writes within what every node can hold, and reports nodes that cannot hold what exists. */
+/* Keeps writes within what every node can store, and reports nodes that cannot store the existing
+ * objects. */
 #ifndef SHOAL_BRAIN_CAPACITY_H
 #define SHOAL_BRAIN_CAPACITY_H
 
@@ -6,19 +7,19 @@
 #include "shoal/brain.h"
 
 struct capacity {
-    size_t objects_max;     /* the smallest of all nodes; 0: not computed yet */
-    uint64_t smallest_node; /* which has that limit */
-    bool exceeded;          /* as last reported */
-    bool mixed;             /* some node is outdated */
-    bool oversized;         /* and cannot hold some object */
+    size_t objects_max;     /* The lowest limit of any node; 0 if not computed yet. */
+    uint64_t smallest_node; /* The node with that limit. */
+    bool exceeded;          /* Whether the limit was exceeded at the last report. */
+    bool mixed;             /* Some node is outdated. */
+    bool oversized;         /* Some object is too large for outdated nodes. */
     boot_ms_t size_due_boot_ms;
-    boot_ms_t upgraded_boot_ms; /* when `mixed` last became false; 0: never */
+    boot_ms_t upgraded_boot_ms; /* When `mixed` last became false; 0 if never. */
 };
 
 size_t capacity_own_objects_max(const struct brain_config *config);
-/* After every step. O(1), or O(members) if they have changed. */
+/* Runs after every step. O(1), or O(members) if membership has changed. */
 void capacity_tend(struct brain *brain);
-/* Whether the member still belongs to the cluster, and its agent is older than schema 10. */
+/* Returns true if the member still belongs to the cluster and its agent predates schema 10. */
 bool capacity_is_outdated(const struct brain *brain, const struct member_view *view);
 
 #endif

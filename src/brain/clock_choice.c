@@ -13,18 +13,19 @@
 #define HOUR_MS   (60 * MINUTE_MS)
 #define DAY_MS    (24 * HOUR_MS)
 
-/* How long to wait for the first response: from live peers, and at the start for any to appear. */
+/* How long to wait for the first response from live peers, and for any peer to appear at
+ * startup. */
 #define RESPONSE_WAIT_MS 5000
 #define CONTACT_WAIT_MS  1500
 /* A paused virtual machine or a stopped node can miss months. A longer jump is probably wrong. */
 #define JUMP_MAX_MS (180 * DAY_MS)
-/* How long a suspicious clock must last before it is believed without confirmation: when there are
- * peers that may return, and in a cluster of one. */
+/* How long a suspicious clock must persist before it is trusted without confirmation: with peers
+ * that may return, and in a single-node cluster. */
 #define PROBATION_MS       (10 * MINUTE_MS)
 #define PROBATION_ALONE_MS (15 * SECOND_MS)
-/* A shorter disagreement is not reported: clocks are set on one node after the other. */
+/* A shorter disagreement is not reported, because clocks are set on one node after another. */
 #define REPORT_AFTER_MS 2000
-/* After a larger change of the time, controllers recompute their timers. */
+/* After a larger time change, controllers recompute their timers. */
 #define RESCHEDULE_MS (5 * SECOND_MS)
 
 struct votes {
@@ -51,8 +52,8 @@ static int compare_bases(const void *left, const void *right)
     return *a < *b ? -1 : *a > *b;
 }
 
-/* Returns, sorted, the times in use that have this trust; for CLOCK_TRUST_NONE, the system clocks.
- */
+/* Returns the sorted times in use that have this trust level, or the system clocks for
+ * CLOCK_TRUST_NONE. */
 static struct votes collect(const struct brain *brain, enum clock_trust trust)
 {
     const struct clock *clock = &brain->clock;
@@ -68,7 +69,8 @@ static struct votes collect(const struct brain *brain, enum clock_trust trust)
     return votes;
 }
 
-/* Of two middle values it returns the earlier: a time that is too early expires nothing. */
+/* Returns the median, or the earlier of two middle values, because an early time expires
+ * nothing. */
 static int64_t median(const struct votes *votes)
 {
     return votes->bases_ms[(votes->count - 1) / 2];
@@ -91,7 +93,7 @@ static bool reschedule(void *context, const struct store_object *object)
     return true;
 }
 
-/* Uses that time, or the system clock if it agrees. */
+/* Adopts this time, or the system clock if the two agree. */
 static void use(struct brain *brain, int64_t base_ms, enum clock_trust trust)
 {
     struct clock *clock = &brain->clock;
@@ -102,7 +104,7 @@ static void use(struct brain *brain, int64_t base_ms, enum clock_trust trust)
     if (!overrides)
         clock->base_ms = clock->system_base_ms;
     else if (!clock->overridden || llabs(before_ms - base_ms) > CLOCK_TOLERANCE_MS / 2)
-        clock->base_ms = base_ms; /* smaller differences are noise */
+        clock->base_ms = base_ms; /* Smaller differences are noise. */
     clock->overridden = overrides;
     clock->trust = trust;
     clock->unverified = false;
@@ -134,8 +136,8 @@ static bool choose_with_peers(struct brain *brain)
     return true;
 }
 
-/* Returns the latest time that the disk vouches for, which may be implausible. Each of its two
- * sources can be in the future, so the earlier counts (proto/gossip.md 3.4). */
+/* Returns the latest time known from the disk, which may be implausible. Either of its two sources
+ * can be in the future, so the earlier one is used (proto/gossip.md 3.4). */
 static wall_ms_t disk_wall_ms(const struct brain *brain)
 {
     wall_ms_t version_ms = hlc_wall_ms(store_hlc(brain->store));
@@ -204,7 +206,7 @@ static void report_skew(struct brain *brain)
         clock->overridden && brain->now.boot_ms >= clock->override_boot_ms + REPORT_AFTER_MS;
     int64_t ahead_ms = is_wrong ? clock->system_base_ms - clock->base_ms : 0;
     if (llabs(ahead_ms - clock->reported_ms) <= llabs(ahead_ms) / 4)
-        return; /* each change of the message is gossiped */
+        return; /* Each change of the message is gossiped. */
     clock->reported_ms = ahead_ms;
     if (is_wrong)
         describe_skew(ahead_ms, text, sizeof(text));
@@ -226,11 +228,10 @@ void clock_choose(struct brain *brain)
                      ? NULL
                      : "the system clock is not set, so timestamps, schedules and certificates are "
                        "wrong. Set the clock, or enable NTP");
-    problems_set(
-        brain, "FutureVersions", PROBLEM_ERROR,
-        clock->unverified || !store_is_too_far_ahead(brain->store, brain->now)
-            ? NULL
-            : "writes are rejected here: a wrong clock left versions from the future, "
-              "which nodes with an older release do not accept. Upgrade all nodes, and ban "
-              "those that will not return");
+    problems_set(brain, "FutureVersions", PROBLEM_ERROR,
+                 clock->unverified || !store_is_too_far_ahead(brain->store, brain->now)
+                     ? NULL
+                     : "this node rejects writes: a wrong clock left versions from the future, "
+                       "which nodes with an older release do not accept. Upgrade all nodes, and "
+                       "ban those that will not return");
 }

@@ -1,23 +1,24 @@
-/*
- * Compares the system clock with those of peers (proto/state.md 2.1); clock_choice.c draws the
- * conclusions. A query and its response bound the error by half a round trip: a packet that waited
- * in a queue while either side did not run proves nothing and is dropped.
- */
+/* Samples the clocks of peers (proto/state.md 2.1) for clock_choice.c. A query and its response
+ * bound the error by half a round trip. A packet that was queued while either side was paused
+ * proves nothing and is dropped. */
 #include <stdlib.h>
 
 #include "brain_internal.h"
 
-/* Longer round trips say too little: the response may be wrong by half of one. */
+/* Longer round trips are too imprecise, because the error can be half of one. */
 #define ROUND_TRIP_MAX_MS 400
-/* Crystals drift 0.1 ms in ten seconds. Peers are asked sooner until enough have responded. */
+/* Crystals drift 0.1 ms in ten seconds. Peers are queried more often until enough have
+ * responded. */
 #define QUERY_MS      10000
 #define QUERY_SOON_MS 1000
-/* While the system clock is in doubt, the pause between queries doubles from here. */
+/* Initial query interval while the system clock is in doubt; it doubles each time. */
 #define POLL_MIN_MS 50
-/* How long a sample counts; and once clocks disagree, because a peer's may have been set since. */
+/* How long a sample is valid: normally, and once clocks disagree, because the peer's clock may have
+ * been set since. */
 #define SAMPLE_MS       120000
 #define SAMPLE_FRESH_MS 2500
-/* At the start, a system clock this close to the newest version on disk is used without asking. */
+/* At startup, a system clock this close to the newest version on disk is used without querying
+ * peers. */
 #define PLAUSIBLE_GAP_MS ((int64_t)3600 * 1000)
 
 static bool is_in_doubt(const struct clock *clock)
@@ -64,7 +65,7 @@ void clocks_look(struct brain *brain)
     bool was_set =
         brain->started && llabs(system_base_ms - clock->system_base_ms) > CLOCK_TOLERANCE_MS;
     clock->system_base_ms = system_base_ms;
-    /* A time that is worth something continues until the new one is confirmed. */
+    /* A trusted time stays in use until the new one is confirmed. */
     if (was_set && !clock->overridden && clock->trust != CLOCK_TRUST_NONE) {
         clock->overridden = true;
         clock->override_boot_ms = brain->now.boot_ms;
@@ -152,7 +153,7 @@ void clocks_answer(struct brain *brain, uint64_t node, const struct address *add
     buf_fini(&packet);
 }
 
-/* Where a new sample goes: in place of the same peer's, or of the oldest. */
+/* Returns the entry for a new sample: the same peer's, a free one, or the oldest. */
 static struct clock_sample *sample_place(struct brain *brain, uint64_t node)
 {
     struct clock_sample *oldest = &brain->clock.samples[0];
@@ -168,7 +169,7 @@ static struct clock_sample *sample_place(struct brain *brain, uint64_t node)
     return &brain->clock.samples[brain->clock.samples_count++];
 }
 
-/* `then_boot_ms`: when the peer read its clocks. */
+/* `then_boot_ms` is when the peer read its clocks. */
 static struct clock_sample sample_of(const struct wire_clock *clock, boot_ms_t then_boot_ms)
 {
     bool is_older = clock->cluster_wall_ms == 0;
@@ -214,13 +215,13 @@ void clocks_note(struct brain *brain, const struct store_change *change,
     brain->clocks.last_writer = version->node;
     brain->clocks.last_ahead_ms =
         written_ms > brain->now.wall_ms ? written_ms - brain->now.wall_ms : 0;
-    /* A writer that runs ahead is said once: what it writes next is hardly ahead of this. One that
-     * is refused, at most each thousandth time. */
+    /* A fast writer is logged once, because its next write is barely ahead of this one. Only every
+     * thousandth rejected version is logged. */
     if (!refused || brain->clocks.versions_refused % 1000 == 1)
         effects_trace(brain->effects, "clock: a version written by %016llx is %llu ms ahead%s",
                       (unsigned long long)version->node,
                       (unsigned long long)brain->clocks.last_ahead_ms,
-                      refused ? " and is refused" : "");
+                      refused ? " and is rejected" : "");
 }
 
 void brain_clocks(const struct brain *brain, struct brain_clocks *ret_clocks)

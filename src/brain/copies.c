@@ -1,11 +1,11 @@
-/* The running side of the identity check (shoal/identity.h). */
+/* Responds to identity checks and reports cloned disks (shoal/identity.h). */
 #include <stdio.h>
 
 #include "brain_internal.h"
 #include "shoal/identity.h"
 
-/* How long a copy is reported after its last attempt to start. A service manager keeps restarting a
- * rejected agent, so the report lasts until somebody stops it. */
+/* How long a clone is reported after its last attempt to start. A service manager keeps restarting
+ * a rejected agent, so the report lasts until an operator stops it. */
 #define COPY_REPORT_MS 45000
 
 static void report_copy(struct brain *brain, const struct address *address)
@@ -13,7 +13,7 @@ static void report_copy(struct brain *brain, const struct address *address)
     char text[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1], where[ADDRESS_TEXT_BYTES_MAX];
     (void)snprintf(text, sizeof(text),
                    "a copy of this node's disk tried to start at %s and was rejected. Shut that "
-                   "machine down, or join it with another, empty --data-dir",
+                   "machine down, or join it with a new, empty --data-dir",
                    address_format(address, where));
     if (brain_set_problem(brain, "ClonedDisk", PROBLEM_WARNING, text))
         effects_trace(brain->effects, "%s", text);

@@ -1,4 +1,4 @@
-/* Writes around the deletion of an object that others want to be asked about (spec/deletion.h). */
+/* Applies finalizers and foreground deletion to writes (spec/deletion.h). */
 #include "spec/deletion.h"
 #include "brain_internal.h"
 
@@ -8,7 +8,8 @@ int deletion_shape(const struct brain *brain, const struct store_object *current
     if (current == NULL || write->verb == STORE_CREATE)
         return 0;
     struct spec_deletion deletion = spec_deletion_of(current->body);
-    /* What owns nothing has nothing to wait for; a Pod ends before it goes anyway. */
+    /* An object without dependents has nothing to wait for, and a Pod terminates before it
+     * disappears anyway. */
     foreground =
         foreground && (control_owns(brain->control, current->key) ||
                        (is_workload(current) && spec_key_kind(current->key) != &spec_kind_pod));

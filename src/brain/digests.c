@@ -1,11 +1,11 @@
-/* Whether the peers were seen to hold the same state, and when: for people who ask how far behind
- * this one is. Nothing is decided by it. */
+/* Records when each peer's digest last matched this node's, to show users how far behind this node
+ * is. No decision depends on it. */
 #include <string.h>
 
 #include "base/memory.h"
 #include "brain_internal.h"
 
-/* The first that is not before `node`. */
+/* Returns the index of the first entry that is not below `node`. */
 static size_t place_of(const struct brain *brain, uint64_t node)
 {
     size_t low = 0, high = brain->digests_count;
@@ -29,7 +29,8 @@ void digests_note(struct brain *brain, uint64_t node, bool equal)
     struct member_view view;
     size_t place = place_of(brain, node);
     if (!is_at(brain, place, node)) {
-        if (!member_find(brain->members, node, &view)) /* as many as there are members */
+        /* This bounds the list by the number of members. */
+        if (!member_find(brain->members, node, &view))
             return;
         MEM_GROW(brain->digests, brain->digests_count, brain->digests_capacity);
         memmove(&brain->digests[place + 1], &brain->digests[place],

@@ -1,22 +1,20 @@
-/*
- * Writes whose client has seen a newer version than this member: it read or wrote at another one,
- * and what it knows is on its way here. Such a write is held for a moment, and the version asked
- * for, before it is called a conflict. Writes also wait here while the clock is being verified.
- */
+/* Defers writes whose client has seen a newer version on another node. The version is requested
+ * from peers, and the write waits briefly before it is treated as a conflict. Writes also wait here
+ * while the clock is being verified. */
 #include <string.h>
 
 #include "base/memory.h"
 #include "brain_internal.h"
 #include "store/revision.h"
 
-/* Rumours reach all members of a cluster within 150 ms (proto/gossip.md). */
+/* Gossip reaches all members within 150 ms (proto/gossip.md). */
 #define HELD_MS  200
 #define HELD_MAX 64
-/* Any of them may have it. */
+/* The number of peers to query. Any of them may have the version. */
 #define ASKED_MAX 8
 
 struct held {
-    struct brain_request request; /* which points into the rest */
+    struct brain_request request; /* Points into the fields below. */
     char *key;
     uint8_t *body;
     uint8_t uid[16];
@@ -102,7 +100,7 @@ void held_settle(struct brain *brain)
 
 boot_ms_t held_deadline(const struct brain *brain)
 {
-    /* The oldest is first. */
+    /* The oldest write is first. */
     return brain->held_count > 0 && !brain->clock.unverified ? brain->held[0].until_boot_ms
                                                              : BOOT_MS_NEVER;
 }

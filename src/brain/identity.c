@@ -6,14 +6,14 @@
 #include "base/memory.h"
 #include "brain_internal.h"
 
-/* Addresses that are asked. Beyond the peers there is room for addresses of the node itself. */
+/* Maximum addresses to query. TARGETS_MAX adds space for this node's own addresses. */
 #define PEERS_ASKED_MAX 16
 #define TARGETS_MAX     (PEERS_ASKED_MAX + 8)
 #define QUERY_MS        500
 /* One peer may have missed the last restart, so a second gets this long to respond. */
 #define SECOND_PEER_MS 100
-/* How long to wait for any peer when the address is unchanged. It delays a restart without peers.
- */
+/* How long to wait for any peer when the address is unchanged. This delays a restart without
+ * peers. */
 #define SILENCE_MS 1000
 /* How long the node may take to respond at another address. A lost SYN is resent after 1 s. */
 #define PROBE_MS 3000
@@ -25,15 +25,15 @@
 
 struct target {
     struct address address;
-    bool is_own; /* the node itself may be there */
+    bool is_own; /* This node itself may be running at the address. */
     bool failed, responded;
     boot_ms_t added_boot_ms, query_boot_ms;
-    boot_ms_t alive_until_boot_ms; /* this peer considers the node alive */
+    boot_ms_t alive_until_boot_ms; /* The peer considers this node alive until this time. */
 };
 
 /* One run of the node. */
 struct run {
-    uint64_t generation; /* 0: none is known */
+    uint64_t generation; /* 0 if no run is known. */
     uint32_t incarnation;
     struct address address;
 };
@@ -41,7 +41,7 @@ struct run {
 struct identity_check {
     struct identity_config config;
     boot_ms_t start_boot_ms, first_response_boot_ms;
-    struct run stored, seen; /* the last one on this disk; the last one that peers know */
+    struct run stored, seen; /* The last run on this disk, and the last run that peers know of. */
     struct target targets[TARGETS_MAX];
     size_t targets_count, replaced_count;
     bool in_use;
@@ -105,11 +105,12 @@ static void note_run(struct identity_check *check, struct run *run,
     *run = (struct run){.generation = record->generation,
                         .incarnation = record->incarnation,
                         .address = swim_address_of(&record->address)};
-    /* That includes our own address: a copy may have been given the original's --advertise. */
+    /* This includes the local address, because a copy may have been given the original's
+     * --advertise. */
     add(check, &run->address, true, now_boot_ms);
 }
 
-/* What peers know comes first: this disk may have run without them. */
+/* Prefers the run that peers know of, because this disk may have run without them. */
 static const struct run *last_run(const struct identity_check *check)
 {
     return check->seen.generation != 0 ? &check->seen : &check->stored;
@@ -136,12 +137,12 @@ void identity_check_tick(struct identity_check *check, boot_ms_t now_boot_ms,
     struct wire_identity_query query = {.node = check->config.node,
                                         .address.port = own->port != 0 ? own->port : 1};
     memcpy(query.address.ip, own->ip, sizeof(query.address.ip));
-    /* Agents before schema 10 respond to the first alone. */
+    /* Agents before schema 10 respond only to the first query. */
     wire_put_member_query(&payload, &(struct wire_member_query){.node = query.node});
     wire_put_identity_query(&payload, &query);
     for (size_t i = 0; i < check->targets_count; i++) {
         struct target *target = &check->targets[i];
-        /* Our own address is asked once, before this agent listens there. */
+        /* The local address is queried once, before this agent listens on it. */
         if (target->query_boot_ms > now_boot_ms ||
             (target->query_boot_ms != 0 && address_equal(&target->address, own)))
             continue;
@@ -195,7 +196,8 @@ void identity_check_take(struct identity_check *check, boot_ms_t now_boot_ms,
 }
 
 struct tally {
-    size_t peers_count, responded_count, open_count; /* open: neither responded nor failed */
+    /* `open_count` counts peers that have neither responded nor failed. */
+    size_t peers_count, responded_count, open_count;
     bool is_probing, is_seen_alive;
 };
 
@@ -205,13 +207,13 @@ static struct tally tally_of(const struct identity_check *check, boot_ms_t now_b
     for (size_t i = 0; i < check->targets_count; i++) {
         const struct target *target = &check->targets[i];
         bool is_open = !target->responded && !target->failed;
-        /* Behind NAT, a connection to our own address may simply be dropped. */
+        /* Behind NAT, a connection to the local address may simply be dropped. */
         bool is_here = address_equal(&target->address, &check->config.address);
         boot_ms_t until_boot_ms = target->added_boot_ms + (is_here ? QUERY_MS : PROBE_MS);
         tally.peers_count += !target->is_own;
         tally.responded_count += target->responded;
         tally.open_count += is_open && !target->is_own;
-        /* If another machine refuses the connection, its agent may be restarting. */
+        /* If another host refuses the connection, its agent may be restarting. */
         bool is_remote =
             memcmp(target->address.ip, check->config.address.ip, sizeof(target->address.ip)) != 0;
         tally.is_probing |= target->is_own && now_boot_ms < until_boot_ms &&
@@ -238,7 +240,7 @@ static enum identity_verdict judge(const struct identity_check *check, boot_ms_t
         return now_boot_ms < check->first_response_boot_ms + DEATH_MS ? IDENTITY_UNDECIDED
                                                                       : IDENTITY_UNREACHABLE;
     bool is_done;
-    if (tally.responded_count > 0) /* the reply follows the record in a message of its own */
+    if (tally.responded_count > 0) /* The reply follows the record in a separate message. */
         is_done = now_boot_ms >= check->first_response_boot_ms + SECOND_PEER_MS ||
                   (!is_elsewhere && (tally.responded_count > 1 || tally.open_count == 0));
     else if (is_elsewhere)

@@ -1,5 +1,5 @@
-/* How a simulation of many members begins in the middle: what a start of all of them would end in,
- * without its N x N packets. Nothing is encoded: who shares a process shares the blocks. */
+/* Lets a large simulation start from a formed cluster, without the N x N packets of a real startup.
+ * Nothing is encoded, because cores in one process share records. */
 #include "base/assert.h"
 #include "brain_internal.h"
 

@@ -1,17 +1,16 @@
-/*
- * The cluster's key ring: proto/keys.md. A ring counts (opens, seals, is advertised) when it is on
- * the disk; it travels only over streams, which prove the node at the other end and keep their
- * secrets whatever becomes of the key they were opened under.
- */
+/* Replicates the cluster's key ring (proto/keys.md). A ring is used to open, seal and advertise
+ * only once it is on disk. It travels only over streams, which authenticate the peer and provide
+ * forward secrecy. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "brain_internal.h"
 
-/* Between two looks for members whose keys differ, and for lost ones that may lack ours. */
+/* Check intervals for members whose keys differ, and for unreachable members that may lack the
+ * current key. */
 #define LOOK_MS      500
 #define LOOK_LOST_MS 5000
-/* Members that seal under an older key are answered with the ring, one in so long. */
+/* Rate limit for sending the ring to members that seal with an older key. */
 #define ANSWER_MS 100
 
 static struct bytes ring_key_name(void)
@@ -25,9 +24,9 @@ static void encode(const struct ring *ring, struct buf *ret_encoded)
     wire_key_ring_encode(&message, ret_encoded);
 }
 
-/* ---- what we hold and say */
+/* ---- the local ring */
 
-/* What the member record says; the first one seals. */
+/* Returns the fingerprints for the member record. The first is the sealing key. */
 static size_t fingerprints(const struct ring *ring, uint64_t ret_keys[RING_LIVE_MAX])
 {
     const struct wire_ring_key *live[RING_LIVE_MAX];
@@ -37,7 +36,7 @@ static size_t fingerprints(const struct ring *ring, uint64_t ret_keys[RING_LIVE_
     return count;
 }
 
-/* What a member record tells of a ring. */
+/* The summary of a ring that a member record advertises. */
 struct look {
     uint64_t keys[RING_LIVE_MAX];
     uint64_t keys_count;
@@ -75,7 +74,7 @@ static int decode(struct bytes encoded, struct ring *ret_ring, struct error *err
     wire_arena_fini(&arena);
     if (usable)
         return 0;
-    return error_set(error, ERROR_CORRUPT, "the key ring does not decode: %s",
+    return error_set(error, ERROR_CORRUPT, "cannot decode the key ring: %s",
                      verdict != WIRE_OK ? wire_verdict_name(verdict) : "it holds no key");
 }
 
@@ -135,7 +134,7 @@ void keys_persisted(struct brain *brain)
     swim_carry_out(brain);
 }
 
-/* ---- telling others */
+/* ---- sending the ring */
 
 static void send_ring(struct brain *brain, uint64_t node, const struct address *address,
                       uint8_t key_id)
@@ -155,7 +154,8 @@ static void send_to_member(struct brain *brain, const struct member_view *view, 
     send_ring(brain, view->node, &address, key_id);
 }
 
-/* News is told to some, who tell it on; who is missed is found by what it advertises. */
+/* Gossips the ring to a few peers, which pass it on. Missed members are found by their advertised
+ * fingerprints. */
 static void spread(struct brain *brain)
 {
     struct member_view targets[MEMBER_PICK_MAX];
@@ -176,7 +176,7 @@ void keys_ring_changed(struct brain *brain)
     spread(brain);
 }
 
-/* ---- what arrives */
+/* ---- receiving rings */
 
 bool keys_take(struct brain *brain, uint64_t node, const struct wire_key_ring *theirs)
 {
@@ -191,7 +191,7 @@ bool keys_take(struct brain *brain, uint64_t node, const struct wire_key_ring *t
     (void)ring_join_message(&received, theirs);
     struct look ours_now = look_of(&keys->ring), theirs_now = look_of(&received);
     if (memcmp(&ours_now, &theirs_now, sizeof(ours_now)) != 0)
-        send_to_member(brain, &view, 0); /* it lacks something that we know */
+        send_to_member(brain, &view, 0); /* The peer lacks some key. */
     if (verdict == RING_CHANGED)
         keys_ring_changed(brain);
     return true;
@@ -216,14 +216,14 @@ void keys_heard(struct brain *brain, uint64_t node, uint8_t key_id)
     if (count < 2 || live[0]->id == key_id || !member_find(brain->members, node, &view))
         return;
     if (view.record->keys_count > 0 && view.record->keys[0] == live[0]->fingerprint)
-        return; /* sent before it knew */
+        return; /* The packet was sent before the peer knew the new key. */
     keys->answer_boot_ms = brain->now.boot_ms + ANSWER_MS;
     send_to_member(brain, &view, key_id);
 }
 
-/* ---- looking for members whose keys differ */
+/* ---- finding members whose keys differ */
 
-/* A member of an older version tells nothing of other keys, and keeps none. */
+/* Older agents neither advertise nor keep keys of other purposes. */
 static bool differs(const struct look *look, const struct wire_member *record)
 {
     if (record->other_keys != 0 && record->other_keys != look->other_keys)
@@ -250,8 +250,8 @@ static bool any_differs(struct brain *brain, const struct look *look)
     return false;
 }
 
-/* One of the lost that may not have our key yet: under an older one, while we hold one. Where both
- * sides of a partition changed the key, nothing else would ever be opened. */
+/* Sends the ring to a random unreachable member, sealed with an older key if there is one. If both
+ * sides of a partition rotated the key, they could otherwise never communicate again. */
 static bool try_lost(struct brain *brain)
 {
     const struct wire_ring_key *live[RING_LIVE_MAX];

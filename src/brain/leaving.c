@@ -1,16 +1,13 @@
-/*
- * A node that leaves for good. It first hands its vote over, which may fail; then the node stays
- * and no pod has moved. Next its pods start elsewhere, the remaining ones stop, and the node tells
- * its peers that it has left. A taint in its member record announces the first two steps.
- */
+/* Removes this node from the cluster. The node first hands over its vote; if that fails, it stays
+ * and no pod has moved. Then its pods start elsewhere, the remaining ones stop, and it announces
+ * its departure. A taint in its member record signals the first two steps. */
 #include <string.h>
 
 #include "brain_internal.h"
 #include "place/eligible.h"
 #include "shoal/volume_moves.h"
 
-/* Of the pods that have to stop here: their grace period, 30 s by default, and the time that
- * clients need to go elsewhere. */
+/* Time for local pods to stop: the default grace period of 30 s plus the drain time. */
 #define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)
 /* Covers a successor that has just joined (5 s) and one change of the roster (at most 60 s). */
 #define HANDOVER_MS       75000
@@ -78,12 +75,12 @@ static void begin_moving(struct brain *brain)
 
 /* ---- handing the vote over (proto/registers.md 4.7) */
 
-/* The other nodes, as far as the vote is concerned. */
+/* Node counts for the vote handover. */
 struct census {
-    size_t staying_count;    /* have not left, and are not leaving */
-    size_t successors_count; /* those of them that are up */
-    size_t voters_up_count;  /* this node included */
-    bool is_announced;       /* this node has the taint */
+    size_t staying_count;    /* Other nodes that have not left and are not leaving. */
+    size_t successors_count; /* Staying nodes that are up. */
+    size_t voters_up_count;  /* Includes this node. */
+    bool is_announced;       /* This node has the leaving taint. */
 };
 
 static struct census take_census(const struct brain *brain)
@@ -124,9 +121,9 @@ static void stay(struct brain *brain, const char *obstacle)
 {
     effects_reply(brain->effects, brain->leave.request, ERROR_UNAVAILABLE,
                   (struct bytes){.data = NULL},
-                  "this node stays, because it cannot hand over its vote: %s. Start the nodes that "
-                  "are down (see `shoal lease list`), or leave with --force and then run `shoal "
-                  "lease reset --voters-are-lost` on a node that remains",
+                  "cannot leave: this node cannot hand over its vote: %s. Start the nodes that are "
+                  "down (see `shoal lease list`), or leave with --force and then run `shoal lease "
+                  "reset --voters-are-lost` on a remaining node",
                   obstacle);
     brain->leave = (struct leave){.step = LEAVE_NOT};
     set_taint(brain, NULL);
@@ -136,7 +133,7 @@ void leaving_roster_confirmed(struct brain *brain, bool confirmed)
 {
     struct leave *leave = &brain->leave;
     leave->asking = false;
-    /* A node without a vote asks only to learn the current roster. It needs no majority. */
+    /* A node without a vote queries only to learn the current roster. It needs no majority. */
     leave->confirmed = confirmed || !leave->voted;
     if (leave->confirmed)
         leave->check_boot_ms = brain->now.boot_ms;
@@ -173,7 +170,7 @@ void leaving_begin(struct brain *brain, const struct brain_request *request)
 {
     if (brain->leave.step != LEAVE_NOT) {
         effects_reply(brain->effects, request->id, ERROR_CONFLICT, (struct bytes){.data = NULL},
-                      "%s", "this node is leaving already");
+                      "%s", "this node is already leaving");
         return;
     }
     brain->leave = (struct leave){.step = LEAVE_HANDOVER,
@@ -192,7 +189,7 @@ static void stop_rest(struct brain *brain)
     struct control_output output = control_output_of(brain);
     size_t count = control_running(brain->control);
     if (count > 0)
-        effects_trace(brain->effects, "leaving: %zu pods had no place elsewhere, and stop", count);
+        effects_trace(brain->effects, "leaving: stopping %zu pods that could not be moved", count);
     brain->leaving = view.leaving = true;
     control_stop_all(brain->control, &view, &output);
     brain->leave.step = LEAVE_STOPPING;

@@ -1,4 +1,4 @@
-/* How much of the core's limits is in use (base/limit.h). */
+/* Measures the usage of the core's limits (base/limit.h). */
 #include "store/limits.h"
 #include "brain_internal.h"
 #include "service/limits.h"

@@ -1,9 +1,9 @@
-/* Tells readers what changed, in terms of what they see: objects, pods, nodes. */
+/* Notifies readers of changes to objects, pods and nodes. */
 #include <string.h>
 
 #include "brain_internal.h"
 
-/* A deleted object is shown once more to those who watch; one that is longer without its body. */
+/* Watchers get the last body of a deleted object only if it is at most this large. */
 #define LAST_BODY_BYTES_MAX ((size_t)64 << 10)
 
 struct bytes node_key(uint64_t node, uint8_t key[static 8])

@@ -1,4 +1,4 @@
-/* The problems of this node (shoal/problems.h). */
+/* Tracks and publishes this node's problems (shoal/problems.h). */
 #include <string.h>
 
 #include "base/assert.h"
@@ -27,7 +27,7 @@ static bool clear(struct problems *problems, size_t at)
 static bool set(struct problems *problems, size_t at, const struct problem *problem)
 {
     if (at == problems->count) {
-        /* Reasons are literals, so the program bounds their number. */
+        /* Reasons are string literals, so their number is bounded. */
         MEM_GROW(problems->items, problems->count, problems->capacity);
         problems->count++;
     } else if (problems->items[at].level == problem->level &&

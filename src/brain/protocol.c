@@ -1,13 +1,10 @@
-/*
- * Every message in words, for `gossip trace`. It looks at what comes in and at what a step sends
- * out, beside the code that acts on it: nothing is decided here, and nobody who does not watch pays
- * for it.
- */
+/* Formats every incoming and outgoing message for `gossip trace`. It only observes events and
+ * effects, and costs nothing unless tracing is on. */
 #include <string.h>
 
 #include "brain_internal.h"
 
-/* Records are what a packet carries besides: how many of each kind. */
+/* The number of gossip records of each kind in a packet. */
 struct rumours {
     uint32_t members, objects, claims, others;
 };
@@ -33,7 +30,7 @@ static bool count_rumour(enum wire_message_type type, struct rumours *rumours)
     }
 }
 
-/* "ping{seq=1}" without what the event is called anyway. */
+/* Appends the fields of a dump such as "ping{seq=1}", without the message name. */
 static void put_fields(const struct wire_message *message, struct buf *text)
 {
     size_t name_bytes = strlen(wire_message_type_name(message->type));
@@ -44,7 +41,7 @@ static void put_fields(const struct wire_message *message, struct buf *text)
     buf_fini(&dump);
 }
 
-/* The long lists of an exchange are counted. */
+/* Long anti-entropy lists are shown as counts. */
 static void put_message(const struct wire_message *message, struct buf *text)
 {
     if (message->type == WIRE_MESSAGE_SUMMARIES)
@@ -78,7 +75,7 @@ static void tell_rumours(struct brain *brain, enum effect_direction direction, u
     struct buf text = BUF_INIT;
     if (rumours->members + rumours->objects + rumours->claims + rumours->others == 0)
         return;
-    buf_printf(&text, "members=%u objects=%u claims=%u others=%u", rumours->members,
+    buf_printf(&text, "members=%u objects=%u assignments=%u others=%u", rumours->members,
                rumours->objects, rumours->claims, rumours->others);
     effects_trace_message(brain->effects, direction, node, "records", buf_text(&text));
     buf_fini(&text);
@@ -123,7 +120,7 @@ void protocol_came(struct brain *brain, const struct event *event)
 
 void protocol_goes(struct brain *brain, size_t first)
 {
-    size_t end = brain->effects->count; /* what is told here is appended behind */
+    size_t end = brain->effects->count; /* Tracing appends further effects. */
     for (size_t i = first; i < end; i++) {
         const struct effect effect = brain->effects->items[i];
         if (effect.kind == EFFECT_DATAGRAM || effect.kind == EFFECT_STREAM)

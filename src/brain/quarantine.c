@@ -1,7 +1,6 @@
-/*
- * Versions of objects that crashed an agent (docs/adr/0051). Each has a record, an ordinary
- * replicated object, so peers and later runs of this agent learn of it without a new message.
- */
+/* Quarantines object versions that crashed an agent (docs/adr/0051). Each has a record, an ordinary
+ * replicated object, so peers and later runs of this agent learn of it without a new message
+ * type. */
 #include "store/quarantine.h"
 
 #include <inttypes.h>
@@ -13,7 +12,7 @@
 #include "brain_internal.h"
 #include "spec/quarantine.h"
 
-/* A record outlives its version so long, because it counts toward blocking the namespace. */
+/* A record outlives its version by this long, because it counts toward blocking the namespace. */
 #define RECORD_KEEP_MS (24 * UINT64_C(3600000))
 #define TEND_EVERY_MS  UINT64_C(3600000)
 
@@ -44,9 +43,10 @@ bool quarantine_is_record(const char *key)
     return strncmp(key, BRAIN_QUARANTINE_PREFIX, strlen(BRAIN_QUARANTINE_PREFIX)) == 0;
 }
 
-/* ---- the set */
+/* ---- the quarantine set */
 
-/* Only objects of a kind can be quarantined. Hiding a ban or one of these records would lift it. */
+/* Only objects of a known kind can be quarantined. Hiding a ban or a quarantine record would lift
+ * it. */
 static struct brain_quarantine *add(struct quarantines *all, const char *key,
                                     const struct wire_version *version)
 {
@@ -179,8 +179,8 @@ void brain_restore_culprit(struct brain *brain, const struct trail_subject *culp
     item->since_wall_ms = brain->now.wall_ms;
 }
 
-/* Waits until the node is synchronized: it may have crashed on the release of a record that its
- * disk still holds. */
+/* Runs only once the node is synchronized, because it may have crashed on the release of a record
+ * that its disk still holds. */
 static void record_culprits(struct brain *brain)
 {
     struct quarantines *own = &brain->unrecorded;
@@ -244,7 +244,8 @@ void quarantine_tend(struct brain *brain)
         return;
     brain->quarantine_due_boot_ms = brain->now.boot_ms + TEND_EVERY_MS;
     record_culprits(brain);
-    for (size_t i = brain->quarantines.count; i > 0; i--) { /* a deletion shortens the list */
+    /* Backward, because a deletion shortens the list. */
+    for (size_t i = brain->quarantines.count; i > 0; i--) {
         const struct brain_quarantine item = brain->quarantines.items[i - 1];
         const struct store_request request = {
             .verb = STORE_DELETE, .key = item.record_key, .no_client = true};
@@ -289,7 +290,7 @@ uint64_t brain_hidden_count(const struct brain *brain)
     return store_hidden_count(brain->store);
 }
 
-/* ---- the trail */
+/* ---- the crash trail */
 
 const struct trail *brain_trail(const struct brain *brain)
 {

@@ -2,7 +2,7 @@
 
 #include "brain_internal.h"
 
-/* False: nothing more of this payload is worth a look. */
+/* Handles a membership message. Returns false if the rest of the payload must be dropped. */
 static bool take_swim(struct brain *brain, uint64_t node, const struct address *address,
                       const struct wire_message *message, bool stream)
 {
@@ -18,7 +18,7 @@ static bool take_swim(struct brain *brain, uint64_t node, const struct address *
 static void take_offer(struct brain *brain, const struct wire_offer *offer)
 {
     if (!brain->adoption_done || brain->bootstrap.pending || brain->clock.unverified)
-        return; /* it cannot decide yet; the peer goes on by itself */
+        return; /* This node cannot decide yet; the peer tries the next candidate. */
     struct control_view view = control_view_of(brain);
     struct control_output output = control_output_of(brain);
     control_offered(brain->control, &view, offer, &output);
@@ -31,8 +31,8 @@ static void take_evict(struct brain *brain, const struct wire_evict *evict)
     (void)control_evict(brain->control, &view, evict->pod_uid, evict->grace_ms, &output);
 }
 
-/* Of many peers that have what we lack, one at a time gives it: the same megabytes from each of
- * them would cost more than the wait for the next (proto/state.md 6.8). */
+/* Returns true if another peer is already sending a bulk transfer. Receiving the same megabytes
+ * from several peers would cost more than waiting (proto/state.md 6.8). */
 static bool is_given_by_another(struct brain *brain, uint64_t node,
                                 const struct wire_message *message)
 {
@@ -82,7 +82,8 @@ static void take_anti_entropy(struct brain *brain, uint64_t node, const struct a
     buf_fini(&stream);
 }
 
-/* What somebody lacks of what we hinted at: by datagrams, for that needs no connection. */
+/* Sends the records that a peer requested after a hint. Uses datagrams where possible, which need
+ * no connection. */
 static void answer_hinted(struct brain *brain, uint64_t node, const struct address *address,
                           const struct wire_want *want)
 {
@@ -108,8 +109,8 @@ static void answer_hinted(struct brain *brain, uint64_t node, const struct addre
     buf_fini(&record);
 }
 
-/* Counts what was dropped. The record's key hash when the same again would change nothing, else 0.
- */
+/* Applies a node's record, or counts it as implausible. Returns its key hash if receiving it again
+ * would change nothing, else 0. */
 static uint64_t take_record(struct brain *brain, uint64_t subject, uint64_t generation,
                             uint64_t seq, const struct wire_message *message, struct buf *answer)
 {
@@ -117,7 +118,7 @@ static uint64_t take_record(struct brain *brain, uint64_t subject, uint64_t gene
     bool unborn =
         member_find(brain->members, subject, &view) && generation > view.record->generation;
     if (unborn)
-        brain->unborn = subject; /* asked for in the next round */
+        brain->unborn = subject; /* Its member record is requested in the next round. */
     if (unborn || seq > RECORD_SEQ_MAX) {
         brain->stats.records_implausible++;
         return 0;
@@ -126,9 +127,8 @@ static uint64_t take_record(struct brain *brain, uint64_t subject, uint64_t gene
     if (subject == brain->node && seq > RECORD_SEQ_OWN_MAX)
         effects_fatal(
             brain->effects,
-            "a member has forged a record of this node that leaves no number for the next "
-            "one: start the agent again, which gives it a new generation; find the "
-            "member, and `shoal node ban` it");
+            "a member has forged a record of this node that exhausts its sequence numbers: restart "
+            "the agent to get a new generation, then find that member and run `shoal node ban`");
     return key_hash;
 }
 
@@ -240,7 +240,7 @@ static bool take(struct brain *brain, uint64_t node, const struct address *addre
     }
 }
 
-/* Who comes with a token is no member yet, and gets the keys, nothing else. */
+/* A node with a join token is not a member yet and may only request the keys. */
 static void receive_guest(struct brain *brain, const struct event *event)
 {
     struct wire_message message;
@@ -273,14 +273,15 @@ void receive_payload(struct brain *brain, const struct event *event)
     member_heard(brain->members, brain->now, node, address,
                  stream ? MEMBER_VIA_STREAM : MEMBER_VIA_DATAGRAM, &brain->member_output);
     if (stream && swim_address(brain, node, &known))
-        address = &known; /* a stream comes from an ephemeral port */
+        address = &known; /* A stream comes from an ephemeral port. */
     swim_carry_out(brain);
     keys_heard(brain, node, event->key_id);
     brain->spread_left = stream ? SPREAD_STREAM_MAX : UINT32_MAX;
     while (payload.size_bytes > 0) {
         struct wire_message message;
-        wire_arena_reset(&brain->arena); /* nothing of a message outlives its taking */
-        /* Over a stream comes what somebody found to differ: that is looked at, and answered. */
+        wire_arena_reset(&brain->arena); /* Nothing decoded outlives its message. */
+        /* Streams carry records that a peer found to differ, so they bypass the duplicate
+         * filter. */
         uint64_t key_hash = 0;
         size_t consumed_bytes =
             stream ? 0 : gossip_heard_size(brain->heard, brain->now, payload, &key_hash);
@@ -294,11 +295,12 @@ void receive_payload(struct brain *brain, const struct event *event)
             brain->stats.messages_refused++;
             brain->stats.refused_by_verdict[verdict]++;
             if (verdict != WIRE_UNKNOWN_TYPE)
-                break; /* where the next message begins is not known */
+                break; /* The start of the next message is unknown. */
         } else if (!heard &&
                    !take(brain, node, address, &message,
                          (struct bytes){payload.data, consumed_bytes}, stream ? &answer : NULL)) {
-            break; /* who forges a record has nothing else to say, and each costs a verification */
+            /* Drop the rest of a forger's payload, because each record costs a verification. */
+            break;
         }
         payload.data += consumed_bytes;
         payload.size_bytes -= consumed_bytes;

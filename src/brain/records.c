@@ -7,7 +7,7 @@
 #include "spec/kind.h"
 #include "spec/revision.h"
 
-/* ---- what control sees and may ask for */
+/* ---- inputs and outputs of the controllers */
 
 static bool has_clients(void *context, const struct wire_claim *claim)
 {
@@ -79,7 +79,7 @@ static uint64_t publish_claim(void *context, struct wire_claim *claim, const uin
     uint8_t workload_uid[16];
     memcpy(workload_uid, claim->slot.workload_uid, sizeof(workload_uid));
     if (store_write_claim(brain->store, brain->now, claim, &change) == STORE_LIMIT)
-        effects_trace(brain->effects, "claims: the limit is reached");
+        effects_trace(brain->effects, "the limit of pod assignments is reached");
     if (tell_first_count > 0) {
         struct buf payload = BUF_INIT;
         store_put_record(brain->store, &change, &payload);
@@ -173,8 +173,8 @@ static void publish_status(void *context, const struct wire_resources *allocated
     record_changed(brain, &change);
 }
 
-/* The object travels with the offers, so that the node can act at once. `again`: a datagram may
- * have been lost. */
+/* The object is sent with the offers, so that the node can act immediately. With `again`, a stream
+ * is used, because a datagram may have been lost. */
 static void send_offers(void *context, uint64_t node, const char *workload_key,
                         const struct wire_offer *offers, size_t offers_count, bool again)
 {
@@ -246,7 +246,7 @@ void records_restate_status(struct brain *brain)
     publish_status(brain, &allocated);
 }
 
-/* ---- changes of the store */
+/* ---- store changes */
 
 static void persist(struct brain *brain, const struct store_change *change)
 {
@@ -266,7 +266,7 @@ static void spread(struct brain *brain, const struct store_change *change)
     struct wire_summary summary = {.key_hash = 0};
     bool may_hint = store_summary_of(brain->store, change, &summary);
     store_put_record(brain->store, change, &record);
-    /* A newer version takes the place of an older one that still waits. */
+    /* A newer version replaces an older one that is still queued. */
     if (record.size_bytes > 0)
         (void)gossip_enqueue(brain->gossip, brain->now,
                              &(struct gossip_news){.class = GOSSIP_STATE,
@@ -324,7 +324,8 @@ static void mark(struct brain *brain, const struct store_change *change)
     }
 }
 
-/* Somebody's write lost to another one. Controllers of several nodes may write the same at once. */
+/* Returns true if a write lost to one with different content. Controllers on several nodes may
+ * write identical objects at once. */
 static bool loses_content(const struct store_change *change)
 {
     struct bytes lost = {.data = NULL}, kept = {.data = NULL};
@@ -346,7 +347,8 @@ void record_changed(struct brain *brain, const struct store_change *change)
         effects_trace(brain->effects,
                       "ConflictLost: the write of %s by node %016llx lost to a concurrent one",
                       change->key, (unsigned long long)change->loser->version.node);
-    if (change->visible || change->loser != NULL) /* an object shows what lost to it */
+    /* An object also shows the writes that lost to it. */
+    if (change->visible || change->loser != NULL)
         notify_change(brain, change);
     if (change->visible || change->spread)
         mark(brain, change);
@@ -379,7 +381,8 @@ void records_say_complete(struct brain *brain)
     records_restate_status(brain);
 }
 
-/* A node that has said all that it holds since a restart no longer holds what it did before. */
+/* Once a restarted node has announced all its assignments, those of its earlier generations are
+ * stale. */
 static void mark_before(struct brain *brain, const struct wire_message *message)
 {
     const struct wire_node_status *status = &message->as.node_status;
@@ -391,7 +394,8 @@ static void mark_before(struct brain *brain, const struct wire_message *message)
     }
 }
 
-/* Somebody holds a newer record of ours than we do: what we stand by is said again, newer. */
+/* A peer has a newer record of this node than this node does. Republishes the local state with a
+ * higher sequence number. */
 static void contradict(struct brain *brain, const struct wire_message *message)
 {
     struct store_change change;
@@ -411,7 +415,7 @@ static void contradict(struct brain *brain, const struct wire_message *message)
     record_changed(brain, &change);
 }
 
-/* Membership knows nothing of the node, or of the life of it that says this. */
+/* Returns true if membership does not know the record's node or its generation. */
 static bool comes_from_stranger(const struct brain *brain, const struct wire_message *message)
 {
     struct member_view view;
@@ -439,8 +443,7 @@ uint64_t records_apply(struct brain *brain, const struct wire_message *message, 
     if (verdict == STORE_LIMIT || verdict == STORE_NONSENSE || verdict == STORE_AHEAD)
         brain->stats.messages_refused++;
     clocks_note(brain, &change, message);
-    /* Of much that comes at once over a stream, others have the rest: they exchange it themselves.
-     */
+    /* Do not gossip a bulk transfer onward. Other nodes get the rest through anti-entropy. */
     brain->hushed = brain->spread_left == 0;
     if (change.spread && brain->spread_left > 0)
         brain->spread_left--;

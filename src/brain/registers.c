@@ -1,4 +1,4 @@
-/* Strong registers: what module `register` asks for, and what it is asked. */
+/* Connects the register module (strong registers and leases) to the rest of the core. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,13 +8,13 @@
 #include "brain_internal.h"
 #include "shoal/volume_moves.h"
 
-/* proto/registers.md 4.3. Stable: longer than the start of an agent and the end of a flapping link.
- * Gone: longer than a reboot, after which the voter would be back with what it promised. */
+/* See proto/registers.md 4.3. The first outlasts an agent's startup and a flapping link. The second
+ * outlasts a reboot, after which a voter returns with its promises. */
 #define VOTER_STABLE_MS 5000
 #define VOTER_GONE_MS   300000
 /* How often a lost majority is reported. Probes wake the core more often than this. */
 #define MAJORITY_LOOK_MS 2000
-/* The rumour of a newer roster takes the place of an older one's. */
+/* The gossip key of the roster, so that a newer roster replaces a queued older one. */
 #define ROSTER_RUMOUR UINT64_C(0x726f73746572)
 
 struct registers *strong_new(const struct brain_config *config)
@@ -24,7 +24,7 @@ struct registers *strong_new(const struct brain_config *config)
     return registers_new(&registers);
 }
 
-/* ---- what it asks for */
+/* ---- callbacks of the register module */
 
 static void send(void *context, uint64_t node, struct bytes payload)
 {
@@ -52,13 +52,12 @@ static void roster_changed(void *context, const struct register_roster *roster, 
     buf_fini(&payload);
     effects_trace(brain->effects, "roster: epoch %llu, %zu voters%s%s",
                   (unsigned long long)roster->epoch, roster->voters_count,
-                  register_roster_is_voter(roster, brain->node) ? ", this node among them" : "",
-                  roster->next_count > 0 ? ", being changed" : "");
+                  register_roster_is_voter(roster, brain->node) ? ", including this node" : "",
+                  roster->next_count > 0 ? ", changing" : "");
     if (foreign)
-        effects_trace(
-            brain->effects,
-            "ConflictLost: two clusters, founded apart, have met; leases and registers of the one "
-            "that this node was in are lost (shoal lease list shows what is held)");
+        effects_trace(brain->effects,
+                      "ConflictLost: two separately founded clusters have merged; the leases and "
+                      "registers of this node's cluster are lost (see shoal lease list)");
 }
 
 static uint64_t pick_peer(void *context)
@@ -106,7 +105,7 @@ static const struct register_member *list_members(void *context, size_t *ret_cou
                     (!live && was_replaced(brain, &view)),
         };
     }
-    /* Newcomers that have met only each other must not found a second roster. */
+    /* New nodes that have met only each other must not found a second roster. */
     bool may_found_wrongly =
         brain->bootstrap.pending && registers_roster(brain->registers)->epoch == 0;
     *ret_count = may_found_wrongly ? 0 : count;
@@ -123,14 +122,14 @@ static void put_answer(struct brain *brain, const struct register_result *result
                        struct buf *payload)
 {
     struct wire_register_answer answer = {.records_count = result->records_count};
-    /* Of a single register the key is known to the one who asked; a ballot is required, and tells
-     * nothing. */
+    /* The requester knows the key of a single register. The ballot is required but has no meaning
+     * here. */
     struct wire_register_record one = {.key = {(const uint8_t *)"-", 1},
                                        .promised = {.counter = 1, .node = brain->node},
                                        .has_value = true,
                                        .value = result->value,
                                        .age_ms = result->age_ms};
-    memcpy(&answer.records, &result->records, sizeof(answer.records)); /* encoders only read */
+    memcpy(&answer.records, &result->records, sizeof(answer.records)); /* Encoders only read. */
     if (result->has_value) {
         answer.records = &one;
         answer.records_count = 1;
@@ -147,8 +146,7 @@ static void put_answer(struct brain *brain, const struct register_result *result
     wire_register_answer_encode(&answer, payload);
 }
 
-/* Numbers of what this node's own controller asks, and of its leases; those of requests are small.
- */
+/* ID bits for this node's own register and lease requests. Client request IDs are small. */
 #define OWN_QUESTION (UINT64_C(1) << 63)
 #define OWN_LEASE    (UINT64_C(1) << 62)
 #define OWN_ROSTER   (OWN_QUESTION | OWN_LEASE)
@@ -165,8 +163,8 @@ static void answer_own(struct brain *brain, const struct register_result *result
     control_register_answered(brain->control, &answer, brain->now.boot_ms);
 }
 
-/* Holders of pods' leases begin with the id of their node (control/leases.c); 0: this one does not.
- */
+/* Parses the node ID at the start of a pod lease's holder (control/leases.c). Returns 0 if there is
+ * none. */
 static uint64_t node_of(struct bytes holder)
 {
     uint64_t node = 0;
@@ -180,7 +178,7 @@ static uint64_t node_of(struct bytes holder)
     return node;
 }
 
-/* Also of one that is dead. */
+/* Returns the name of the holder's node, even a dead one, or else the holder itself. */
 static struct bytes holder_name(const struct brain *brain, struct bytes holder)
 {
     struct member_view view;
@@ -228,12 +226,13 @@ static void reply(void *context, const struct register_result *result)
     buf_fini(&payload);
 }
 
-/* proto/registers.md 6.5. A workload's lease holds nothing that outlasts it but its token, which
- * the ballot floor preserves. A Lease stays visible to its clients for much longer. */
+/* See proto/registers.md 6.5. Nothing of a workload's lease must outlast it except the token, which
+ * the ballot floor preserves. A Lease object stays visible to its clients for much longer. */
 #define IDLE_MS       60000
 #define LEASE_IDLE_MS (UINT64_C(24) * 3600 * 1000)
 
-/* Whether the namespace in "leases/NAMESPACE/NAME" was deleted after the Lease was last renewed. */
+/* Returns true if the namespace in "leases/NAMESPACE/NAME" was deleted after the Lease was last
+ * renewed. */
 static bool outlived_namespace(const struct brain *brain, const struct register_idle *idle)
 {
     char key[REGISTER_KEY_BYTES_MAX + 16];
@@ -270,7 +269,7 @@ static struct register_output output_of(struct brain *brain)
                                     .is_obsolete = is_obsolete};
 }
 
-/* ---- what it is asked */
+/* ---- requests to the register module */
 
 static void submit(struct brain *brain, const struct register_request *request)
 {
@@ -315,7 +314,7 @@ void strong_persisted(struct brain *brain)
     registers_persisted(brain->registers, brain->now, brain->persisted_sequence, &output);
 }
 
-/* `settled_ms`: a voter that has come back counts after this long. */
+/* A voter that has returned counts only after `settled_ms`. */
 static bool has_majority(const struct brain *brain, uint64_t settled_ms)
 {
     const struct register_roster *roster = registers_roster(brain->registers);
@@ -344,14 +343,14 @@ static void report_lost_majority(struct brain *brain)
     if (key != NULL)
         buf_printf(
             &message,
-            "no majority of the voters is reachable, so no run starts of CronJobs with "
-            "concurrencyPolicy Forbid, such as %.60s; bring the voters back (shoal lease list)",
+            "no majority of the voters is reachable, so CronJobs with concurrencyPolicy Forbid, "
+            "such as %.60s, cannot run; bring the voters back (see shoal lease list)",
             strchr(key, '/') + 1);
     problems_set(brain, "NoMajority", PROBLEM_ERROR,
                  is_lost && registers_roster(brain->registers)->epoch != 0
-                     ? "most voters are down, so no lease is granted and no volume is bound or "
-                       "moved. Bring them back. If they are lost for good, for example because "
-                       "they were reinstalled, run `shoal lease reset --voters-are-lost`"
+                     ? "most voters are down, so leases cannot be granted and volumes cannot be "
+                       "bound or moved. Bring them back. If they are permanently lost, for example "
+                       "reinstalled, run `shoal lease reset --voters-are-lost`"
                      : NULL);
     problems_set(brain, "CronJobsBlocked", PROBLEM_ERROR, buf_text(&message));
     buf_fini(&message);
@@ -367,7 +366,7 @@ void strong_timer(struct brain *brain)
     bindings_continue(brain, &output);
 }
 
-/* Shorter than a client's: what is asked again must not wait for what is lost. */
+/* Shorter than a client's timeout, so that a retry does not wait for a lost request. */
 #define CONTROL_TIMEOUT_MS 2000
 
 void strong_lease(struct brain *brain, const struct control_lease_request *request)

@@ -14,7 +14,8 @@ static const enum store_verb store_verbs[] = {
     [BRAIN_DELETE] = STORE_DELETE,
 };
 
-/* Unique by node, start and counter; random bits on top (RFC 9562 5.4: version 4). */
+/* Generates a unique UID from the node ID, generation, a counter and random bits (RFC 9562 5.4:
+ * version 4). */
 static void make_uid(struct brain *brain, uint8_t ret_uid[static 16])
 {
     const uint64_t words[] = {brain->node, brain->config.self.generation, brain->uids_count++,
@@ -46,7 +47,7 @@ static void reply_error(struct brain *brain, uint64_t request, const struct erro
                   error->message);
 }
 
-/* Answers when all that was written so far is on disk. Takes the payload. */
+/* Replies once all writes so far are durable. Takes ownership of `payload`. */
 static void reply_when_durable(struct brain *brain, uint64_t request, struct buf *payload)
 {
     MEM_GROW(brain->replies, brain->replies_count, brain->replies_capacity);
@@ -75,7 +76,7 @@ void replies_release(struct brain *brain)
     brain->replies_count = kept_count;
 }
 
-/* ---- deleting one pod of a workload: its node stops it, and its slot is filled again */
+/* ---- deleting one pod of a workload: its node stops it, and the slot is filled again */
 
 struct pod_search {
     struct bytes name;
@@ -96,7 +97,7 @@ static bool match_pod(void *context, const struct wire_claim *claim)
     return false;
 }
 
-/* The pod that a request names by "pods/NAMESPACE/NAME", wherever it is. */
+/* Finds the pod with the key "pods/NAMESPACE/NAME" on any node. */
 static bool find_pod(const struct brain *brain, const struct brain_request *request,
                      struct pod_search *ret_search)
 {
@@ -108,7 +109,7 @@ static bool find_pod(const struct brain *brain, const struct brain_request *requ
     return ret_search->found;
 }
 
-/* `record`: what its node must know first; may be empty. */
+/* Asks the pod's node to stop it. `record`, which may be empty, is delivered first. */
 static void stop_pod(struct brain *brain, const struct pod_search *pod, uint32_t grace_ms,
                      struct bytes record)
 {
@@ -144,7 +145,7 @@ static bool evict_pod(struct brain *brain, const struct brain_request *request)
         return false;
     if (request->precondition_uid != NULL &&
         memcmp(request->precondition_uid, pod.pod_uid, sizeof(pod.pod_uid)) != 0) {
-        (void)error_set(&error, ERROR_CONFLICT, "the pod of that name has another uid");
+        (void)error_set(&error, ERROR_CONFLICT, "the pod with that name has a different UID");
         reply_error(brain, request->id, &error);
         return true;
     }
@@ -161,8 +162,8 @@ static bool evict_pod(struct brain *brain, const struct brain_request *request)
     return true;
 }
 
-/* A Pod is deleted with a grace period of its own: its node hears of both at once, for without the
- * deletion it would start the pod again. */
+/* Stops a Pod that is deleted with an explicit grace period. Its node gets the deletion in the same
+ * message, or it would start the pod again. */
 static void hurry_pod(struct brain *brain, const struct brain_request *request,
                       const struct store_change *change)
 {
@@ -182,7 +183,7 @@ static bool full(const struct brain *brain, const struct brain_request *request,
     bool needs_others = request->ack == BRAIN_ACK_MAJORITY || request->ack == BRAIN_ACK_ALL;
     if (brain->replies_count < REPLIES_MAX && !(needs_others && acks_full(brain)))
         return false;
-    (void)error_set(error, ERROR_LIMIT, "%d writes wait for the disk already; try again",
+    (void)error_set(error, ERROR_LIMIT, "%d writes are already waiting for the disk; try again",
                     REPLIES_MAX);
     return true;
 }
@@ -208,7 +209,7 @@ static void change_keys(struct brain *brain, const struct brain_request *request
 
 /* ---- writes */
 
-/* What the others must have: the version that was written, or that stands already. */
+/* Waits until peers have the written version, or the existing one if nothing changed. */
 static void wait_for_others(struct brain *brain, const struct brain_request *request,
                             const struct store_change *change, struct buf *payload)
 {
@@ -286,7 +287,8 @@ void request_take(struct brain *brain, const struct brain_request *request)
     if (result != NULL) {
         struct store_object last = *result;
         if (request->verb != BRAIN_DELETE && write.verb == STORE_DELETE)
-            last.body = (struct bytes){body.data, body.size_bytes}; /* as the client wrote it */
+            /* Return the body as the client wrote it. */
+            last.body = (struct bytes){body.data, body.size_bytes};
         object_encode(&last, &payload);
     }
     if (!request->dry_run) {

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 
-#define CLOCK_MAX UINT64_C(4611686018427387904) /* of the schema: proto/gossip.toml */
+#define CLOCK_MAX UINT64_C(4611686018427387904) /* The maximum in proto/gossip.toml. */
 
 static const uint8_t no_secret[sizeof(((struct wire_ring_key *)NULL)->secret)];
 
@@ -25,7 +25,8 @@ static bool makes_sense(const struct wire_ring_key *key)
            key->changed <= CLOCK_MAX && has_secret(key) == (key->phase != WIRE_KEY_PHASE_REMOVED);
 }
 
-/* True if `a` counts before `b`: a total order, since fingerprints differ. */
+/* Returns true if `a` takes precedence over `b`. The order is total, because fingerprints
+ * differ. */
 static bool counts_before(const struct wire_ring_key *a, const struct wire_ring_key *b)
 {
     if (a->phase != b->phase)
@@ -43,7 +44,7 @@ static bool has_id(const struct wire_ring_key *const *live, size_t count, uint8_
     return false;
 }
 
-/* The best of those that are left, as often as there is room: 8 times 64 looks. */
+/* A selection sort, with at most 8 * 64 comparisons. */
 size_t ring_live(const struct ring *ring, const struct wire_ring_key *ret_live[RING_LIVE_MAX])
 {
     size_t count = 0;
@@ -122,7 +123,7 @@ static int compare(const struct wire_ring_key *a, const struct wire_ring_key *b)
     return (a->fingerprint > b->fingerprint) - (a->fingerprint < b->fingerprint);
 }
 
-/* How many keys are the cluster's own: they stand first. */
+/* Returns the number of cluster keys, which come first. */
 static size_t count_own(const struct ring *ring)
 {
     size_t count = 0;
@@ -131,7 +132,7 @@ static size_t count_own(const struct ring *ring)
     return count;
 }
 
-/* False: no room. */
+/* Returns false if the ring is full. */
 static bool add(struct ring *ring, const struct wire_ring_key *key)
 {
     size_t at = 0;
@@ -257,7 +258,7 @@ struct wire_key_ring ring_message(const struct ring *ring)
     struct wire_key_ring message = {.keys_count = own_count,
                                     .others_count = ring->count - own_count};
     const struct wire_ring_key *keys = ring->keys, *others = &ring->keys[own_count];
-    memcpy(&message.keys, &keys, sizeof(message.keys)); /* encoders only read */
+    memcpy(&message.keys, &keys, sizeof(message.keys)); /* Encoders only read. */
     memcpy(&message.others, &others, sizeof(message.others));
     return message;
 }

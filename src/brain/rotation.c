@@ -1,10 +1,9 @@
-/* The steps of a rotation, as a user asks for them, and who stands in the way of one
- * (proto/keys.md). */
+/* The steps of a key rotation, and the checks for members that block one (proto/keys.md). */
 #include <string.h>
 
 #include "brain_internal.h"
 
-/* Names up to three members that stand in the way. */
+/* The members that block a step; up to three are named. */
 struct obstacle {
     size_t count;
     char names[256];
@@ -32,7 +31,7 @@ static bool holds(const struct wire_member *record, uint64_t fingerprint)
     return false;
 }
 
-/* The member could not open anything of ours, and we nothing of its. */
+/* Returns true if the member would have no key in common with this node. */
 static bool would_be_locked_out(const struct ring *ring, const struct wire_member *record,
                                 uint64_t removed)
 {
@@ -57,7 +56,7 @@ static int may_use(struct brain *brain, const struct wire_ring_key *key, struct 
     if (obstacle.count == 0)
         return 0;
     return error_set(error, ERROR_UNAVAILABLE,
-                     "%zu living members have not confirmed key %u yet: %s%s", obstacle.count,
+                     "%zu live members have not confirmed key %u yet: %s%s", obstacle.count,
                      key->id, obstacle.names, obstacle.count > 3 ? ", ..." : "");
 }
 
@@ -76,15 +75,14 @@ static int may_remove(struct brain *brain, const struct wire_ring_key *key, bool
             obstruct(&away, view.record);
     }
     if (sealing.count > 0)
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "%zu living members still seal with key %u: %s%s", sealing.count, key->id,
-                         sealing.names, sealing.count > 3 ? ", ..." : "");
+        return error_set(error, ERROR_UNAVAILABLE, "%zu live members still seal with key %u: %s%s",
+                         sealing.count, key->id, sealing.names, sealing.count > 3 ? ", ..." : "");
     if (away.count > 0 && !force)
-        return error_set(error, ERROR_CONFLICT,
-                         "%zu members are away that know no other key and would be locked out: "
-                         "%s%s; wait for them, or ban them, or `shoal key revoke %u`, after which "
-                         "they need a new token",
-                         away.count, away.names, away.count > 3 ? ", ..." : "", key->id);
+        return error_set(
+            error, ERROR_CONFLICT,
+            "%zu unreachable members know no other key and would be locked out: %s%s; wait for "
+            "them, ban them, or run `shoal key revoke %u`, after which they need a new token",
+            away.count, away.names, away.count > 3 ? ", ..." : "", key->id);
     return 0;
 }
 
@@ -95,18 +93,19 @@ static int check_install(struct brain *brain, const struct wire_ring_key *key, s
     for (size_t i = 0; i < count; i++)
         if (live[i]->phase == WIRE_KEY_PHASE_INSTALLED)
             return error_set(error, ERROR_CONFLICT,
-                             "key %u is being brought in already; go on with that one",
+                             "key %u is already being installed; finish that rotation first",
                              live[i]->id);
     if (count == RING_LIVE_MAX)
-        return error_set(error, ERROR_LIMIT,
-                         "the ring holds %d keys; remove one first: shoal key revoke ID",
-                         RING_LIVE_MAX);
+        return error_set(
+            error, ERROR_LIMIT,
+            "the key ring already holds %d keys; remove one first with `shoal key revoke ID`",
+            RING_LIVE_MAX);
     if (ring_find_live(&brain->keys.ring, key->id) != NULL)
-        return error_set(error, ERROR_EXISTS, "key id %u is taken", key->id);
+        return error_set(error, ERROR_EXISTS, "key ID %u is already in use", key->id);
     return 0;
 }
 
-/* ---- keys with another purpose than to seal packets */
+/* ---- keys with a purpose other than sealing packets */
 
 static int step_of_other(struct brain *brain, const struct brain_request *request,
                          struct wire_ring_key *ret_key, struct error *error)
@@ -118,10 +117,11 @@ static int step_of_other(struct brain *brain, const struct brain_request *reques
     if (request->verb == BRAIN_KEY_INSTALL) {
         ret_key->phase = WIRE_KEY_PHASE_USED;
         if (count > 0 && !request->force)
-            return error_set(error, ERROR_EXISTS, "there is a key with that purpose already");
+            return error_set(error, ERROR_EXISTS, "a key with that purpose already exists");
         return count < BRAIN_KEYS_MAX
                    ? 0
-                   : error_set(error, ERROR_LIMIT, "the ring holds %d keys with that purpose",
+                   : error_set(error, ERROR_LIMIT,
+                               "the key ring already holds %d keys with that purpose",
                                BRAIN_KEYS_MAX);
     }
     for (size_t i = 1; i < count; i++)
@@ -132,8 +132,8 @@ static int step_of_other(struct brain *brain, const struct brain_request *reques
             return 0;
         }
     if (count > 0 && used[0]->fingerprint == ret_key->fingerprint)
-        return error_set(error, ERROR_CONFLICT, "the key is in use; bring in another first");
-    return error_set(error, ERROR_NOT_FOUND, "there is no such key");
+        return error_set(error, ERROR_CONFLICT, "the key is in use; install another first");
+    return error_set(error, ERROR_NOT_FOUND, "no such key");
 }
 
 static int step_of(struct brain *brain, const struct brain_request *request,
@@ -150,7 +150,7 @@ static int step_of(struct brain *brain, const struct brain_request *request,
     }
     const struct wire_ring_key *key = ring_find_live(ring, request->key_id);
     if (key == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "there is no key %u: see `shoal key list`",
+        return error_set(error, ERROR_NOT_FOUND, "key %u not found; see `shoal key list`",
                          request->key_id);
     *ret_key = *key;
     if (request->verb == BRAIN_KEY_USE) {
@@ -160,14 +160,13 @@ static int step_of(struct brain *brain, const struct brain_request *request,
     (void)ring_live(ring, live);
     if (live[0] == key)
         return error_set(error, ERROR_CONFLICT,
-                         "key %u is the one that seals; `shoal key rotate` brings in another first",
-                         key->id);
+                         "key %u is the active key; run `shoal key rotate` first", key->id);
     ret_key->phase = WIRE_KEY_PHASE_REMOVED;
     memset(ret_key->secret, 0, sizeof(ret_key->secret));
     return may_remove(brain, key, request->force, error);
 }
 
-/* The other keys with the purpose of `key`, as tombstones. Returns how many. */
+/* Lists tombstones for the other keys with the purpose of `key`. Returns their number. */
 static size_t retire_others(const struct ring *ring, const struct wire_ring_key *key,
                             struct wire_ring_key ret_keys[BRAIN_KEYS_MAX])
 {
@@ -193,13 +192,13 @@ int keys_change(struct brain *brain, const struct brain_request *request, struct
     key.changed = ring_next_clock(&brain->keys.ring, brain->now.wall_ms);
     if (key.changed == 0)
         return error_set(error, ERROR_LIMIT,
-                         "the clock of the key ring is at its end: a member has forged it");
+                         "the key ring's clock is exhausted: a member has forged it");
     changed[0] = key;
     if (request->verb == BRAIN_KEY_INSTALL && key.purpose == WIRE_KEY_PURPOSE_AUTHORITY)
         count += retire_others(&brain->keys.ring, &key, changed + 1);
     enum ring_verdict verdict = ring_join(&brain->keys.ring, changed, count);
     if (verdict == RING_REFUSED)
-        return error_set(error, ERROR_LIMIT, "the key ring has no room for it");
+        return error_set(error, ERROR_LIMIT, "the key ring is full");
     if (verdict == RING_CHANGED)
         keys_ring_changed(brain);
     return 0;

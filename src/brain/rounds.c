@@ -1,9 +1,9 @@
-/* Rounds of anti-entropy: when, with whom, and whether this member has what the others have. */
+/* Schedules anti-entropy rounds, picks their peers, and decides when this node is synchronized. */
 #include "brain_internal.h"
 
-/* Records of a node, or of a life of it, that membership has never heard of: it died before we
- * came, while whoever told us of the members did not know of it. Until that is known it cannot be
- * dead, and what it claims would stand. */
+/* The store may have records of a node or generation that membership does not know, because it died
+ * before this node joined. Until its member record arrives it cannot be declared dead, and its
+ * assignments stay valid. This limits the queries for such nodes per round. */
 #define STRANGERS_ASKED_MAX 8
 
 struct strangers {
@@ -24,7 +24,7 @@ static bool ask_for_stranger(void *context, uint64_t node, uint64_t generation)
     return ++strangers->count < STRANGERS_ASKED_MAX;
 }
 
-/* Appends a query for each. O(n), but only after something changed, or while there are some. */
+/* Appends a query for each unknown node. O(n), but only after a change or while there are any. */
 static bool ask_for_strangers(struct brain *brain, struct buf *queries)
 {
     struct strangers strangers = {.brain = brain, .queries = queries};
@@ -61,8 +61,8 @@ void rounds_sync_with(struct brain *brain, uint64_t node)
         brain->first_exchange_boot_ms = brain->now.boot_ms;
 }
 
-/* Under writes that never pause two roots may never be seen equal; and who finds nobody has nobody
- * to ask. */
+/* Under constant writes the roots may never match, and a node without peers has nothing to compare
+ * with. */
 void rounds_assume_synced(struct brain *brain)
 {
     if ((brain->synced && !brain->stranger) || brain->bootstrap.pending)
@@ -77,8 +77,8 @@ void rounds_assume_synced(struct brain *brain)
         brain->stranger = false;
 }
 
-/* In a storm no two members are ever equal, and looking for what is on its way costs as much: but
- * one hint in ten thousand is lost with both of its answers. */
+/* During an update storm no two members ever match, and searching for in-flight records is costly.
+ * Rounds still run, because one hint in ten thousand is lost along with both of its responses. */
 static uint64_t sync_period_ms(const struct brain *brain)
 {
     if (brain->synced && brain->rounds_behind == 0 && gossip_in_storm(brain->gossip, brain->now))
@@ -87,7 +87,7 @@ static uint64_t sync_period_ms(const struct brain *brain)
     return equal ? SYNC_PERIOD_MS : SYNC_FAST_PERIOD_MS;
 }
 
-/* Who did not run for a while has missed what was told meanwhile. */
+/* A process that was paused has missed the updates that were gossiped meanwhile. */
 static void note_gap(struct brain *brain)
 {
     uint64_t gaps = member_gaps(brain->members);
@@ -105,20 +105,20 @@ void rounds_due(struct brain *brain)
     uint64_t period_ms = sync_period_ms(brain);
     uint64_t latest_boot_ms = brain->now.boot_ms + period_ms + period_ms / 4;
     if (period_ms == SYNC_STORM_PERIOD_MS && brain->sync_boot_ms > latest_boot_ms)
-        brain->sync_boot_ms = latest_boot_ms; /* it was planned before the storm */
+        brain->sync_boot_ms = latest_boot_ms; /* The round was scheduled before the storm. */
     if (brain->now.boot_ms < brain->sync_boot_ms)
         return;
     brain->differs = false;
     brain->rounds_behind -= brain->rounds_behind > 0;
     brain->sync_boot_ms = brain->now.boot_ms + prng_between(&brain->prng, period_ms - period_ms / 4,
                                                             period_ms + period_ms / 4);
-    /* Whatever waited since the last round found no packet to ride on. */
+    /* A digest that is still waiting since the last round found no packet to piggyback on. */
     bool quiet = brain->synced && period_ms == SYNC_PERIOD_MS && !brain->digest_waits &&
                  !clocks_query_due(brain) && !knows_strangers(brain);
     brain->digest_waits = quiet;
     if (quiet)
         return;
-    /* The same peer can be asked for its records and for the time. */
+    /* One peer can be queried for both its records and its time. */
     bool clock = clocks_query_due(brain);
     uint64_t source = bootstrap_next_peer(brain);
     if (source != 0)
@@ -128,8 +128,8 @@ void rounds_due(struct brain *brain)
         rounds_sync_with(brain, targets[0].node);
 }
 
-/* What only waits for a packet to ride on comes with the next thing that happens: it is worth no
- * wake-up of its own, of which an idle agent has three a second. */
+/* A digest that only needs to piggyback waits for the next event and gets no wakeup of its own. An
+ * idle agent wakes three times per second anyway. */
 boot_ms_t rounds_deadline(const struct brain *brain)
 {
     bool rides = brain->synced && !brain->differs && brain->rounds_behind == 0 &&

@@ -1,5 +1,5 @@
-/* News leaves: in packets of its own to random members, and what they may lack is hinted at
- * (proto/gossip.md 8.3, proto/state.md 6.9). */
+/* Sends queued updates to random members in dedicated packets, with hints about records they may
+ * lack (proto/gossip.md 8.3, proto/state.md 6.9). */
 #include "brain_internal.h"
 
 static void put_hints(struct brain *brain, struct buf *packet, size_t members_count)

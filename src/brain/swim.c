@@ -6,7 +6,7 @@
 #include "brain_internal.h"
 #include "place/eligible.h"
 
-/* A digest without buckets: a message of two fields. */
+/* The size of a digest without buckets, which has two fields. */
 #define DIGEST_BYTES_MAX 32
 
 struct member_table *swim_new_table(const struct brain_config *config, struct instant now)
@@ -79,7 +79,7 @@ bool swim_all_support(const struct brain *brain, uint16_t schema)
     return true;
 }
 
-/* ---- candidates and healing */
+/* ---- candidates and failover */
 
 static void set_allocated(struct control_member *candidate, const struct wire_node_status *status)
 {
@@ -123,7 +123,7 @@ void swim_refresh_candidate(struct brain *brain, const struct wire_node_status *
     size_t low = 0;
     size_t high = brain->candidates_count;
     if (brain->candidates_stale)
-        return; /* all will be made anew */
+        return; /* All candidates will be rebuilt. */
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         if (brain->candidates[middle].node < status->node)
@@ -175,10 +175,10 @@ boot_ms_t swim_hold_deadline(const struct brain *brain)
     return brain->start_boot_ms + START_HOLD_MS;
 }
 
-/* ---- carrying out */
+/* ---- handling membership output */
 
-/* The digest of a quiet round rides on what is sent anyway: a packet of its own is ten times as
- * large. */
+/* The digest of a quiet round piggybacks on other traffic, because a separate packet would be ten
+ * times larger. */
 static void put_digest(struct brain *brain, uint64_t node, struct buf *packet)
 {
     if (!brain->digest_waits || packet->size_bytes > DATAGRAM_BYTES_MAX - DIGEST_BYTES_MAX ||
@@ -202,7 +202,7 @@ static void send_datagram(struct brain *brain, const struct member_output_item *
     buf_fini(&packet);
 }
 
-/* Its claims count no more, or again. */
+/* Makes a node's assignments stale up to `generation`, and valid above it. */
 static void set_void(struct brain *brain, uint64_t node, uint64_t generation)
 {
     store_set_node_void(brain->store, node, generation);
@@ -220,7 +220,8 @@ static bool lives(enum member_status status)
     return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
 }
 
-/* Whether somebody is in doubt matters to nobody but the doubters: pods go to both. */
+/* Returns true if a member only changed between alive and suspect, which does not affect
+ * placement. */
 static bool is_doubt(const struct member_output_item *item)
 {
     bool told = item->change == MEMBER_CHANGE_JOINED || item->change == MEMBER_CHANGE_RESTARTED ||
@@ -240,8 +241,9 @@ static void member_changed(struct brain *brain, const struct member_output_item 
         set_void(brain, item->node, view.record->generation);
     else if (item->status_new == MEMBER_ALIVE &&
              store_claim_is_void(brain->store, item->node, view.record->generation))
-        /* This life goes on, and with it its claims. Those of earlier ones stay void: the node says
-         * anew what it holds, also when a restart was taken for dead before it was heard. */
+        /* This generation is alive, so its assignments are valid. Those of earlier generations stay
+         * stale: the node republishes what it holds, even if it was declared dead during a
+         * restart. */
         set_void(brain, item->node, view.record->generation - 1);
     if (item->change == MEMBER_CHANGE_UPDATED && place_repels(view.record))
         records_mark_holder(brain, item->node);
@@ -295,7 +297,7 @@ void swim_marked(struct brain *brain, struct bytes encoded)
         control_set_devices(brain->control, &marked.capacity);
         member_update_self(brain->members, brain->now, &record, &brain->member_output);
         swim_carry_out(brain);
-        if (place_repels(&record)) { /* our pods may have to go */
+        if (place_repels(&record)) { /* Local pods may have to be evicted. */
             brain->candidates_stale = true;
             records_mark_holder(brain, brain->node);
         }
@@ -359,8 +361,8 @@ static void carry_out(struct brain *brain, const struct member_output_item *item
         return;
     case MEMBER_HOLDING:
         brain->members_changed = true;
-        effects_trace(brain->effects, "isolation guard: healing %s",
-                      item->holding ? "is on hold" : "goes on");
+        effects_trace(brain->effects, "isolation guard: rescheduling %s",
+                      item->holding ? "is on hold" : "has resumed");
         return;
     case MEMBER_SYNC_WITH:
         rounds_sync_with(brain, item->node);
@@ -387,11 +389,11 @@ static void carry_out(struct brain *brain, const struct member_output_item *item
 
 void swim_carry_out(struct brain *brain)
 {
-    /* Rumours first, so that the packets of the same breath carry them. */
+    /* Queue broadcasts first, so that the packets of this batch carry them. */
     for (size_t i = 0; i < brain->member_output.count; i++)
         if (brain->member_output.items[i].kind == MEMBER_BROADCAST)
             carry_out(brain, &brain->member_output.items[i]);
-    /* Whatever is more than sending may have replaced a record that a candidate points to. */
+    /* Any item other than a send may have replaced a record that a candidate points to. */
     for (size_t i = 0; i < brain->member_output.count; i++)
         if (brain->member_output.items[i].kind != MEMBER_SEND_DATAGRAM &&
             brain->member_output.items[i].kind != MEMBER_SEND_STREAM)
@@ -402,7 +404,7 @@ void swim_carry_out(struct brain *brain)
     member_output_clear(&brain->member_output);
 }
 
-/* ---- accounts */
+/* ---- statistics */
 
 void swim_stats(const struct brain *brain, struct brain_stats *stats)
 {

@@ -8,7 +8,7 @@
 #include "store/deleted_version.h"
 #include "store/revision.h"
 
-/* Handed out as they are: the structs have the same members in the same order. */
+/* Objects are copied as they are, so both structs must have the same layout. */
 _Static_assert(sizeof(struct brain_object) == sizeof(struct store_object),
                "one layout for both views");
 _Static_assert(offsetof(struct brain_object, body) == offsetof(struct store_object, body),
@@ -333,7 +333,7 @@ struct wire_coordinate brain_coordinate(const struct brain *brain)
     return member_coordinate(brain->members);
 }
 
-/* ---- accounts */
+/* ---- statistics */
 
 static void copy_store_stats(const struct brain *brain, struct brain_stats *stats)
 {

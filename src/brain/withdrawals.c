@@ -1,30 +1,29 @@
-/*
- * Withdraws a pod that is to stop from the endpoints on all machines (proto/placement.md 5.2). A
- * machine forwards by the table in its kernel, also while its agent restarts. So this node asks
- * each member until it confirms, and then tells control, which limits how long the pod waits.
- */
+/* Removes a terminating pod from the endpoints on all nodes (proto/placement.md 5.2). A node keeps
+ * forwarding by its kernel tables even while its agent restarts. This node therefore queries each
+ * member until it confirms, and then notifies the controllers, which limit how long the pod
+ * waits. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "brain_internal.h"
 
-/* Members asked for one pod. In larger clusters the others hear of it by rumour, in less than half
- * of the time that the pod goes on serving. */
+/* Maximum members queried per pod. In larger clusters the others learn by gossip, in less than half
+ * the time that the pod keeps serving. */
 #define ASKED_MAX 64
-/* Between two queries to a member: about what an agent needs to restart and catch up. */
+/* Interval between queries to a member: about the time an agent needs to restart and catch up. */
 #define ASK_AGAIN_MS 200
 
-/* Invariant: this node has a claim for the pod, or had one at the last query. */
+/* Invariant: this node has an assignment for the pod, or had one at the last query. */
 struct withdrawal {
     uint8_t pod_uid[16];
     boot_ms_t ask_boot_ms, until_boot_ms;
     size_t nodes_count;
-    uint64_t nodes[ASKED_MAX]; /* that have not confirmed */
+    uint64_t nodes[ASKED_MAX]; /* The members that have not confirmed. */
 };
 
-/* Returns true if the member's machine may forward to pods. A dead member that is not evictable
- * yet may be an agent that restarts. */
+/* Returns true if the member may forward traffic to pods. A dead member that is not evictable yet
+ * may be a restarting agent. */
 static bool may_forward(const struct brain *brain, const struct member_view *view)
 {
     if (view->status == MEMBER_UNKNOWN)
@@ -32,7 +31,7 @@ static bool may_forward(const struct brain *brain, const struct member_view *vie
     return !view->self && !view->evictable;
 }
 
-/* Returns true if rumours reach the member, as far as this node can tell. */
+/* Returns true if gossip appears to reach the member. */
 static bool hears_rumours(const struct brain *brain, const struct member_view *view)
 {
     return view->status == MEMBER_ALIVE &&
@@ -64,7 +63,8 @@ void withdrawals_begin(void *context, const uint8_t pod_uid[static 16], boot_ms_
     add_members(brain, withdrawal, true);
 }
 
-/* Sends the claim and the query to those who have not confirmed, and gives up on the evictable. */
+/* Sends the assignment and the query to members that have not confirmed, and drops evictable
+ * members. */
 static void ask(struct brain *brain, struct withdrawal *withdrawal, const struct wire_claim *claim)
 {
     struct wire_withdraw query = {.pod_uid = {0}};
@@ -98,7 +98,8 @@ static bool settle_one(struct brain *brain, struct withdrawal *withdrawal)
             return false;
         ask(brain, withdrawal, claim);
     }
-    if (withdrawal->nodes_count > 0 || !brain->synced) /* this machine has such a table, too */
+    /* This node's own tables must be current, too. */
+    if (withdrawal->nodes_count > 0 || !brain->synced)
         return true;
     control_withdrawn(brain->control, withdrawal->pod_uid, brain->now.boot_ms);
     return false;
@@ -138,7 +139,7 @@ void withdrawals_take_query(struct brain *brain, uint64_t node, const struct wir
     const struct wire_claim *claim = store_claim(brain->store, node, query->pod_uid);
     struct wire_withdrawn answer = {.pod_uid = {0}};
     struct buf packet = BUF_INIT;
-    /* An agent that has not caught up leaves the table of the agent before it in the kernel. */
+    /* An agent that has not caught up leaves the previous agent's tables in the kernel. */
     if (!brain->synced || claim == NULL || claim->state != WIRE_CLAIM_STATE_STOPPING)
         return;
     memcpy(answer.pod_uid, query->pod_uid, sizeof(answer.pod_uid));

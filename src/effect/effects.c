@@ -11,8 +11,8 @@
 #define TEXT_BYTES_MAX    512
 #define EFFECTS_MAX       ((size_t)1 << 20)
 #define EFFECTS_BYTES_MAX ((size_t)256 << 20)
-/* Room that is kept from step to step: a usual step has a handful of effects, one that takes in a
- * megabyte thousands. */
+/* Capacity kept between steps. A typical step has a handful of effects, but one that receives a
+ * megabyte has thousands. */
 #define EFFECTS_KEEP 256
 
 void effects_init(struct effects *effects)

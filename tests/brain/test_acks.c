@@ -221,7 +221,7 @@ START_TEST(who_has_met_nobody_yet_is_no_majority)
     expect_answer(early, ERROR_TIMEOUT);
     expect_answer(all, ERROR_TIMEOUT);
     expect_answer(local, ERROR_NONE);
-    ck_assert_ptr_nonnull(strstr(cluster_answer(&c, early)->text, "has not met those"));
+    ck_assert_ptr_nonnull(strstr(cluster_answer(&c, early)->text, "has not joined the cluster"));
     for (size_t i = 1; i < 3; i++)
         cluster_cut(&c, 0, i, false);
     (void)cluster_agree(&c, 20000);
@@ -278,7 +278,7 @@ START_TEST(whoever_knows_of_more_members_does_not_make_a_majority_of_fewer)
     request = cluster_write(&c, 0, BRAIN_APPLY, KEY, "{}", BRAIN_ACK_MAJORITY, 1000);
     run_while_it_counts(1, 4, 1100);
     expect_answer(request, ERROR_TIMEOUT);
-    ck_assert_ptr_nonnull(strstr(cluster_answer(&c, request)->text, "know of more members"));
+    ck_assert_ptr_nonnull(strstr(cluster_answer(&c, request)->text, "know more members"));
 }
 END_TEST
 

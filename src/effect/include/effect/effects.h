@@ -1,8 +1,6 @@
-/*
- * What the brain asks of its body, as a list of plain data. The brain appends during one step; the
- * body carries the list out in order and clears it. All bytes are copied into the list and live
- * until effects_clear.
- */
+/* The effects that the core requests from its driver (the agent or the simulator), as a list of
+ * plain data. The core appends during a step; the driver executes the list in order and clears it.
+ * All bytes are copied into the list and are valid until `effects_clear`. */
 #ifndef SHOAL_EFFECT_EFFECTS_H
 #define SHOAL_EFFECT_EFFECTS_H
 
@@ -17,41 +15,53 @@
 #include "base/time.h"
 
 enum effect_kind {
-    EFFECT_DATAGRAM, /* node (0: unknown), address, payload <= DATAGRAM_BYTES_MAX */
-    EFFECT_STREAM,   /* node (0: unknown), address, payload: one reliable message */
-    EFFECT_WATCH,    /* node, address: keep a connection open to it and to no other (node 0: none);
-                        answered by EVENT_WATCH_LOST when that ends */
-    EFFECT_PERSIST, /* table, key, payload (empty: delete), sequence; answered by EVENT_PERSISTED */
-    EFFECT_POD_START, /* pod_uid, key = "namespace/name", payload = encoded claim (the pod's tag),
-                         body = workload's JSON */
-    EFFECT_POD_STOP,  /* pod_uid, duration_ms = grace, text = reason */
-    EFFECT_POD_UNTIL, /* pod_uid, until_boot_ms: nothing of it may run then, whatever becomes of the
-                         agent, unless it is told a later time before */
-    EFFECT_REPLY,     /* request, code, text = message, payload = encoded object (may be empty) */
-    EFFECT_KEYS,      /* payload = encoded key_ring, which is on the disk: it counts from now on */
-    EFFECT_NOTIFY, /* table, key, change, payload: something readable changed. Table object: payload
-                      = encoded wire_object that was deleted, unless it is long. Table claim: key =
-                      pod uid, payload = encoded wire_claim; or key = node id, 8 bytes, of which
-                      the status changed. Table member: key = node id */
-    EFFECT_TRACK,  /* key = of a PipelineRun that has ended: its MLflow server is to hear of it */
-    EFFECT_SERVICES, /* what Services come to may have changed; not told again until it was read */
-    EFFECT_FATAL,    /* text: this process must stop, loudly: its node key runs on a younger host */
-    EFFECT_TRACE, /* text: one line for people and for the trace hash; key = what happened ("dead",
-                     "ping"), may be empty; node it is about, may be 0; direction; fine: only for
-                     who watches the protocol (brain_watch_protocol), not for a log */
+    /* Send `payload`, at most DATAGRAM_BYTES_MAX, to `address` (`node`, or 0 if unknown). */
+    EFFECT_DATAGRAM,
+    EFFECT_STREAM, /* Send `payload` reliably to `address` (`node`, or 0 if unknown). */
+    /* Keep a connection open to `node` at `address` and to no other; 0 for none. EVENT_WATCH_LOST
+     * reports its end. */
+    EFFECT_WATCH,
+    /* Write `payload` under `key` in `table`; an empty payload deletes. EVENT_PERSISTED confirms
+     * `sequence`. */
+    EFFECT_PERSIST,
+    /* Start `pod_uid`. `key` is "namespace/name", `payload` is the encoded assignment (the pod's
+     * tag), and `body` is the workload's JSON. */
+    EFFECT_POD_START,
+    /* Stop `pod_uid`. `duration_ms` is the grace period, and `text` is the reason. */
+    EFFECT_POD_STOP,
+    /* Kill `pod_uid` at `until_boot_ms`, even if the agent is gone, unless a later time is set
+     * first. */
+    EFFECT_POD_UNTIL,
+    /* Reply to `request` with `code`, the message `text`, and an optional encoded object in
+     * `payload`. */
+    EFFECT_REPLY,
+    EFFECT_KEYS, /* Start using the encoded key_ring in `payload`, which is on disk. */
+    /* Report a `change` of `key` in `table`. For objects, `payload` is the deleted wire_object
+     * unless it is large. For assignments, `key` is the pod UID and `payload` the encoded
+     * assignment, or `key` is the 8-byte ID of a node whose status changed. For members, `key` is
+     * the node ID. */
+    EFFECT_NOTIFY,
+    EFFECT_TRACK,    /* Report the finished PipelineRun `key` to its MLflow server. */
+    EFFECT_SERVICES, /* Services may have changed. Not repeated until they have been read. */
+    /* Exit with the error `text`, for example because a newer host runs with this node's key. */
+    EFFECT_FATAL,
+    /* Log the line `text`, which is part of the trace hash. `key` ("dead", "ping"), `node` and
+     * `direction` are optional. With `fine`, it is only for `core_watch_protocol`. */
+    EFFECT_TRACE,
 };
 
 enum effect_table {
-    EFFECT_TABLE_MEMBER, /* last known record of every member, dead ones too; key = node id, 8 bytes
-                            big-endian */
-    EFFECT_TABLE_OBJECT, /* current version per key; key = object key */
-    EFFECT_TABLE_HISTORY, /* earlier and losing versions; key = object key NUL hlc node (big-endian)
-                           */
-    EFFECT_TABLE_CLAIM,   /* own claims, key = pod uid; and what slots ran here last, as a released
-                             claim, key = workload uid, ordinal (4 bytes big-endian) */
-    EFFECT_TABLE_REGISTER, /* module register's: what this node promised and accepted; the roster */
-    EFFECT_TABLE_KEYS,     /* the cluster's key ring, whole; key = "ring" */
-    EFFECT_TABLE_META,     /* small facts about this node; key = EFFECT_META_PREFIX and a name */
+    /* The last known record of every member, even dead ones. Key: 8-byte big-endian node ID. */
+    EFFECT_TABLE_MEMBER,
+    EFFECT_TABLE_OBJECT, /* The current version of each object. Key: the object key. */
+    /* Earlier and losing versions. Key: object key, NUL, HLC, node (big-endian). */
+    EFFECT_TABLE_HISTORY,
+    /* Local assignments, keyed by pod UID. Also slot history, as released assignments keyed by
+     * workload UID and 4-byte big-endian ordinal. */
+    EFFECT_TABLE_CLAIM,
+    EFFECT_TABLE_REGISTER, /* The roster, and what this node has promised and accepted. */
+    EFFECT_TABLE_KEYS,     /* The cluster's key ring. Key: "ring". */
+    EFFECT_TABLE_META,     /* Small facts about this node. Key: EFFECT_META_PREFIX and a name. */
 };
 
 /* The agent keeps its own facts in the same table, under other keys. */
@@ -59,14 +69,14 @@ enum effect_table {
 
 enum effect_direction {
     EFFECT_HERE,
-    EFFECT_IN,  /* a message from `node` */
-    EFFECT_OUT, /* a message to `node` */
+    EFFECT_IN,  /* A message from `node`. */
+    EFFECT_OUT, /* A message to `node`. */
 };
 
-/* What readers see of the thing. */
+/* The kind of change, as readers see it. */
 enum effect_change { EFFECT_CHANGED, EFFECT_APPEARED, EFFECT_VANISHED };
 
-/* Payload of one datagram, so that the sealed packet fits a 1,280 byte path with IPv6 and UDP
+/* Maximum datagram payload, so that the sealed packet fits a 1,280-byte MTU with IPv6 and UDP
  * headers. */
 #define DATAGRAM_BYTES_MAX 1185
 
@@ -82,13 +92,13 @@ struct effect {
     uint64_t sequence;
     uint64_t duration_ms;
     boot_ms_t until_boot_ms;
-    uint8_t key_id; /* of a stream: open it under this key of the cluster; 0: the one that seals */
+    uint8_t key_id; /* For a stream, the cluster key to use; 0 for the active key. */
     struct address address;
     uint8_t pod_uid[16];
     struct bytes key;
     struct bytes payload;
     struct bytes body;
-    struct bytes text; /* NUL-terminated */
+    struct bytes text; /* NUL-terminated. */
 };
 
 struct effects {
@@ -102,12 +112,12 @@ void effects_init(struct effects *effects);
 void effects_fini(struct effects *effects);
 void effects_clear(struct effects *effects);
 
-/* Asserts size <= DATAGRAM_BYTES_MAX and a set address. */
+/* Asserts that the payload fits DATAGRAM_BYTES_MAX and that the address is set. */
 void effects_datagram(struct effects *effects, uint64_t node, const struct address *address,
                       struct bytes payload);
 void effects_stream(struct effects *effects, uint64_t node, const struct address *address,
                     struct bytes payload);
-/* To a peer that may not have the key that seals: under one that it has. */
+/* Sends a stream message with a specific key, for a peer that may lack the active one. */
 void effects_stream_under(struct effects *effects, uint64_t node, const struct address *address,
                           uint8_t key_id, struct bytes payload);
 void effects_watch(struct effects *effects, uint64_t node, const struct address *address);
@@ -129,16 +139,16 @@ void effects_notify(struct effects *effects, enum effect_table table, enum effec
                     struct bytes key, struct bytes payload);
 void effects_trace(struct effects *effects, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* The same of one member: `what` in a word. */
+/* Traces an event of one member. `what` names it in a word. */
 void effects_trace_member(struct effects *effects, uint64_t node, const char *what,
                           const char *format, ...) __attribute__((format(printf, 4, 5)));
-/* A message, for who watches the protocol. */
+/* Traces a message for `core_watch_protocol`. */
 void effects_trace_message(struct effects *effects, enum effect_direction direction, uint64_t node,
                            const char *what, const char *text);
 
 void effects_fatal(struct effects *effects, const char *text);
 
-/* Folds the whole list into a running hash: same seed, same trace. */
+/* Folds the list into a running hash, to check that the same seed gives the same trace. */
 uint64_t effects_hash(const struct effects *effects, uint64_t hash);
 
 #endif
