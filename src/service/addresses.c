@@ -1,10 +1,7 @@
-/*
- * Virtual addresses and ports of the machines are chosen by whoever takes the write, so on two
- * sides of a partition two Services can get the same. The older one keeps it (decided alike on all
- * peers, by creation time and uid); the other gets one that is free (docs/adr/0035). Ports 80 and
- * 443 are given in the same way to the Ingresses, which are as old as the oldest of them. The
- * API's address is always taken.
- */
+/* Resolves conflicts over cluster IPs and host ports. The node that accepts a write chooses them,
+ * so two Services can get the same one during a partition. The older Service, by creation time and
+ * UID, keeps it, and the other gets a free one (docs/adr/0035). Ingresses compete for ports 80 and
+ * 443 with the age of the oldest Ingress. The API's address is always taken. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,13 +12,13 @@ enum wish_kind { WISH_ADDRESS, WISH_PORT };
 
 struct wish {
     enum wish_kind kind;
-    enum spec_protocol protocol; /* of a port */
+    enum spec_protocol protocol; /* Only for a port. */
     uint32_t what;
     const struct entry *entry;
-    uint32_t *address; /* where it goes if granted */
+    uint32_t *address; /* Where to store the granted value. */
     uint16_t *port;
-    size_t index;  /* of the port in its Service */
-    bool replaced; /* by a free one, if it is taken */
+    size_t index;  /* The port's index in its Service. */
+    bool replaced; /* If the value is taken, assign a free one instead. */
     bool *taken;
 };
 
@@ -37,7 +34,7 @@ static int compare(const void *a, const void *b)
     if (x->entry->created_wall_ms != y->entry->created_wall_ms)
         return x->entry->created_wall_ms < y->entry->created_wall_ms ? -1 : 1;
     int order = memcmp(x->entry->value.uid, y->entry->value.uid, sizeof(x->entry->value.uid));
-    /* One Service wants a port twice, as nodePort and as port: the same place in both arrays. */
+    /* A Service may request the same port twice, as nodePort and as port. */
     return order != 0 ? order : x->port < y->port ? -1 : x->port > y->port;
 }
 
@@ -91,7 +88,7 @@ static bool is_same(const struct wish *a, const struct wish *b)
 struct granted {
     uint32_t address;
     bool address_taken, port_taken;
-    uint64_t ports; /* hash */
+    uint64_t ports; /* A hash of the ports. */
 };
 
 static uint64_t sum_ports(const struct entry *entry)
@@ -118,8 +115,8 @@ static void grant(const struct wish *wish, uint32_t what)
         *wish->port = (uint16_t)what;
 }
 
-/* Returns true if the API or an older Service has what this wish asks for. `wishes` are sorted: of
- * those for the same, the first is the oldest. */
+/* Returns true if the API or an older Service has the requested value. `requests` is sorted with
+ * the oldest first for each value. */
 static bool is_taken(const struct wish *wishes, size_t index)
 {
     const struct wish *wish = &wishes[index];

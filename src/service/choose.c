@@ -1,12 +1,13 @@
-/* Free virtual addresses and ports: the same for a name each time, if nothing is in the way. */
+/* Chooses free cluster IPs and node ports. A name always gets the same value unless that is
+ * taken. */
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/memory.h"
 #include "services_internal.h"
 
-/* Below, users pick addresses by hand, and Kubernetes has some that manifests count on, such as
- * 10.96.0.1 and 10.96.0.10. The last one would be a broadcast address elsewhere. */
+/* The lowest addresses are left for manual use, and manifests rely on some, such as 10.96.0.1 and
+ * 10.96.0.10. The last address is skipped because it looks like a broadcast address. */
 #define ADDRESSES_KEPT  256u
 #define ADDRESSES_COUNT ((UINT32_C(1) << (32 - SPEC_SERVICE_PREFIX_BITS)) - ADDRESSES_KEPT - 1)
 #define PORTS_COUNT     (SPEC_NODE_PORT_MAX - SPEC_NODE_PORT_MIN + 1u)
@@ -33,7 +34,7 @@ static struct search begin(uint32_t first, uint32_t size, uint64_t hash, size_t 
     return (struct search){first, size, (uint32_t)(hash % size), count, MEM_NEW_ARRAY(bool, count)};
 }
 
-/* A Service has the value, or would have it but for an older Service. */
+/* Marks a value that a Service has, or would have but for an older Service. */
 static void mark(struct search *search, uint32_t value)
 {
     if (value - search->first >= search->size)

@@ -1,4 +1,4 @@
-/* What is behind one Service: the pods that it selects, and addresses that users wrote for it. */
+/* Computes the endpoints of one Service: the pods that it selects, and its manual addresses. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,10 +23,10 @@ struct gathering {
     struct arena *arena;
     struct service_endpoint *endpoints;
     size_t count, capacity;
-    size_t cost; /* of the work so far; gathering stops when it exceeds the whole budget */
-    const struct face *face; /* of the last pod, and its ports */
+    size_t cost; /* The work so far. Gathering stops when it exceeds the whole budget. */
+    const struct face *face; /* The last pod's template, for which `ports` is cached. */
     const uint16_t *ports;
-    bool any_whole, any_slice; /* that users wrote */
+    bool any_whole, any_slice; /* Whether users wrote Endpoints, and EndpointSlices. */
 };
 
 uint32_t services_ip_of(const struct wire_claim *claim)
@@ -112,7 +112,7 @@ static bool visit(void *context, const struct wire_claim *claim)
     return true;
 }
 
-/* ---- written by users */
+/* ---- manual endpoints */
 
 static const char *keep_text(struct gathering *gathering, const char *text)
 {
@@ -121,7 +121,7 @@ static const char *keep_text(struct gathering *gathering, const char *text)
                : text_of(gathering, (struct bytes){(const uint8_t *)text, strlen(text)});
 }
 
-/* Ports go together by their names, as in Kubernetes. */
+/* Ports are matched by name, as in Kubernetes. */
 static const uint16_t *written_ports(struct gathering *gathering,
                                      const struct spec_endpoint_group *group)
 {
@@ -155,7 +155,7 @@ static void add_group(struct gathering *gathering, const struct spec_endpoint_gr
                                               .ready = written->ready ||
                                                        gathering->entry->spec.publish_not_ready,
                                               .ports = ports};
-        /* In the order of addresses; those with other ports are others. */
+        /* The synthetic UID sorts by address and distinguishes different ports. */
         for (size_t j = 0; j < 4; j++)
             endpoint->pod_uid[j] = (uint8_t)(written->ip >> (24 - 8 * j));
         uint64_t hash = hash64(ports, ports_count * sizeof(ports[0]), 0);
@@ -172,7 +172,8 @@ static void add_written(void *context, const struct written *written)
         add_group(gathering, &written->spec.groups[i]);
 }
 
-/* One can be written twice, say in an Endpoints and in a slice. They are sorted. */
+/* Removes duplicates from the sorted endpoints. An address may be in both an Endpoints object and a
+ * slice. */
 static void drop_repeated(struct gathering *gathering)
 {
     size_t kept = 0;
@@ -183,11 +184,10 @@ static void drop_repeated(struct gathering *gathering)
     gathering->count = kept;
 }
 
-/* ---- both */
+/* ---- all endpoints */
 
-/* The news of a new pod can come later than that of the one before it, which serves on for a
- * moment.
- */
+/* Falls back to terminating pods if none is ready, because a new pod's update may arrive after its
+ * predecessor's. */
 static void keep_serving(struct gathering *gathering)
 {
     for (size_t i = 0; i < gathering->count; i++)
@@ -197,7 +197,7 @@ static void keep_serving(struct gathering *gathering)
         gathering->endpoints[i].ready = gathering->endpoints[i].serving;
 }
 
-/* Of an address that is written twice, the one that is ready comes first. */
+/* Of duplicate addresses, the ready one sorts first. */
 static int compare(const void *a, const void *b)
 {
     const struct service_endpoint *x = a, *y = b;
@@ -262,7 +262,7 @@ static size_t rules_cost(const struct spec_service *spec, size_t endpoints_count
 static void settle_budget(struct services *services, struct entry *entry,
                           struct gathering *gathering, size_t allowance)
 {
-    /* Without an allowance nothing was read. A demand of 1 has it read once there is one. */
+    /* Without an allowance nothing was read. A demand of 1 triggers a read once there is one. */
     entry->reading_cost = allowance > 0 ? SERVICE_COST + gathering->cost : 1;
     entry->demand =
         entry->reading_cost + (allowance > 0 ? rules_cost(&entry->spec, gathering->count) : 0);
@@ -282,7 +282,7 @@ void services_read_endpoints(struct services *services, const struct services_so
 {
     struct arena arena;
     struct gathering gathering = {.entry = entry, .arena = &arena};
-    arena_init(&arena, SIZE_MAX); /* the budget limits it */
+    arena_init(&arena, SIZE_MAX); /* Bounded by the budget. */
     if (allowance > 0)
         gather(services, source, &gathering);
     settle_budget(services, entry, &gathering, allowance);

@@ -5,8 +5,9 @@
 #include "base/memory.h"
 #include "policy_compiler.h"
 
-/* A step takes up to 10 ns, so the node's limit keeps the event loop below 100 ms. The kernel finds
- * sets by name in a list, so it needs about a second for the other limits, on a worker thread. */
+/* A step takes up to 10 ns, so the node's limit keeps the event loop's work below 100 ms. The
+ * kernel finds sets by name in a list, so it needs about a second at the other limits, on a worker
+ * thread. */
 static const struct {
     size_t namespace_max, node_max;
     const char *problem;
@@ -33,7 +34,7 @@ struct tenant {
     struct policy_target *targets;
     size_t targets_count;
     struct policy_namespace *result;
-    bool pending; /* it has not fit into a budget yet */
+    bool pending; /* The namespace has not fit into a budget yet. */
     uint32_t budget_percent;
 };
 
@@ -52,7 +53,7 @@ static void *keep_array(struct arena *arena, const void *items, size_t count, si
 
 /* ---- one namespace */
 
-/* The one way to isolate a namespace, whatever the cause. */
+/* Isolates a namespace. Every cause of isolation goes through here. */
 static void isolate(struct arena *arena, struct policy_namespace *result,
                     const struct policy *policy, const char *problem)
 {
@@ -61,7 +62,7 @@ static void isolate(struct arena *arena, struct policy_namespace *result,
     result->policy_name = keep_text(arena, services_policy_name(policy));
 }
 
-/* Moves the grants of the targets into fences, or discards them if the budget is exhausted. */
+/* Moves the grants of the targets into rules, or discards them if the budget is exhausted. */
 static void take_fences(const struct policy_compiler *compiler, struct tenant *tenant,
                         enum spec_policy_direction direction, struct policy_fence *fences)
 {
@@ -134,7 +135,7 @@ static void compile_round(struct policy_compiler *compiler, struct tenant *tenan
         tenants[i].budget_percent = tenants[i].pending ? 100 : 0;
         for (int r = 0; r < POLICY_RESOURCES; r++) {
             size_t used = share[r] - compiler->budget[r];
-            if (!tenants[i].pending || r == POLICY_STEPS) /* time is spent even on a failure */
+            if (!tenants[i].pending || r == POLICY_STEPS) /* Time is spent even on a failure. */
                 left[r] -= used;
             tenants[i].budget_percent =
                 percent_used(used, limits[r].namespace_max, tenants[i].budget_percent);
@@ -153,7 +154,8 @@ static uint32_t budget_percent(const struct tenant *tenants, size_t count,
     return percent;
 }
 
-/* Appends the namespace's pods on `node` to `local`, and makes a target of each of their groups. */
+/* Appends the namespace's pods on `node` to `local`, and creates a target for each of their
+ * groups. */
 static void find_targets(const struct pod_index *index, uint64_t node, struct tenant *tenant,
                          struct number_range *local, size_t *local_count)
 {
@@ -184,8 +186,8 @@ static void begin_tenant(struct arena *arena, struct tenant *tenant, struct numb
                 "one of its NetworkPolicies cannot be read; replace or delete that policy");
 }
 
-/* Fills in `tenants`, which has room for every namespace, and the pods and namespaces of `result`.
- */
+/* Fills in `tenants`, which has space for every namespace, and the pods and namespaces of
+ * `result`. */
 static void find_tenants(const struct services *services, struct policy_compiler *compiler,
                          uint64_t node, struct tenant *tenants, struct policy_result *result)
 {
@@ -232,8 +234,8 @@ struct policy_result services_fences(const struct services *services,
     find_tenants(services, &compiler, node, tenants, &result);
     for (int r = 0; r < POLICY_RESOURCES; r++)
         left[r] = limits[r].node_max;
-    /* The first round is the guarantee: no namespace can take that share from another. Those that
-     * need more divide the rest. */
+    /* The first round gives each namespace a guaranteed share. Those that need more divide the
+     * rest. */
     compile_round(&compiler, tenants, result.namespaces_count, left, 2);
     compile_round(&compiler, tenants, result.namespaces_count, left, 1);
     result.budget_percent = budget_percent(tenants, result.namespaces_count, left);

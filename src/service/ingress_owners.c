@@ -1,4 +1,5 @@
-/* Decides who owns each host and what fits the budgets, and says why (service/ingress.h). */
+/* Decides which namespace owns each host and which Ingresses fit the budgets, and reports the
+ * problems (service/ingress.h). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,8 +25,8 @@ static int compare_claims(const void *left, const void *right)
     return order != 0 ? order : compare_ages(a->record, b->record);
 }
 
-/* An Ingress beyond the budget keeps its hosts. Otherwise another namespace could take one and
- * lose it again, to the older Ingress, as soon as that fits. */
+/* An Ingress over budget keeps its hosts. Otherwise another namespace could take one, only to lose
+ * it again as soon as the older Ingress fits. */
 static void settle_hosts(struct ingress_table *table)
 {
     size_t count = 0, capacity = 0;
@@ -166,7 +167,7 @@ static void each_problem(const struct ingress_table *table, const struct ingress
     if (record == NULL || !record->is_served)
         return;
     if (!record->is_admitted) {
-        buf_append_text(&text, "it is not served: ");
+        buf_append_text(&text, "the Ingress is not served: ");
         put_budget(&text);
         visit(context, "OverBudget", buf_text(&text));
     }
@@ -183,7 +184,7 @@ static void each_problem(const struct ingress_table *table, const struct ingress
     }
     if (record->unenforced[0] != '\0') {
         buf_clear(&text);
-        buf_printf(&text, "the annotation %s is not enforced: every client is let in",
+        buf_printf(&text, "the annotation %s is not enforced: all clients are allowed",
                    record->unenforced);
         visit(context, "NotEnforced", buf_text(&text));
     }
@@ -239,7 +240,7 @@ static bool has_host(const struct ingress_record *stored, const char *host)
     return false;
 }
 
-/* Returns who gets the requests for the host now, apart from rules without a host. */
+/* Returns the owner that currently gets requests for `host`, ignoring rules without a host. */
 static const struct host_claim *find_receiver(const struct ingress_table *table, const char *host)
 {
     const struct host_claim *owner = find_owner(table, host);
@@ -282,8 +283,8 @@ bool services_ingress_allows(const struct services *services, const char *key,
     if (ingress->unenforced[0] != '\0' &&
         (stored == NULL || strcmp(stored->unenforced, ingress->unenforced) != 0)) {
         buf_printf(reason,
-                   "the annotation %s is for another ingress controller, and Shoal would let every "
-                   "client in; remove it, or install that controller with its IngressClass first",
+                   "the annotation %s is for another ingress controller, and Shoal would allow all "
+                   "clients; remove it, or install that controller with its IngressClass first",
                    ingress->unenforced);
         return false;
     }

@@ -9,7 +9,7 @@
 
 /* Decoding this much JSON takes about as long as any other step of a refresh. */
 #define STEP_BYTES 2048
-/* What a route or a TLS host costs in the proxy's table besides its own text. */
+/* The cost of a route or TLS host in the proxy's table, excluding its strings. */
 #define ENTRY_BYTES 96
 
 struct ingress_usage ingress_usage_of(const struct spec_ingress *ingress, size_t size_bytes)
@@ -162,7 +162,7 @@ bool ingress_table_refresh(struct ingress_table *table, const struct store *stor
         struct ingress_record *record = table->records[i];
         if (!record->is_valid)
             continue;
-        /* Neighbors mostly have the same class, and a lookup parses it. */
+        /* Adjacent records usually have the same class, and each lookup parses it. */
         bool same = last != NULL && strcmp(last->class_name, record->class_name) == 0;
         record->is_served = same ? last->is_served : is_served(store, record->class_name);
         last = record;

@@ -1,4 +1,5 @@
-/* The Ingresses of the store, reduced to what decides ownership and budgets (service/ingress.h). */
+/* A summary of the stored Ingresses, with the fields that decide ownership and budgets
+ * (service/ingress.h). */
 #ifndef SHOAL_SERVICE_INGRESS_TABLE_H
 #define SHOAL_SERVICE_INGRESS_TABLE_H
 
@@ -12,16 +13,16 @@ struct ingress_usage {
 };
 
 struct ingress_record {
-    struct arena arena; /* holds the strings and `hosts` */
+    struct arena arena; /* Holds the strings and `hosts`. */
     const char *key, *namespace_name, *class_name, *unenforced;
     uint64_t version_hlc, version_node;
     wall_ms_t created_wall_ms;
     struct spec_ingress_host *hosts;
     size_t hosts_count;
     struct ingress_usage usage;
-    bool is_valid; /* it could be decoded */
+    bool is_valid; /* The Ingress could be decoded. */
 
-    /* Set by ingress_table_settle: */
+    /* Set by `ingress_table_settle`. */
     bool is_served, is_admitted;
     uint64_t problems_hash, revision;
 };
@@ -38,20 +39,20 @@ struct ingress_table {
     size_t records_count;
     struct host_claim *owners;
     size_t owners_count;
-    struct ingress_usage largest; /* the most that any namespace asks for, admitted or not */
+    struct ingress_usage largest; /* The largest demand of any namespace, admitted or not. */
     uint64_t revision;
 };
 
 /* ---- ingress_table.c */
 void ingress_table_fini(struct ingress_table *table);
-/* Decodes the Ingresses that have changed, for at most `*steps` steps, which it reduces. A large
- * object costs several. Returns true when the table is complete and settled. */
+/* Decodes changed Ingresses within a budget of `*steps`, which it decrements. A large object costs
+ * several steps. Returns true when the table is complete and settled. */
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps);
 const struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key);
 struct ingress_usage ingress_usage_of(const struct spec_ingress *ingress, size_t size_bytes);
 
 /* ---- ingress_owners.c */
-/* Decides the owners and what is admitted. O(n log n) of the hosts. */
+/* Decides host ownership and admission. O(hosts log hosts). */
 void ingress_table_settle(struct ingress_table *table);
 
 #endif

@@ -1,4 +1,4 @@
-/* Since when the Ingresses have ports of the machines: no Service that comes later takes them. */
+/* Reserves the Ingress host ports against Services that are newer than the oldest Ingress. */
 #include <string.h>
 
 #include "services_internal.h"
@@ -43,13 +43,13 @@ const uint16_t *services_ingress_ports(const struct services *services)
     return services->ingress_ports;
 }
 
-/* ---- for people */
+/* ---- messages */
 
 static void put_taken(const struct services *services, enum spec_protocol protocol, uint16_t port,
                       struct buf *text)
 {
     const struct service *other = services_at_port(services, protocol, port);
-    buf_printf(text, "%sport %u of the machines leads to ", text->size_bytes > 0 ? ", " : "",
+    buf_printf(text, "%shost port %u is used by ", text->size_bytes > 0 ? ", " : "",
                (unsigned)port);
     if (other != NULL)
         buf_printf(text, "Service %s/%s", other->namespace_name, other->name);

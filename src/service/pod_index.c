@@ -70,7 +70,7 @@ static struct spec_pairs own_labels(struct arena *arena, const struct spec_pod_f
 struct gathering {
     struct pod_index *index;
     const struct workload *workload;
-    const struct face *face; /* the version whose pods are added */
+    const struct face *face; /* The template whose pods are being added. */
 };
 
 static bool add_pod(void *context, const struct wire_claim *claim)

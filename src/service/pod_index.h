@@ -19,7 +19,7 @@ struct pod_group {
 struct pod_namespace {
     const char *name;
     size_t groups_begin, groups_end;
-    bool has_labels; /* read on first use, by pod_index_labels() */
+    bool has_labels; /* Read on first use, by `pod_index_labels`. */
     struct spec_pairs labels;
     void *memory;
 };
@@ -40,8 +40,8 @@ struct pod_index {
 void pod_index_init(struct pod_index *index, const struct services *services,
                     const struct store *store);
 void pod_index_fini(struct pod_index *index);
-/* Returns the labels of the Namespace object. Free `space->memory` with spec_labels_free() if
- * `space` does not belong to the index. */
+/* Returns the labels of the Namespace object. If `space` does not belong to the index, free
+ * `space->memory` with `model_labels_free`. */
 const struct spec_pairs *pod_index_labels(struct pod_index *index, struct pod_namespace *space);
 /* Returns the number of the named port in the group's pods, or 0 if they do not have it. */
 uint16_t pod_group_port(const struct pod_group *group, const struct spec_policy_port *port);

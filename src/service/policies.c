@@ -1,4 +1,4 @@
-/* The cluster's NetworkPolicies, as they were read last. */
+/* A cache of the cluster's decoded NetworkPolicies. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -71,7 +71,7 @@ const struct policy *services_policies_of(const struct services *services,
     bool found;
     size_t begin = place_of(
         services, spec_key_prefix(&spec_kind_networkpolicy, namespace_name, prefix), &found);
-    prefix[strlen(prefix) - 1]++; /* the first string after all keys with the prefix */
+    prefix[strlen(prefix) - 1]++; /* The first string after all keys with the prefix. */
     *ret_count = place_of(services, prefix, &found) - begin;
     return *ret_count > 0 ? &services->policies[begin] : NULL;
 }

@@ -1,4 +1,4 @@
-/* Every loop in this file charges its work to the budget before it does the work. */
+/* Compiles NetworkPolicies into grants. Every loop charges its work to the budget in advance. */
 #include "policy_compiler.h"
 
 #include <string.h>
@@ -6,10 +6,10 @@
 #include "base/hash.h"
 #include "base/memory.h"
 
-/* The binary search for one label, and the share of one range in sorting. */
+/* The cost of one label lookup, and of sorting one range. */
 #define LOOKUP_STEPS 4
 #define SORT_STEPS   16
-/* In place of the index of a set: it is empty. */
+/* A set index that means the empty set. */
 #define EMPTY (POLICY_ANY - 1)
 
 /* Returns false if the budget is exhausted, now or earlier. */
@@ -77,7 +77,7 @@ static uint32_t find_shared(struct policy_compiler *compiler, uint64_t hash, siz
     return EMPTY;
 }
 
-/* Turns the scratch into a set and returns its index. An equal set is reused. */
+/* Turns `scratch` into a set and returns its index. An equal set is reused. */
 static uint32_t take_set(struct policy_compiler *compiler)
 {
     size_t count = compiler->scratch_count, size_bytes = count * sizeof(compiler->scratch[0]);
@@ -123,7 +123,7 @@ struct rule_context {
     const struct spec_policy_rule *rule;
     struct policy_target *targets;
     size_t targets_count;
-    size_t *groups; /* indexes of the groups that the rule selects as peers */
+    size_t *groups; /* Indexes of the groups that the rule selects as peers. */
     size_t groups_count, groups_capacity;
     /* Pods are kept apart from ipBlocks, because a set of single addresses is a hash table. */
     uint32_t pods, blocks;
@@ -222,7 +222,7 @@ static void grant_numbered(const struct rule_context *context, enum spec_protoco
         grant_ports(context, protocol, ports);
 }
 
-/* For ingress, a name refers to a port of the target. */
+/* For ingress, a port name refers to a port of the target. */
 static void grant_target_port(const struct rule_context *context,
                               const struct spec_policy_port *port)
 {
@@ -238,7 +238,8 @@ static void grant_target_port(const struct rule_context *context,
     }
 }
 
-/* For egress, it refers to a port of the peers. Peers with the same number share a grant. */
+/* For egress, a port name refers to a port of the peers. Peers with the same number share a
+ * grant. */
 static void grant_peer_port(const struct rule_context *context, const struct spec_policy_port *port)
 {
     struct policy_compiler *compiler = context->compiler;

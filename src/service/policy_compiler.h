@@ -5,19 +5,19 @@
 #include "pod_index.h"
 
 enum policy_resource {
-    POLICY_STEPS,    /* work on the event loop: a step is about one string comparison */
-    POLICY_RULES,    /* rules in the kernel: one for each grant */
-    POLICY_SETS,     /* distinct sets of more than one range */
-    POLICY_ELEMENTS, /* the ranges in those sets */
+    POLICY_STEPS,    /* Work on the event loop. A step is about one string comparison. */
+    POLICY_RULES,    /* Kernel rules, one per grant. */
+    POLICY_SETS,     /* Distinct sets of more than one range. */
+    POLICY_ELEMENTS, /* The ranges in those sets. */
     POLICY_RESOURCES,
 };
 
 /* Invariant: once `exhausted` is set, nothing more is produced, and all loops end early. */
 struct policy_compiler {
     struct pod_index *index;
-    struct arena *arena; /* holds the results */
+    struct arena *arena; /* Holds the results. */
     size_t budget[POLICY_RESOURCES];
-    enum policy_resource exhausted; /* POLICY_RESOURCES: none is */
+    enum policy_resource exhausted; /* POLICY_RESOURCES if no resource is exhausted. */
     /* Shared by all namespaces. `shared` lists the sets of more than one range. */
     struct number_set *sets;
     size_t sets_count, sets_capacity;
@@ -26,7 +26,7 @@ struct policy_compiler {
         uint32_t index;
     } * shared;
     size_t shared_count, shared_capacity;
-    struct number_range *scratch; /* the set under construction */
+    struct number_range *scratch; /* The set under construction. */
     size_t scratch_count, scratch_capacity;
 };
 
@@ -34,8 +34,8 @@ struct policy_compiler {
 struct policy_target {
     const struct pod_group *group;
     struct number_set pods;
-    bool selected; /* by the policy that is being compiled */
-    bool fenced;   /* by any policy */
+    bool selected; /* Selected by the policy being compiled. */
+    bool fenced;   /* Selected by any policy. */
     struct policy_grant *grants;
     size_t grants_count, grants_capacity;
 };

@@ -1,4 +1,4 @@
-/* Marks of what changed, and working them off in small steps. */
+/* Tracks changed objects and workloads, and processes them in small steps. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -11,7 +11,7 @@
 
 /* ---- marking */
 
-/* Of objects that say what Services and NetworkPolicies come to, pods apart. */
+/* The kinds, other than workloads, that affect Services and NetworkPolicies. */
 static const enum spec_kind kinds[] = {SPEC_KIND_SERVICE, SPEC_KIND_ENDPOINTS,
                                        SPEC_KIND_ENDPOINTSLICE, SPEC_KIND_NETWORKPOLICY};
 #define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
@@ -23,7 +23,7 @@ static bool concerns(const struct services *services, const struct spec_kind_inf
             (info == &spec_kind_endpoints || info == &spec_kind_endpointslice));
 }
 
-/* Nobody asks what pods there are. */
+/* Returns true if no Service or policy needs to know about pods. */
 static bool is_idle(const struct services *services)
 {
     return services->entries_count == 0 && services->policies_count == 0;
@@ -58,8 +58,8 @@ void services_object_changed(struct services *services, const char *key)
     services->policies_stale |= info == &spec_kind_namespace && services->policies_count > 0;
     if (services->all || !concerns(services, info))
         return;
-    /* Before the first Service or policy nobody notes what pods do, and before the first Service
-     * nobody reads addresses that users write: it begins with everything. */
+    /* Pods are not tracked before the first Service or policy, nor manual endpoints before the
+     * first Service. The first one therefore triggers a full scan. */
     if (is_idle(services) || (info == &spec_kind_service && services->entries_count == 0) ||
         services->keys_count >= SERVICES_MARKS_MAX)
         mark_all(services);
@@ -124,7 +124,7 @@ bool services_stale(const struct services *services)
            services->policies_stale;
 }
 
-/* ---- working off */
+/* ---- processing */
 
 static void add_key(struct services *services, const char *key)
 {
@@ -156,7 +156,8 @@ static bool add_node(void *context, uint64_t node, uint64_t generation)
     return true;
 }
 
-/* Everything that there is, and the Services that there were. Nothing more without a Service. */
+/* Queues every relevant object and every known Service. Workloads are scanned only if there is such
+ * an object. */
 static void expand_all(struct services *services, const struct store *store)
 {
     char text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -227,12 +228,12 @@ static void read_object(struct services *services, const struct store *store, co
                               object != NULL ? object->body : (struct bytes){.data = NULL});
         return;
     }
-    /* The API refuses this name, but an older version or a Job's controller may have stored it. */
+    /* The API rejects this name, but an older version or a Job's controller may have stored it. */
     if (!spec_service_is_api(parsed.namespace_name, parsed.name))
         read_service(services, &parsed, object);
 }
 
-/* Objects first, then pods, then what both come to. False: nothing is left to do. */
+/* Processes one change, objects before workloads. Returns false if none is left. */
 static bool step(struct services *services, const struct services_source *source)
 {
     if (services->all) {
@@ -267,7 +268,8 @@ static void read_endpoints(struct services *services, const struct services_sour
     store_leave(source->store);
 }
 
-/* Returns the steps that remain after one, which counts more if it handled many bytes. */
+/* Returns the steps that remain after one step, which counts as several if it handled many
+ * bytes. */
 static size_t count_step(struct services *services, size_t steps_max)
 {
     size_t steps = 1 + services->work_bytes / SERVICES_STEP_BYTES;
@@ -275,8 +277,8 @@ static size_t count_step(struct services *services, size_t steps_max)
     return steps < steps_max ? steps_max - steps : 0;
 }
 
-/* Hands out each namespace's budget in the order of names, so that all nodes come to the same
- * result, and reads the Services that are marked or that have gained or lost their share. */
+/* Distributes each namespace's budget in name order, so that all nodes agree. Recomputes the
+ * Services that are stale or have gained or lost their share. */
 static size_t read_stale(struct services *services, const struct services_source *source,
                          size_t steps_max)
 {

@@ -5,7 +5,7 @@
 #include "base/scope.h"
 #include "pod_index.h"
 
-#define LOCAL_ADDRESS "it is a loopback or link-local address"
+#define LOCAL_ADDRESS "the address is loopback or link-local"
 
 /* One end of the connection. `space` is NULL if it is not a pod. */
 struct party {
@@ -16,7 +16,7 @@ struct party {
 struct connection {
     struct pod_index *index;
     struct party client, server;
-    const struct pod_group *server_group; /* NULL: it is not a pod */
+    const struct pod_group *server_group; /* NULL if the server is not a pod. */
     uint32_t ip;
     uint16_t port;
 };
@@ -35,7 +35,7 @@ static bool is_in(uint32_t ip, struct spec_subnet subnet)
 
 /* ---- NetworkPolicies */
 
-/* The client has no address, so only a block with every address lets it in. */
+/* The client has no address, so only a block that covers every address admits it. */
 static bool block_matches(const struct connection *connection, const struct spec_policy_peer *peer,
                           bool egress)
 {
@@ -197,14 +197,14 @@ const char *services_route_request(const struct services *services, const struct
     if (service != NULL && !choose_endpoint(service, !is_virtual(to), to))
         return "the Service has no ready endpoint for this port";
     if (is_virtual(to) || service_behind(services, request, to) != NULL)
-        return service != NULL ? "the Service leads to another Service"
+        return service != NULL ? "the Service forwards to another Service"
                                : "no Service has this address";
     if (!address_is_allowed(to, ADDRESS_SCOPES_TENANT))
         return LOCAL_ADDRESS;
     enum request_place place = request->locate(request->context, to);
     if (place == REQUEST_HOST_PORT)
-        return "no program on the node listens there; name a pod by its Service";
+        return "no program on the node listens on this port; address a pod through its Service";
     if (place == REQUEST_RESERVED)
-        return "it is reserved for traffic between nodes";
+        return "the address is reserved for traffic between nodes";
     return check_policies(services, store, request, to, place == REQUEST_POD_NETWORK);
 }

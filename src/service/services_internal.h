@@ -1,4 +1,4 @@
-/* What the files of this module share. */
+/* Types and functions shared by the files of this module. */
 #ifndef SHOAL_SERVICE_INTERNAL_H
 #define SHOAL_SERVICE_INTERNAL_H
 
@@ -10,63 +10,64 @@
 #include "spec/kind.h"
 #include "spec/network_policy.h"
 
-/* Removed Services that are remembered for those who ask what changed. */
+/* Removed Services that are remembered for `services_each_changed`. */
 #define SERVICES_REMOVED_MAX 1024
-/* More marks than these, and everything is looked at anew instead. */
+/* With more pending changes than this, everything is recomputed instead. */
 #define SERVICES_MARKS_MAX 4096
 
 /* What the Services of one namespace may cost together. A unit is about one element in the kernel,
  * or 100 ns on the event loop. It is enough for 5,000 small Services or 50,000 endpoints. */
 #define SERVICES_NAMESPACE_BUDGET 500000
-/* The bytes of JSON that are decoded in the time of one step of services_refresh(). */
+/* The bytes of JSON that are decoded in the time of one `services_refresh` step. */
 #define SERVICES_STEP_BYTES 512
 
 struct entry {
-    struct service value; /* what readers see */
+    struct service value; /* The public view. */
     struct spec_service spec;
-    char *namespace_name, *name; /* owned */
+    char *namespace_name, *name; /* Owned. */
     wall_ms_t created_wall_ms;
-    uint64_t filter; /* hash of the selector's first pair: most labels are ruled out by it */
+    uint64_t filter; /* Hash of the selector's first pair, which rules out most labels quickly. */
     uint64_t body_hash;
-    /* Of the namespace's budget: what it needs (at least 1), and what finding that out takes. */
+    /* Budget that the Service needs (at least 1), and the cost of computing that. */
     size_t demand, reading_cost;
     struct arena endpoints;
-    uint16_t *ports;             /* what node_ports and balancer_ports point to */
-    struct entry *older, *newer; /* by revision */
-    bool stale;                  /* its endpoints have to be computed */
+    uint16_t *ports;             /* Storage for `node_ports` and `balancer_ports`. */
+    struct entry *older, *newer; /* A list ordered by revision. */
+    bool stale;                  /* The endpoints must be recomputed. */
 };
 
-/* One version of a workload: its pods look alike from outside. */
+/* The labels, ports and names that the pods of one workload version share. */
 struct face {
     uint64_t template_hash;
     struct spec_pod_face spec;
-    uint64_t *filters; /* hash of each label */
-    bool used;         /* scratch */
-    /* The workload is deleted, and these pods are ending: no Service has them any more, but
-     * policies hold to the end. */
+    uint64_t *filters; /* The hash of each label. */
+    bool used;         /* Scratch flag. */
+    /* The workload is deleted and its pods are terminating. No Service selects them, but policies
+     * still apply. */
     bool over;
 };
 
 struct workload {
     uint8_t uid[16];
-    char *namespace_name; /* owned */
-    struct face *faces;   /* of the pods that it has */
+    char *namespace_name; /* Owned. */
+    struct face *faces;   /* The templates that its pods run. */
     size_t faces_count, faces_capacity;
-    bool changed; /* the faces have to be read anew */
+    bool changed; /* The templates must be reloaded. */
 };
 
-/* An object in which a user wrote addresses. */
+/* A user-written Endpoints or EndpointSlice object. */
 struct written {
-    char *key, *namespace_name; /* owned */
+    char *key, *namespace_name; /* Owned. */
     uint64_t body_hash;
-    bool whole; /* Endpoints: the pods of a selector take its place */
+    bool whole; /* An Endpoints object, which is ignored if the Service has a selector. */
     struct spec_endpoints spec;
 };
 
 struct policy {
-    char *key; /* owned */
+    char *key; /* Owned. */
     uint64_t body_hash;
-    bool unreadable; /* it does not decode: `spec` is empty, and its namespace is isolated */
+    /* The policy does not decode, so `spec` is empty and its namespace is isolated. */
+    bool unreadable;
     struct spec_network_policy spec;
 };
 
@@ -74,17 +75,16 @@ struct workload_mark {
     uint8_t uid[16];
 };
 
-/*
- * Invariant: `entries` is sorted by namespace and name, `written` by namespace and key,
- * `workloads`, `policies` and the marks by their keys, without duplicates. All entries, and the
- * last removed ones, are in the list `oldest` to `newest`, by revision.
- */
+/* Invariants: `entries` is sorted by namespace and name, `manual` by namespace and key, and
+ * `workloads`, `policies` and `dirty` by their keys, without duplicates. All entries, and the
+ * recently removed ones, are in the list from `oldest` to `newest`, by revision. */
 struct services {
     struct entry **entries;
     size_t entries_count, entries_capacity;
     struct entry *oldest, *newest;
     size_t removed_count;
-    uint64_t revision, forgotten_revision; /* up to the second, removals are no longer known */
+    /* Removals up to `forgotten_revision` are no longer known. */
+    uint64_t revision, forgotten_revision;
     struct workload *workloads;
     size_t workloads_count, workloads_capacity;
     struct written *written;
@@ -92,75 +92,77 @@ struct services {
     struct policy *policies;
     size_t policies_count, policies_capacity;
     uint64_t policies_revision;
-    size_t work_bytes; /* decoded or copied, and not yet counted as steps */
-    /* Marked: */
+    size_t work_bytes; /* Bytes decoded or copied, and not yet counted as steps. */
+    /* Pending changes. */
     bool all;
-    bool policies_stale; /* what they come to may be something else */
+    bool policies_stale; /* The compiled policies may have changed. */
     char **keys;
     size_t keys_count, keys_capacity;
     struct workload_mark *marks;
     size_t marks_count, marks_capacity;
-    size_t stale_count;   /* entries */
-    bool addresses_stale; /* which Service has which address and port */
+    size_t stale_count;   /* The number of stale entries. */
+    bool addresses_stale; /* Addresses and ports must be reassigned. */
     bool ingresses_stale;
     struct ingress_table ingresses;
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;
-    wall_ms_t ingress_wall_ms; /* when the oldest Ingress that is served was made; 0: none is */
+    wall_ms_t ingress_wall_ms; /* Creation time of the oldest served Ingress; 0 if there is none. */
 };
 
 /* ---- table.c */
-/* Where it is, or belongs. */
+/* Returns the Service's index or insertion point. */
 size_t services_place(const struct services *services, const char *namespace_name, const char *name,
                       bool *ret_found);
 /* Gives the entry the next revision. */
 void services_touch(struct services *services, struct entry *entry);
 void services_remove(struct services *services, size_t index);
 void services_mark_entry(struct services *services, struct entry *entry);
-/* Takes `spec`. */
+/* Adds or replaces a Service. Takes ownership of `spec`. */
 struct entry *services_put(struct services *services, struct spec_service *spec,
                            const uint8_t uid[static 16], wall_ms_t created_wall_ms);
 
 /* ---- addresses.c */
-/* Where two Services want one address or port, the older one has it. */
+/* Assigns addresses and ports. If two Services request the same one, the older gets it. */
 void services_settle_addresses(struct services *services);
-/* Returns true if the agents use this port of the machines. */
+/* Returns true if the agents use this host port. */
 bool services_agents_keep(const struct services *services, enum spec_protocol protocol,
                           uint32_t port);
 
 /* ---- ingresses.c */
-/* Returns how many of the steps are left. */
+/* Refreshes the Ingress table. Returns the remaining steps. */
 size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps);
-/* The Ingresses have that port, and had it before the Service came. */
+/* Returns true if an Ingress that is older than the Service has this port. */
 bool services_ingresses_keep(const struct services *services, const struct entry *entry,
                              enum spec_protocol protocol, uint32_t port);
 
 /* ---- workloads.c */
 uint64_t services_filter(const struct spec_pair *pair);
-/* It selects pods of that version: all, or single ones by their own labels. */
+/* Returns true if the Service selects all or some pods of this template. */
 bool services_face_selected(const struct entry *entry, const struct face *face);
 bool services_pod_selected(const struct entry *entry, const struct face *face,
                            const struct wire_claim *claim);
-/* NULL: none of its pods is known. */
+/* Returns NULL if none of the workload's pods is known. */
 struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
                                    size_t *ret_place);
 const struct face *services_face(const struct workload *workload, uint64_t template_hash);
-/* Reads which versions its pods run; marks the Services that select, or selected, one of them. */
+/* Reloads the templates that the workload's pods run, and marks the Services that select or
+ * selected one. */
 void services_read_workload(struct services *services, const struct services_source *source,
                             const uint8_t uid[static 16]);
 
 /* ---- written.c */
-/* The object of this key is `body` now; empty: it is removed. Marks the Services concerned. */
+/* Updates an Endpoints or EndpointSlice object and marks the affected Services. An empty `body`
+ * removes it. */
 void services_read_written(struct services *services, const struct spec_key *key, const char *text,
                            struct bytes body);
 void services_free_written(struct written *written);
-/* What users wrote for this Service. O(such objects in its namespace). */
+/* Visits the Service's user-written endpoint objects. O(such objects in its namespace). */
 void services_each_written(const struct services *services, const struct entry *entry,
                            void (*visit)(void *context, const struct written *written),
                            void *context);
 
 /* ---- policies.c */
-/* The object of this key is `body` now; empty: it is removed. */
+/* Updates a NetworkPolicy. An empty `body` removes it. */
 void services_read_policy(struct services *services, const char *key, struct bytes body);
 void services_free_policies(struct services *services);
 /* Returns the policies of a namespace, sorted by name. O(log n). */
@@ -171,7 +173,7 @@ const struct policy *services_unreadable_policy(const struct policy *policies, s
 const char *services_policy_name(const struct policy *policy);
 
 /* ---- endpoints.c */
-/* Of a pod that can be talked to, host order; 0: it cannot, or has none. */
+/* Returns the pod's IP in host byte order, or 0 if it has none or is not running. */
 uint32_t services_ip_of(const struct wire_claim *claim);
 /* Sets the entry's endpoints and costs. It gets no endpoints if it needs more than `allowance`. */
 void services_read_endpoints(struct services *services, const struct services_source *source,

@@ -1,4 +1,4 @@
-/* The table of Services: finding, going through it, and what changed since when. */
+/* The Service table: lookup, iteration and change tracking. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -56,7 +56,7 @@ void services_free(struct services *services)
     mem_free(services);
 }
 
-/* ---- finding */
+/* ---- lookup */
 
 size_t services_place(const struct services *services, const char *namespace_name, const char *name,
                       bool *ret_found)
@@ -123,7 +123,7 @@ const struct service *services_at_port(const struct services *services, enum spe
     return NULL;
 }
 
-/* ---- what changed */
+/* ---- change tracking */
 
 static void unlink_entry(struct services *services, struct entry *entry)
 {
@@ -174,7 +174,7 @@ bool services_each_changed(const struct services *services, uint64_t revision, s
     return true;
 }
 
-/* ---- changing */
+/* ---- updates */
 
 void services_mark_entry(struct services *services, struct entry *entry)
 {
@@ -237,7 +237,7 @@ struct entry *services_put(struct services *services, struct spec_service *spec,
     size_t place = services_place(services, spec->namespace_name, spec->name, &found);
     struct entry *entry = found ? services->entries[place] : add(services, place, spec);
     spec_service_fini(&entry->spec);
-    arena_clear(&entry->endpoints); /* they were for the ports of before */
+    arena_clear(&entry->endpoints); /* The endpoints refer to the previous ports. */
     mem_free(entry->ports);
     entry->spec = *spec;
     entry->created_wall_ms = created_wall_ms;

@@ -1,13 +1,13 @@
-/* Why nobody answers at a Service, in words. */
+/* Explains why a Service has no working endpoint. */
 #include <string.h>
 
 #include "services_internal.h"
 #include "spec/nearest.h"
 
-/* A suggestion compares at most this many names: each comparison is an edit distance. */
+/* Limits the names compared for a suggestion, because each costs an edit distance. */
 #define OFFERS_MAX 256
 
-/* ---- no pod has its labels */
+/* ---- the selector matches no pod */
 
 static bool in_namespace(const struct workload *workload, const struct service *service)
 {
@@ -26,7 +26,8 @@ static bool is_on_a_pod(const struct services *services, const struct service *s
     return false;
 }
 
-/* Offers what pods have in the place of the pair: its value under the same key, else its key. */
+/* Collects suggestions for a selector pair: pod label values with the same key, and other label
+ * keys. */
 static void offer(const struct services *services, const struct service *service,
                   const struct spec_pair *pair, struct spec_nearest *values,
                   struct spec_nearest *keys)
@@ -70,7 +71,7 @@ static void tell_selector(const struct services *services, const struct service 
                    selector->items[i].value);
 }
 
-/* ---- it has no selector */
+/* ---- the Service has no selector */
 
 static bool leads_somewhere(const struct service *service)
 {
@@ -88,11 +89,11 @@ static bool tell_written(const struct service *service, struct buf *text)
         ready_count += service->endpoints[i].ready;
     if (service->endpoints_count == 0)
         buf_printf(text,
-                   "it has no selector, and no EndpointSlice with the label %s: %s, nor Endpoints "
-                   "of its name, say where it leads",
+                   "it has no selector, no EndpointSlice with the label %s: %s, and no Endpoints "
+                   "object with its name",
                    SPEC_LABEL_SERVICE_NAME, service->name);
     else if (!leads_somewhere(service))
-        buf_append_text(text, "the ports of its endpoints have other names than its own");
+        buf_append_text(text, "the port names of its endpoints do not match its own");
     else if (ready_count == 0)
         buf_append_text(text, "none of its endpoints is ready");
     else
@@ -100,7 +101,7 @@ static bool tell_written(const struct service *service, struct buf *text)
     return true;
 }
 
-/* ---- they have no port of that name */
+/* ---- the pods lack a named port */
 
 static bool tell_port(const struct services *services, const struct service *service,
                       struct buf *text)
@@ -122,7 +123,7 @@ static bool tell_port(const struct services *services, const struct service *ser
                      l++)
                     spec_nearest_offer(&nearest, workload->faces[k].spec.ports[l].name);
         }
-        buf_printf(text, "no container of its pods names a port %s", wanted);
+        buf_printf(text, "no container of its pods has a port named %s", wanted);
         if (nearest.best != NULL)
             buf_printf(text, "; did you mean %s?", nearest.best);
         return true;

@@ -1,4 +1,4 @@
-/* Which labels, ports and names the pods of each workload have: by the versions that they run. */
+/* Tracks the labels, ports and names of each workload's pods, per pod template. */
 #include <stdio.h>
 #include <string.h>
 
@@ -18,7 +18,7 @@ static bool is_label(const char *label, const char *key)
     return label != NULL && strcmp(label, key) == 0;
 }
 
-/* Some of the labels that are asked for have other values on each pod. */
+/* Returns true if the selector uses a label whose value differs for each pod. */
 static bool selects_single_pods(const struct entry *entry, const struct face *face)
 {
     const struct spec_pairs *selector = &entry->spec.selector;
@@ -29,7 +29,7 @@ static bool selects_single_pods(const struct entry *entry, const struct face *fa
     return false;
 }
 
-/* The other labels are those of all pods of the version. */
+/* Returns true if the selector's remaining labels match the template. */
 static bool others_match(const struct entry *entry, const struct face *face)
 {
     const struct spec_pairs *selector = &entry->spec.selector;
@@ -141,17 +141,17 @@ static void mark_selecting(struct services *services, const struct workload *wor
             }
 }
 
-/* ---- reading a workload anew */
+/* ---- reloading a workload */
 
 struct reading {
     struct services *services;
     const struct services_source *source;
-    struct workload *workload; /* NULL: not known yet */
+    struct workload *workload; /* NULL if not known yet. */
     size_t place;
-    bool anew; /* the faces may be others */
+    bool anew; /* The templates may have changed. */
 };
 
-/* From "deployments.apps/default/web". */
+/* Extracts the namespace from a key such as "deployments.apps/default/web". */
 static char *namespace_of(struct bytes key)
 {
     const uint8_t *end = key.data + key.size_bytes;
@@ -174,7 +174,7 @@ static void add_workload(struct reading *reading, const struct wire_claim *claim
     reading->workload = workload;
 }
 
-/* False: its version comes later, or never: it is nobody's endpoint until then. */
+/* Returns false if the pod's version is not available. Until it is, the pod is not an endpoint. */
 static bool read_face(const struct reading *reading, const struct wire_claim *claim,
                       struct face *ret_face)
 {
@@ -251,7 +251,7 @@ void services_read_workload(struct services *services, const struct services_sou
     store_each_claim_of(source->store, uid, visit, &reading);
     if (reading.workload == NULL)
         return;
-    mark_selecting(services, reading.workload); /* also for versions that no pod runs any more */
+    mark_selecting(services, reading.workload); /* Includes templates that no pod runs anymore. */
     drop_unused(reading.workload);
     if (reading.workload->faces_count > 0)
         return;

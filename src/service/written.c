@@ -1,7 +1,5 @@
-/*
- * Addresses that users wrote for Services: Endpoints and EndpointSlices. Kept decoded, because a
- * Service looks through all of its namespace when one of them or a pod changes.
- */
+/* Manual endpoints: user-written Endpoints and EndpointSlices. They are kept decoded, because a
+ * Service scans all of them in its namespace whenever one of them or a pod changes. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -9,7 +7,7 @@
 #include "services_internal.h"
 #include "spec/kind.h"
 
-/* Where it is, or belongs: by namespace, then key. */
+/* Returns the object's index or insertion point, ordered by namespace and key. */
 static size_t place_of(const struct services *services, const struct spec_key *key,
                        const char *text, bool *ret_found)
 {

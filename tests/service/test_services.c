@@ -290,14 +290,14 @@ START_TEST(ingresses_and_older_services_keep_their_ports)
     struct world world = begin();
     put_ingress(&world, 20, "nginx");
     put_service(&world, "young", 1, 30, balancer);
-    ck_assert_str_eq(taken(&world, "young"), "port 80 of the machines leads to the Ingresses");
+    ck_assert_str_eq(taken(&world, "young"), "host port 80 is used by the Ingresses");
     ck_assert_str_eq(taken(&world, NULL), "");
     ck_assert_ptr_null(services_at_port(world.services, SPEC_PROTOCOL_TCP, 80));
     put_service(&world, "old", 2, 10, balancer);
     ck_assert_str_eq(taken(&world, "old"), "");
     ck_assert_str_eq(taken(&world, "young"),
-                     "port 80 of the machines leads to Service default/old");
-    ck_assert_str_eq(taken(&world, NULL), "port 80 of the machines leads to Service default/old");
+                     "host port 80 is used by Service default/old");
+    ck_assert_str_eq(taken(&world, NULL), "host port 80 is used by Service default/old");
     remove_service(&world, "services/default/old", 2, 40);
     remove_service(&world, INGRESS_KEY, 9, 50);
     ck_assert_str_eq(taken(&world, "young"), "");
@@ -309,12 +309,12 @@ END_TEST
 static const struct {
     const char *port, *taken;
 } agent_ports[] = {
-    {"'port':7600", "port 7600 of the machines leads to Shoal's agents"},
-    {"'port':7600,'protocol':'UDP'", "port 7600 of the machines leads to Shoal's agents"},
-    {"'port':7601,'protocol':'UDP'", "port 7601 of the machines leads to Shoal's agents"},
-    {"'port':7602,'protocol':'UDP'", "port 7602 of the machines leads to Shoal's agents"},
-    {"'port':30443", "port 30443 of the machines leads to Shoal's agents"},
-    {"'port':81,'nodePort':30443", "port 30443 of the machines leads to Shoal's agents"},
+    {"'port':7600", "host port 7600 is used by Shoal's agents"},
+    {"'port':7600,'protocol':'UDP'", "host port 7600 is used by Shoal's agents"},
+    {"'port':7601,'protocol':'UDP'", "host port 7601 is used by Shoal's agents"},
+    {"'port':7602,'protocol':'UDP'", "host port 7602 is used by Shoal's agents"},
+    {"'port':30443", "host port 30443 is used by Shoal's agents"},
+    {"'port':81,'nodePort':30443", "host port 30443 is used by Shoal's agents"},
     {"'port':7601", ""},
     {"'port':30443,'protocol':'UDP'", ""},
 };
@@ -392,7 +392,7 @@ START_TEST(it_says_why_nobody_answers)
         {"'ap':'web'", "80", "no pod matches ap=web; did you mean the label app?"},
         {"'tier':'front'", "80", "no pod matches tier=front"},
         {"'app':'web','v':'2'", "80", "no pod matches v=2"},
-        {"'app':'web'", "'htpp'", "no container of its pods names a port htpp; did you mean http?"},
+        {"'app':'web'", "'htpp'", "no container of its pods has a port named htpp; did you mean http?"},
     };
     struct world world = begin();
     put_pod(&world, 1, 1, WIRE_CLAIM_STATE_RUNNING, true);
@@ -448,10 +448,10 @@ START_TEST(addresses_that_users_wrote)
     ck_assert(!services_find(world.services, "default", "db")->makes_slices);
     ck_assert_str_eq(why(&world, "db"), "");
     put_service(&world, "db", 1, 2, "'ports':[{'name':'mysql','port':5432}]");
-    ck_assert_str_eq(why(&world, "db"), "the ports of its endpoints have other names than its own");
+    ck_assert_str_eq(why(&world, "db"), "the port names of its endpoints do not match its own");
     put_written(&world, slice, 3, 2, NULL);
     ck_assert_str_eq(tell_of(&world, "db"), "");
-    ck_assert(strstr(why(&world, "db"), "it has no selector, and no EndpointSlice") != NULL);
+    ck_assert(strstr(why(&world, "db"), "it has no selector, no EndpointSlice") != NULL);
     end(&world);
 }
 END_TEST

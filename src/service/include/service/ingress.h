@@ -1,10 +1,8 @@
-/*
- * Which namespace each Ingress host belongs to, and which Ingresses fit the budget of their
- * namespace (docs/adr/0056). Both follow from the stored objects alone, so all nodes agree. Pure.
+/* Decides which namespace owns each Ingress host, and which Ingresses fit their namespace's budget
+ * (docs/adr/0056). Both derive from the stored objects alone, so all nodes agree.
  *
  * A host belongs to the namespace of the oldest Ingress that has a route for it. A wildcard and ""
- * (rules without a host) are hosts of their own. Ingresses of other controllers do not count.
- */
+ * (rules without a host) count as separate hosts. Ingresses of other controllers are ignored. */
 #ifndef SHOAL_SERVICE_INGRESS_H
 #define SHOAL_SERVICE_INGRESS_H
 
@@ -14,7 +12,7 @@
 /* The budget of a namespace. It is filled with the oldest Ingresses first. */
 #define INGRESS_ROUTES_MAX       4096
 #define INGRESS_CERTIFICATES_MAX 512
-/* The objects and the text of their expanded routes. */
+/* Counts the objects and the strings of their expanded routes. */
 #define INGRESS_BYTES_MAX ((size_t)3 << 20)
 
 /* Returns the namespace that owns exactly this host, or NULL. O(log n). */
@@ -24,7 +22,8 @@ bool services_ingress_is_admitted(const struct services *services, const char *k
 /* Returns true if a namespace other than this one has an Ingress. O(n). */
 bool services_others_have_ingresses(const struct services *services, const char *namespace_name);
 
-/* Visits what keeps the Ingress from being served as written. `reason` is that of an Event. */
+/* Visits the problems that keep the Ingress from being served as written. `reason` is an Event
+ * reason. */
 typedef void ingress_problem_visit(void *context, const char *reason, const char *message);
 void services_each_ingress_problem(const struct services *services, const char *key,
                                    ingress_problem_visit *visit, void *context);
@@ -37,8 +36,8 @@ uint64_t services_each_changed_ingress(const struct services *services, uint64_t
 
 /* Checks an Ingress for Shoal that is about to be written under `key` as `size_bytes` of JSON.
  * Returns false and appends the reason if it adds a host of another namespace, adds an annotation
- * that is not enforced, or grows beyond the budget. What the stored version has is always
- * accepted, so that it can be edited. */
+ * that is not enforced, or exceeds the budget. Anything already in the stored version is accepted,
+ * so that it can be edited. */
 bool services_ingress_allows(const struct services *services, const char *key,
                              const struct spec_ingress *ingress, size_t size_bytes,
                              struct buf *reason);

@@ -1,4 +1,4 @@
-/* How much of their budgets the Services and Ingresses of the fullest namespace use. Pure. */
+/* Measures how much of their budgets the Services and Ingresses of the fullest namespace use. */
 #ifndef SHOAL_SERVICE_LIMITS_H
 #define SHOAL_SERVICE_LIMITS_H
 
@@ -7,12 +7,12 @@
 
 #define SERVICES_NODE_PORTS_COUNT (SPEC_NODE_PORT_MAX - SPEC_NODE_PORT_MIN + 1)
 
-/* Returns how many numbers of the node port range one port of an exposed Service takes. */
+/* Returns how many ports of the node port range one port of an exposed Service uses. */
 uint64_t services_node_ports_taken(bool is_balancer, int64_t port);
-/* The same for all ports of a Service of any type. */
+/* Returns how many ports of the node port range a Service of any type uses. */
 uint64_t services_node_ports_of(const struct spec_service *spec);
 
-/* Sets their entries of `limits`, as of the last refresh. O(Services). */
+/* Sets the Service and Ingress entries of `limits`, as of the last refresh. O(Services). */
 void services_measure_limits(const struct services *services, struct limits *limits);
 
 #endif

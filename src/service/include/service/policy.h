@@ -14,13 +14,13 @@
 #include "service/service.h"
 #include "spec/network_policy.h"
 
-/* In place of the index of a set: no restriction. */
+/* A set index that means no restriction. */
 #define POLICY_ANY UINT32_MAX
 
-/* Allows connections with some peers on some ports. Both are indexes of policy_result.sets. */
+/* Allows connections with some peers on some ports. Both are indexes into `policy_result.sets`. */
 struct policy_grant {
     uint32_t peers;
-    uint32_t ports; /* POLICY_ANY: all ports of all protocols */
+    uint32_t ports; /* POLICY_ANY means all ports of all protocols. */
     enum spec_protocol protocol;
 };
 
@@ -32,15 +32,15 @@ struct policy_fence {
     size_t grants_count;
 };
 
-/* A namespace that has policies, and pods on this node. */
+/* A namespace that has policies and local pods. */
 struct policy_namespace {
     const char *name;
-    struct number_set pods; /* on this node */
+    struct number_set pods; /* The pods on this node. */
     const struct policy_fence *fences;
     size_t fences_count;
-    /* NULL, or why all of `pods` must be isolated. There are no fences in that case. */
+    /* NULL, or why all of `pods` must be isolated. There are no rules in that case. */
     const char *problem;
-    const char *policy_name; /* the policy with the problem, else the namespace's first */
+    const char *policy_name; /* The policy with the problem, or else the namespace's first. */
 };
 
 struct policy_result {
@@ -48,15 +48,16 @@ struct policy_result {
     bool active;
     const struct policy_namespace *namespaces;
     size_t namespaces_count;
-    const struct number_set *sets; /* none is empty */
+    const struct number_set *sets; /* None of the sets is empty. */
     size_t sets_count;
-    struct number_set pods; /* all pods of the node that were considered */
-    /* Of the budget of a namespace or of the node, whichever is fuller; 100 if one is isolated for
+    struct number_set pods; /* All local pods that were considered. */
+    /* The highest usage of a namespace's or the node's budget; 100 if a namespace is isolated for
      * exceeding it. */
     uint32_t budget_percent;
 };
 
-/* Increases when the result may have changed. 0: there never was a policy. */
+/* Returns a number that increases when the result may have changed; 0 if there never was a
+ * policy. */
 uint64_t services_policies_revision(const struct services *services);
 
 #endif

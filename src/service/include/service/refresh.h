@@ -1,7 +1,5 @@
-/*
- * How the table of Services follows the store. Changes are marked as they come, cheaply; what they
- * come to is computed when somebody asks, so a peer without readers pays nothing.
- */
+/* Keeps the Service table in sync with the store. Changes are marked cheaply as they arrive and
+ * processed on demand, so a node without readers does no work. */
 #ifndef SHOAL_SERVICE_REFRESH_H
 #define SHOAL_SERVICE_REFRESH_H
 
@@ -12,47 +10,46 @@
 #include "store/store.h"
 
 struct services *services_new(void);
-void services_free(struct services *services); /* NULL is fine */
+void services_free(struct services *services); /* Accepts NULL. */
 
-/* The object of this key changed; nothing happens for other kinds. */
+/* Marks an object as changed. Ignores irrelevant kinds. */
 void services_object_changed(struct services *services, const char *key);
-/* The same for an object with pods: their labels may be others. */
+/* Marks a workload as changed, because its pod labels may differ. */
 void services_workload_changed(struct services *services, const uint8_t uid[static 16]);
-/* Claims of this workload, or whether they count. */
+/* Marks a workload's assignments, or their validity, as changed. */
 void services_claims_changed(struct services *services, const uint8_t workload_uid[static 16]);
-/* The same for all workloads that the node has claims of. O(its claims). */
+/* Marks all workloads that have assignments on `node`. O(assignments of the node). */
 void services_holder_changed(struct services *services, const struct store *store, uint64_t node);
 
 struct services_source {
     const struct store *store;
-    /* The version of its workload that the claim's pod runs, as canonical JSON; empty: not known.
-     */
+    /* Returns the workload version that the pod runs, as canonical JSON; empty if unknown. */
     struct bytes (*claim_body)(void *context, const struct wire_claim *claim);
     void *context;
-    uint16_t ingress_ports[2]; /* of the machines; 0: none */
+    uint16_t ingress_ports[2]; /* Host ports; 0 for none. */
     struct service_agent_ports agent_ports;
 };
-/* Something is marked that readers may see. */
+/* Returns true if there are unprocessed changes. */
 bool services_stale(const struct services *services);
-/* Looks at no more than `steps_max` objects and workloads. True: nothing is marked any more. */
+/* Processes at most `steps_max` objects and workloads. Returns true if no changes remain. */
 bool services_refresh(struct services *services, const struct services_source *source,
                       size_t steps_max);
 
-/* What NetworkPolicies come to for the pods of the node. After services_refresh is through; the
- * result lies in `arena`. O(pods of the cluster), plus a fixed budget of work. A policy whose body
- * does not decode isolates its namespace. */
+/* Compiles the NetworkPolicies for the pods of `node` into `arena`. Call after `services_refresh`
+ * has completed. A policy that does not decode isolates its namespace. O(pods of the cluster), plus
+ * a fixed work budget. */
 struct policy_result services_fences(const struct services *services,
                                      const struct services_source *source, uint64_t node,
                                      struct arena *arena);
 
-/* Returns NULL if the request may connect to `to`, or else the reason. The address of a Service is
- * replaced by that of an endpoint, which the caller must connect to directly. Call it after
- * services_refresh is through. O(pods + the size of the two namespaces' policies). */
+/* Returns NULL if the request may connect to `to`, or else the reason. A Service address is
+ * replaced by that of an endpoint, which the caller must connect to directly. Call after
+ * `services_refresh` has completed. O(pods + the size of the two namespaces' policies). */
 const char *services_route_request(const struct services *services, const struct store *store,
                                    const struct tenant_request *request, struct address *to);
 
-/* Returns true if a Service selects the claim's pod, so that others may be sending requests to it.
- * Also true while changes that would tell have not been worked off. */
+/* Returns true if a Service selects the pod, so that it may be receiving requests. Also returns
+ * true while relevant changes are unprocessed. */
 bool services_may_lead_to(const struct services *services, const struct wire_claim *claim);
 
 /* Asserts the invariants. O(n^2). */

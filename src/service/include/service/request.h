@@ -1,7 +1,6 @@
-/*
- * TCP connections that the agent opens on behalf of a namespace, such as to an MLflow server. The
- * kernel lets a node reach everything, so the agent applies the rules for pods itself. Pure.
- */
+/* Checks TCP connections that the agent opens on behalf of a namespace, such as to an MLflow
+ * server. The kernel lets a node reach everything, so the agent applies the rules for pods
+ * itself. */
 #ifndef SHOAL_SERVICE_REQUEST_H
 #define SHOAL_SERVICE_REQUEST_H
 
@@ -9,11 +8,11 @@
 #include "spec/types.h"
 
 enum request_place {
-    REQUEST_OUTSIDE,     /* not a known address of the cluster */
-    REQUEST_POD_NETWORK, /* in the pod subnet of a node */
-    REQUEST_NODE,        /* of a node */
-    REQUEST_HOST_PORT,   /* of this node, but no program on it listens there: a pod may */
-    REQUEST_RESERVED,    /* a gossip port, or a node's address in the pod network */
+    REQUEST_OUTSIDE,     /* Not a known address of the cluster. */
+    REQUEST_POD_NETWORK, /* In a node's pod subnet. */
+    REQUEST_NODE,        /* A node's address. */
+    REQUEST_HOST_PORT,   /* A port of this node where no host program listens, but a pod may. */
+    REQUEST_RESERVED,    /* A gossip port, or a node's address in the pod network. */
 };
 
 /* The agent acts as a pod with these labels in this namespace. */
