@@ -99,7 +99,7 @@ bool absences_was_deleted(const struct store *store, const struct control_worklo
 bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,
                            const uint8_t pod_uid[static 16], const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     const struct wire_claim *claim = store_claim(view->store, node, pod_uid);
     struct control_workload *workload =
         claim != NULL ? workload_find(control, claim->slot.workload_uid) : NULL;
@@ -114,7 +114,8 @@ bool control_evict_awaited(struct control *control, const struct control_view *v
     return absences_was_deleted(view->store, workload, ordinal, pod_uid);
 }
 
-static void stop_deleted(const struct scene *scene, const struct control_workload *workload)
+static void stop_deleted(const struct reconcile_context *scene,
+                         const struct control_workload *workload)
 {
     struct control_pod *pod = workload_pods_first(workload);
     while (pod != NULL) {
@@ -158,8 +159,8 @@ static bool note_started(void *context, const struct store_claim_brief *claim)
 }
 
 /* Returns false if the pod would be stopped even if its node were reachable. */
-static bool is_wanted(const struct scene *scene, const struct control_workload *workload,
-                      const struct absent *absent)
+static bool is_wanted(const struct reconcile_context *scene,
+                      const struct control_workload *workload, const struct absent *absent)
 {
     const struct controller *controller = workload->controller;
     const struct spec_workload *spec = workload->spec;
@@ -178,7 +179,7 @@ static bool is_wanted(const struct scene *scene, const struct control_workload *
            controller_wants(controller, spec, absent->ordinal);
 }
 
-static bool is_awaited(const struct scene *scene, struct control_workload *workload,
+static bool is_awaited(const struct reconcile_context *scene, struct control_workload *workload,
                        const struct absent *absent)
 {
     const struct control_node node = absences_find_node(scene->view, absent->held.node);
@@ -194,7 +195,7 @@ static bool is_awaited(const struct scene *scene, struct control_workload *workl
     return true;
 }
 
-static void decide_absents(const struct scene *scene, struct control_workload *workload)
+static void decide_absents(const struct reconcile_context *scene, struct control_workload *workload)
 {
     struct absents absents = {.takes_all = false};
     store_each_claim_brief_of(scene->view->store, workload->uid, note_absent, &absents);
@@ -210,7 +211,7 @@ static void decide_absents(const struct scene *scene, struct control_workload *w
     mem_free(absents.items);
 }
 
-void absences_tend(const struct scene *scene, struct control_workload *workload)
+void absences_tend(const struct reconcile_context *scene, struct control_workload *workload)
 {
     if (!scene->control->may_await)
         return;
@@ -241,7 +242,7 @@ static void note_patient(void *context, const uint8_t workload_uid[static 16])
 void control_holder_lost(struct control *control, const struct control_view *view, uint64_t node,
                          const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     struct patient patient = {.control = control};
     store_each_workload_of_node(view->store, node, note_patient, &patient);
     for (size_t i = 0; i < patient.count; i++)

@@ -9,7 +9,7 @@
 
 #include "control/control.h"
 
-struct scene;
+struct reconcile_context;
 struct control_workload;
 
 #define PATIENCE_FOREVER UINT32_MAX
@@ -19,7 +19,7 @@ void absences_note_spec(struct control *control, struct control_workload *worklo
 /* Starts and ends the waits of the workload's slots, and stops local pods that were deleted while
  * this node was unreachable. O(assignments of the workload), or O(1) if no workload tolerates
  * unreachable nodes. */
-void absences_tend(const struct scene *scene, struct control_workload *workload);
+void absences_tend(const struct reconcile_context *scene, struct control_workload *workload);
 /* Returns when the workload stops waiting for the node; BOOT_MS_NEVER if it does not. */
 boot_ms_t absences_end(const struct control_workload *workload, const struct control_node *node);
 /* Returns true if a user deleted the slot's pod while its node was unreachable. */

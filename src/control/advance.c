@@ -6,7 +6,7 @@
 /* Returns true if the pod must be replaced. A pod may be newer than any version known here, because
  * the record was lost with the disk or has not arrived. A slot's generation must never decrease, so
  * such a pod counts as old only after this node has caught up with its peers. */
-static bool is_old(const struct scene *scene, const struct control_workload *workload,
+static bool is_old(const struct reconcile_context *scene, const struct control_workload *workload,
                    const struct held *own)
 {
     bool known = own->object_generation <= workload->generation || scene->view->may_heal;
@@ -14,13 +14,13 @@ static bool is_old(const struct scene *scene, const struct control_workload *wor
     return own->present && (own->moves || (differs && known));
 }
 
-static bool must_advance(const struct scene *scene, const struct control_workload *workload,
-                         const struct slot_claims *slot)
+static bool must_advance(const struct reconcile_context *scene,
+                         const struct control_workload *workload, const struct slot_claims *slot)
 {
     return is_old(scene, workload, &slot->own) && !slot->current && !held_finished(&slot->own);
 }
 
-static void stop_old(const struct scene *scene, const struct control_workload *workload,
+static void stop_old(const struct reconcile_context *scene, const struct control_workload *workload,
                      const struct slot_claims *slot)
 {
     struct control_pod *pod = pod_find(scene->control, slot->own.pod_uid);
@@ -30,8 +30,9 @@ static void stop_old(const struct scene *scene, const struct control_workload *w
 
 /* Stops an old pod that never became available. Of two old pods in one slot, the newer was meant to
  * replace the older, which would have stopped had the newer ever been available. */
-static void stop_failed(const struct scene *scene, const struct control_workload *workload,
-                        const struct slot_claims *slot, const struct held *own)
+static void stop_failed(const struct reconcile_context *scene,
+                        const struct control_workload *workload, const struct slot_claims *slot,
+                        const struct held *own)
 {
     bool idle = is_old(scene, workload, own) && !own->available && !held_finished(own);
     struct control_pod *pod = idle ? pod_find(scene->control, own->pod_uid) : NULL;
@@ -41,7 +42,7 @@ static void stop_failed(const struct scene *scene, const struct control_workload
 
 /* Moves a pod off this node. If only one pod may run at a time, the pod stops first and a successor
  * fills the slot. */
-static void move_slot(const struct scene *scene, struct control_workload *workload,
+static void move_slot(const struct reconcile_context *scene, struct control_workload *workload,
                       struct candidates *candidates, uint32_t ordinal,
                       const struct slot_claims *slot)
 {
@@ -57,7 +58,8 @@ static void move_slot(const struct scene *scene, struct control_workload *worklo
         pod_stop(scene, pod, "the node is leaving the cluster", false);
 }
 
-static void stop_ended(const struct scene *scene, const struct held *own, const char *why)
+static void stop_ended(const struct reconcile_context *scene, const struct held *own,
+                       const char *why)
 {
     bool runs = own->present && !held_finished(own);
     struct control_pod *pod = runs ? pod_find(scene->control, own->pod_uid) : NULL;
@@ -65,7 +67,7 @@ static void stop_ended(const struct scene *scene, const struct held *own, const 
         pod_stop(scene, pod, why, false);
 }
 
-static void advance_slot(const struct scene *scene, struct control_workload *workload,
+static void advance_slot(const struct reconcile_context *scene, struct control_workload *workload,
                          struct candidates *candidates, uint32_t ordinal,
                          const struct slot_claims *slot, const struct slot_wish *wish)
 {
@@ -98,7 +100,7 @@ static void advance_slot(const struct scene *scene, struct control_workload *wor
         offer_elsewhere(scene, workload, candidates, ordinal);
 }
 
-void slots_advance(const struct scene *scene, struct control_workload *workload,
+void slots_advance(const struct reconcile_context *scene, struct control_workload *workload,
                    struct candidates *candidates, const struct slot_claims *claims,
                    const struct slot_wish *wishes)
 {

@@ -51,7 +51,7 @@ static bool is_among(const struct life *lives, size_t count, const struct life *
     return count > 0 && bsearch(life, lives, count, sizeof(*life), compare_lives) != NULL;
 }
 
-static void note_newcomer(const struct scene *scene, uint64_t node)
+static void note_newcomer(const struct reconcile_context *scene, uint64_t node)
 {
     struct balance *balance = &scene->control->balance;
     balance->newcomers[balance->newcomers_count++ % NEWCOMERS_MAX] =
@@ -61,7 +61,7 @@ static void note_newcomer(const struct scene *scene, uint64_t node)
 /* Finds the new nodes. Nodes that are present at startup are not new. A node that disappeared or
  * restarted is, because it may return at once without its pods, and so is an uncordoned node.
  * Members are sorted by ID. */
-static void note_members(const struct scene *scene)
+static void note_members(const struct reconcile_context *scene)
 {
     struct balance *balance = &scene->control->balance;
     const struct control_view *view = scene->view;
@@ -81,7 +81,7 @@ static void note_members(const struct scene *scene)
     balance->members_changed = false;
 }
 
-static bool is_new(const struct scene *scene, uint64_t node)
+static bool is_new(const struct reconcile_context *scene, uint64_t node)
 {
     const struct balance *balance = &scene->control->balance;
     for (size_t i = 0; i < NEWCOMERS_MAX; i++)
@@ -91,7 +91,7 @@ static bool is_new(const struct scene *scene, uint64_t node)
     return false;
 }
 
-static bool any_is_new(const struct scene *scene)
+static bool any_is_new(const struct reconcile_context *scene)
 {
     for (size_t i = 0; i < scene->view->members_count; i++)
         if (is_new(scene, scene->view->members[i].node))
@@ -123,7 +123,8 @@ struct loads {
 };
 
 /* Returns a member's allocated resources. For this node, the allocator is more current. */
-static struct wire_resources used_by(const struct scene *scene, const struct control_member *member)
+static struct wire_resources used_by(const struct reconcile_context *scene,
+                                     const struct control_member *member)
 {
     const struct place_ledger *ledger = &scene->control->ledger;
     if (member->node != scene->control->config.node)
@@ -132,7 +133,7 @@ static struct wire_resources used_by(const struct scene *scene, const struct con
         .cpu_milli = ledger->cpu_milli, .memory_bytes = ledger->memory_bytes, .pods = ledger->pods};
 }
 
-static void find_dimension(const struct scene *scene, struct loads *loads)
+static void find_dimension(const struct reconcile_context *scene, struct loads *loads)
 {
     for (enum dimension i = 0; i < DIMENSIONS_COUNT; i++) {
         uint64_t used = 0, capacity = 0;
@@ -150,7 +151,7 @@ static void find_dimension(const struct scene *scene, struct loads *loads)
     }
 }
 
-static struct loads loads_of(const struct scene *scene)
+static struct loads loads_of(const struct reconcile_context *scene)
 {
     struct loads loads = {.self = member_of(scene->view, scene->control->config.node)};
     find_dimension(scene, &loads);
@@ -200,8 +201,8 @@ static bool is_same_zone(const struct control_member *a, const struct control_me
 
 /* Returns true if `node` is in the slot's preference list and is at least as good a place for the
  * pod as this node. */
-static bool suits(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
-                  uint64_t node)
+static bool suits(const struct reconcile_context *scene, struct control_workload *workload,
+                  uint32_t ordinal, uint64_t node)
 {
     struct candidates candidates = {.found = false};
     struct chain chain = slot_chain(scene, workload, &candidates, ordinal);
@@ -223,7 +224,8 @@ static bool suits(const struct scene *scene, struct control_workload *workload, 
     return good;
 }
 
-static bool give(const struct scene *scene, struct control_pod *pod, const struct loads *loads)
+static bool give(const struct reconcile_context *scene, struct control_pod *pod,
+                 const struct loads *loads)
 {
     struct control_workload *workload = pod->workload;
     const uint64_t node = loads->least->node;
@@ -252,7 +254,7 @@ static bool give(const struct scene *scene, struct control_pod *pod, const struc
     return gives;
 }
 
-void balance_run(const struct scene *scene)
+void balance_run(const struct reconcile_context *scene)
 {
     struct control *control = scene->control;
     struct balance *balance = &control->balance;
@@ -283,7 +285,7 @@ void balance_run(const struct scene *scene)
 
 /* ---- accepting pods */
 
-bool balance_accepts(const struct scene *scene, const struct control_workload *workload)
+bool balance_accepts(const struct reconcile_context *scene, const struct control_workload *workload)
 {
     const struct loads loads = loads_of(scene);
     return loads.self != NULL &&
@@ -292,7 +294,7 @@ bool balance_accepts(const struct scene *scene, const struct control_workload *w
 
 /* ---- timeouts */
 
-bool balance_is_over(const struct scene *scene, struct control_workload *workload,
+bool balance_is_over(const struct reconcile_context *scene, struct control_workload *workload,
                      struct control_pod *pod, bool is_followed)
 {
     boot_ms_t until_boot_ms = pod->given_boot_ms + (is_followed ? READY_MS : ANSWER_MS);

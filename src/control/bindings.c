@@ -74,7 +74,7 @@ void volumes_fini(struct control *control)
 
 /* Writes `value` to the subject's register if the current value has this `sequence` (0 if the
  * register is empty). Takes ownership of `value`. */
-static void ask(const struct scene *scene, const struct control_workload *workload,
+static void ask(const struct reconcile_context *scene, const struct control_workload *workload,
                 const struct store_object *subject, json_t *value, uint64_t sequence)
 {
     struct control *control = scene->control;
@@ -125,7 +125,7 @@ void control_register_answered(struct control *control, const struct control_ans
 /* ---- binding */
 
 /* Publishes in the pod's assignment why it is not starting, unless the message is unchanged. */
-static void tell_waiting(const struct scene *scene, const struct control_pod *pod,
+static void tell_waiting(const struct reconcile_context *scene, const struct control_pod *pod,
                          const char *reason, const char *message)
 {
     const struct wire_claim *now =
@@ -141,7 +141,7 @@ static void tell_waiting(const struct scene *scene, const struct control_pod *po
 
 /* State for binding the PVCs of one pod. */
 struct binder {
-    const struct scene *scene;
+    const struct reconcile_context *scene;
     struct control_workload *workload;
     const struct control_pod *pod;
     boot_ms_t again_boot_ms; /* When to retry. */
@@ -237,7 +237,7 @@ static bool hold_disk(struct binder *binder, const struct store_object *disk,
     return holds;
 }
 
-static void keep_binding(const struct scene *scene, const struct store_object *claim,
+static void keep_binding(const struct reconcile_context *scene, const struct store_object *claim,
                          const struct spec_binding *binding)
 {
     char key_text[SPEC_KEY_TEXT_BYTES_MAX];
@@ -251,8 +251,8 @@ static void keep_binding(const struct scene *scene, const struct store_object *c
 }
 
 /* Returns the value that this node proposes for the PVC's register. */
-static json_t *wanted_binding(const struct scene *scene, const struct store_object *claim,
-                              const struct store_object *disk)
+static json_t *wanted_binding(const struct reconcile_context *scene,
+                              const struct store_object *claim, const struct store_object *disk)
 {
     const struct control_member *self = member_of(scene->view, scene->control->config.node);
     struct spec_binding binding = {.claim_created_wall_ms = claim->created_wall_ms,
@@ -275,7 +275,7 @@ static json_t *wanted_binding(const struct scene *scene, const struct store_obje
 static bool keep_answer(struct binder *binder, const struct store_object *claim,
                         const struct spec_binding *binding)
 {
-    const struct scene *scene = binder->scene;
+    const struct reconcile_context *scene = binder->scene;
     struct control_question *question = question_of(scene->control, claim->uid);
     struct spec_binding known;
     boot_ms_t now_boot_ms = scene->view->now.boot_ms;
@@ -294,7 +294,7 @@ static bool keep_answer(struct binder *binder, const struct store_object *claim,
 static void reinstate(struct binder *binder, const struct store_object *claim,
                       const struct spec_binding *binding)
 {
-    const struct scene *scene = binder->scene;
+    const struct reconcile_context *scene = binder->scene;
     struct control_write write;
     ask_later(binder, claim);
     if (duplicates_reinstate(scene->view->store, claim, binding, &write) &&
@@ -308,7 +308,7 @@ static void reinstate(struct binder *binder, const struct store_object *claim,
 static bool seek_holder(struct binder *binder, const struct store_object *claim,
                         const struct spec_binding *binding, const struct store_object *disk)
 {
-    const struct scene *scene = binder->scene;
+    const struct reconcile_context *scene = binder->scene;
     struct control_question *question = question_of(scene->control, claim->uid);
     uint32_t fetches_count = question->fetches_count + 1;
     if (fetches_count > FETCHES_MAX && scene->view->may_heal)
@@ -330,7 +330,7 @@ static bool seek_holder(struct binder *binder, const struct store_object *claim,
 /* Returns true if the PVC is bound, possibly to another node. */
 static bool bind_claim(struct binder *binder, const struct store_object *claim)
 {
-    const struct scene *scene = binder->scene;
+    const struct reconcile_context *scene = binder->scene;
     struct spec_binding binding;
     struct disk_choice choice;
     if (volumes_binding(scene->view, claim, &binding))
@@ -380,7 +380,7 @@ static bool note_terminating(void *context, const struct store_claim_brief *clai
 /* Returns true if, under the Recreate strategy, the slot has a terminating pod on another node,
  * which may still be writing to a shared server. The agent handles pods on the same node
  * (src/loop/writers.h). */
-static bool waits_for_predecessor(const struct scene *scene,
+static bool waits_for_predecessor(const struct reconcile_context *scene,
                                   const struct control_workload *workload,
                                   const struct control_pod *pod, const struct spec_workload *spec)
 {
@@ -392,7 +392,7 @@ static bool waits_for_predecessor(const struct scene *scene,
     return predecessor.found;
 }
 
-bool volumes_ready(const struct scene *scene, struct control_workload *workload,
+bool volumes_ready(const struct reconcile_context *scene, struct control_workload *workload,
                    struct control_pod *pod, const struct spec_workload *spec)
 {
     struct binder binder = {.scene = scene, .workload = workload, .pod = pod};

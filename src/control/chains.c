@@ -25,7 +25,7 @@ const struct control_member *member_of(const struct control_view *view, uint64_t
 /* Nodes that declined the slot at the current generation. There are few, because nodes are tried in
  * turn. */
 struct decliners {
-    const struct scene *scene;
+    const struct reconcile_context *scene;
     uint64_t generation;
     uint64_t *nodes;
     size_t count;
@@ -57,7 +57,7 @@ static bool note_decliner(void *context, const struct wire_decline *decline,
     return true;
 }
 
-static struct decliners decliners_of(const struct scene *scene,
+static struct decliners decliners_of(const struct reconcile_context *scene,
                                      const struct control_workload *workload, uint32_t ordinal)
 {
     struct decliners decliners = {
@@ -77,7 +77,7 @@ static bool has_declined(const struct decliners *decliners, uint64_t node)
     return false;
 }
 
-bool slot_declined(const struct scene *scene, const struct control_workload *workload,
+bool slot_declined(const struct reconcile_context *scene, const struct control_workload *workload,
                    uint32_t ordinal, uint64_t node)
 {
     struct decliners decliners = decliners_of(scene, workload, ordinal);
@@ -90,7 +90,8 @@ bool slot_declined(const struct scene *scene, const struct control_workload *wor
 #define RULE_BYTES 16
 
 /* With `whole`, also includes nodes that declined or that inter-pod rules exclude. */
-static struct chain make_chain(const struct scene *scene, const struct control_workload *workload,
+static struct chain make_chain(const struct reconcile_context *scene,
+                               const struct control_workload *workload,
                                const struct spec_workload *spec, struct candidates *candidates,
                                uint32_t ordinal, bool whole)
 {
@@ -124,14 +125,16 @@ static struct chain make_chain(const struct scene *scene, const struct control_w
     return chain;
 }
 
-struct chain slot_chain(const struct scene *scene, const struct control_workload *workload,
-                        struct candidates *candidates, uint32_t ordinal)
+struct chain slot_chain(const struct reconcile_context *scene,
+                        const struct control_workload *workload, struct candidates *candidates,
+                        uint32_t ordinal)
 {
     candidates_find(scene, workload, workload->spec, candidates);
     return make_chain(scene, workload, workload->spec, candidates, ordinal, false);
 }
 
-struct chain slot_chain_whole(const struct scene *scene, const struct control_workload *workload,
+struct chain slot_chain_whole(const struct reconcile_context *scene,
+                              const struct control_workload *workload,
                               const struct spec_workload *spec, struct candidates *candidates,
                               uint32_t ordinal)
 {

@@ -176,7 +176,7 @@ static bool note_taken(void *context, const struct store_claim_brief *claim)
 
 /* Accepts, declines or ignores an offer. If it is ignored, the peer continues after
  * OFFER_RETRY_MS. */
-static void answer_offer(const struct scene *scene, struct control_workload *workload,
+static void answer_offer(const struct reconcile_context *scene, struct control_workload *workload,
                          const struct wire_offer *offer)
 {
     const struct control_view *view = scene->view;
@@ -214,7 +214,7 @@ static void answer_offer(const struct scene *scene, struct control_workload *wor
 void control_offered(struct control *control, const struct control_view *view,
                      const struct wire_offer *offer, const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     struct control_workload *workload = workload_find(control, offer->slot.workload_uid);
     if (workload == NULL || view->leaving || control->run_bytes > RUN_BYTES_MAX)
         return;
@@ -232,7 +232,7 @@ bool control_evict(struct control *control, const struct control_view *view,
                    const struct control_output *output)
 {
     static const char reason[] = "the pod was deleted";
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     struct control_pod *pod = pod_find(control, pod_uid);
     if (pod == NULL)
         return false;
@@ -248,7 +248,7 @@ bool control_evict(struct control *control, const struct control_view *view,
 
 /* Frees a deleted workload once none of its pods runs on any node. A newer workload of the same
  * name may then start. */
-static void forget_if_over(const struct scene *scene, struct control_workload *workload)
+static void forget_if_over(const struct reconcile_context *scene, struct control_workload *workload)
 {
     bool known = workload->hlc != 0 || workload->frozen ||
                  (!workload->deleted && workload->slots_made_count > 0);
@@ -266,7 +266,7 @@ static void forget_if_over(const struct scene *scene, struct control_workload *w
 void control_run(struct control *control, const struct control_view *view,
                  const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     if (control->room_made) {
         control->room_made = false;
         control->room_boot_ms = view->now.boot_ms;

@@ -288,7 +288,7 @@ static inline bool is_text(struct bytes bytes, const char *text)
 struct candidates;
 
 /* The inputs and outputs of one reconciliation. */
-struct scene {
+struct reconcile_context {
     struct control *control;
     const struct control_view *view;
     const struct control_output *output;
@@ -319,12 +319,12 @@ struct control_workload *workload_ensure(struct control *control, const uint8_t 
                                          const char *key);
 /* Returns true, and reschedules the workload, if a pass over its slots has used up its budget since
  * `control.run_bytes` was `run_bytes_before`. */
-bool workload_must_pause(const struct scene *scene, struct control_workload *workload,
+bool workload_must_pause(const struct reconcile_context *scene, struct control_workload *workload,
                          size_t run_bytes_before);
 void workload_free(struct control *control, struct control_workload *workload);
 /* Loads the newest version of the workload's object. If the spec is valid, it stays decoded until
  * `workload_release_spec`. */
-void workload_refresh(const struct scene *scene, struct control_workload *workload);
+void workload_refresh(const struct reconcile_context *scene, struct control_workload *workload);
 /* Ends the use of the spec after `workload_refresh`. A settled workload's spec stays cached until
  * SPECS_IDLE_MAX other workloads have been reconciled. */
 void workload_rest(struct control *control, struct control_workload *workload);
@@ -335,7 +335,8 @@ uint64_t workload_predecessor_holder(const struct control *control, const struct
                                      const struct control_workload *workload);
 /* Sets the slot count from the spec, which must be decoded. If the controller scales down in order,
  * slots that still have pods are included. O(assignments of the workload). */
-void workload_cover_claims(const struct scene *scene, struct control_workload *workload);
+void workload_cover_claims(const struct reconcile_context *scene,
+                           struct control_workload *workload);
 /* Allocates at least `count` slots. */
 void workload_make_slots(struct control_workload *workload, uint32_t count);
 /* Schedules a reconciliation no later than `boot_ms`. */
@@ -371,30 +372,31 @@ bool vacancies_tidy(struct control_workload *workload);
 struct control_past slot_past(const struct control_workload *workload, uint32_t ordinal);
 void slot_set_past(struct control_workload *workload, uint32_t ordinal, struct control_past past);
 /* Persists the version that the slot ran. Call this before releasing the local assignment. */
-void past_keep(const struct scene *scene, struct control_workload *workload,
+void past_keep(const struct reconcile_context *scene, struct control_workload *workload,
                const struct wire_claim *claim);
 /* Deletes the slot history of a deleted workload. */
-void pasts_forget(const struct scene *scene, const struct control_workload *workload);
+void pasts_forget(const struct reconcile_context *scene, const struct control_workload *workload);
 
 /* ---- durable.c: waiting for this node's disk */
 void pod_await_disk(struct control *control, struct control_pod *pod, uint64_t sequence);
 void pod_forget_disk(struct control *control, struct control_pod *pod);
 /* Returns true if disk writes are not completing. Waiting workloads are reconciled when they
  * resume. */
-bool disk_is_stuck(const struct scene *scene);
+bool disk_is_stuck(const struct reconcile_context *scene);
 #define DISK_STUCK_REASON "the disk is full or slow"
 
 /* ---- failed.c: failed pods that give up their slots */
 /* Returns true if an assignment in this state gives up its slot to another pod. */
 bool slot_outlives(const struct control_workload *workload, enum wire_claim_state state);
 /* Removes failed local pods. The last one of each slot stays visible for a while. */
-void failed_retire(const struct scene *scene, struct control_workload *workload);
+void failed_retire(const struct reconcile_context *scene, struct control_workload *workload);
 
 /* ---- tasks.c */
 /* Runs the object controllers that are due, for at most OBJECTS_PER_RUN objects. */
-void tasks_run(const struct scene *scene);
+void tasks_run(const struct reconcile_context *scene);
 /* Writes an object owned by `owner`, as `object_write` (objects.h) does inside a controller. */
-void object_make(const struct scene *scene, const struct store_object *owner, json_t *document);
+void object_make(const struct reconcile_context *scene, const struct store_object *owner,
+                 json_t *document);
 /* Schedules the object's controllers no later than `boot_ms`. */
 void tasks_look(struct control *control, const char *key, boot_ms_t boot_ms);
 
@@ -464,11 +466,11 @@ void everywhere_init(const struct control_view *view, uint64_t self,
 uint32_t everywhere_slot(const struct workload_view *view, uint64_t node);
 /* Decides what happens to the local pod when this node is no longer eligible. A label mismatch or a
  * NoExecute taint stops the pod; other taints do not. */
-void everywhere_withdraw(const struct scene *scene, const struct workload_view *view,
+void everywhere_withdraw(const struct reconcile_context *scene, const struct workload_view *view,
                          struct slot_wish *wish);
 /* Fills this node's slot if it is vacant. No other node can take the slot, so the pod starts
  * immediately, or the node declines and retries. */
-void everywhere_fill(const struct scene *scene, struct control_workload *workload,
+void everywhere_fill(const struct reconcile_context *scene, struct control_workload *workload,
                      struct candidates *candidates, const struct slot_claims *slot,
                      const struct slot_wish *wish);
 
@@ -492,30 +494,32 @@ struct control_pod *pod_find(const struct control *control, const uint8_t uid[st
 struct control_pod *pod_new(struct control *control, struct control_workload *workload,
                             const struct wire_claim *claim);
 /* Publishes the assignment. Returns the disk sequence number at which it is durable. */
-uint64_t pod_publish(const struct scene *scene, struct wire_claim *claim,
+uint64_t pod_publish(const struct reconcile_context *scene, struct wire_claim *claim,
                      const uint64_t *tell_first, size_t tell_first_count);
 /* Copies the runtime's status report into the assignment. */
-void pod_apply_status(const struct scene *scene, struct control_pod *pod, struct wire_claim *claim,
-                      const struct wire_claim *status);
+void pod_apply_status(const struct reconcile_context *scene, struct control_pod *pod,
+                      struct wire_claim *claim, const struct wire_claim *status);
 /* Releases the resources of a pod that succeeded or failed permanently. */
-void pod_finish(const struct scene *scene, struct control_pod *pod);
+void pod_finish(const struct reconcile_context *scene, struct control_pod *pod);
 /* Reserves resources and assigns the slot to a new local pod of `version`. The pod starts when it
  * is due and its assignment is durable. Returns false, after declining if requested, if the pod
  * does not fit or the disk is stuck. */
-bool pod_claim(const struct scene *scene, struct control_workload *workload,
+bool pod_claim(const struct reconcile_context *scene, struct control_workload *workload,
                const struct version *version, uint32_t ordinal, const struct claim_terms *terms);
 /* Like `pod_assign`, with the workload's current version. */
-bool pod_claim_current(const struct scene *scene, struct control_workload *workload,
+bool pod_claim_current(const struct reconcile_context *scene, struct control_workload *workload,
                        uint32_t ordinal, const struct claim_terms *terms);
-void pod_start(const struct scene *scene, struct control_workload *workload,
+void pod_start(const struct reconcile_context *scene, struct control_workload *workload,
                struct control_pod *pod);
-void pod_stop(const struct scene *scene, struct control_pod *pod, const char *reason, bool replace);
+void pod_stop(const struct reconcile_context *scene, struct control_pod *pod, const char *reason,
+              bool replace);
 /* `pod_disrupt` stops a pod that is still wanted but was deleted, evicted or preempted. Its
  * assignment gets this reason, which a Job's podFailurePolicy can match. */
 #define REASON_DISRUPTED "Disrupted"
-void pod_disrupt(const struct scene *scene, struct control_pod *pod, const char *reason);
+void pod_disrupt(const struct reconcile_context *scene, struct control_pod *pod,
+                 const char *reason);
 bool workload_has_pods(const struct control_workload *workload);
-void pods_status_flush(const struct scene *scene);
+void pods_status_flush(const struct reconcile_context *scene);
 void pods_validate(const struct control *control, const struct control_view *view);
 void pods_free(struct control *control);
 /* Iterate over all local pods in UID order. The caller may free a pod while iterating. */
@@ -528,30 +532,31 @@ struct control_pod *workload_pods_after(const struct control_workload *workload,
 
 /* ---- leases.c: leases that keep two pods of one name from running at once */
 /* Returns true if the pod's leases allow it to start or keep running. */
-bool lease_allows(const struct scene *scene, const struct control_pod *pod);
+bool lease_allows(const struct reconcile_context *scene, const struct control_pod *pod);
 /* Returns how long the pod may run before it must be stopped, unless its lease is renewed;
  * UINT64_MAX if it has no lease. */
-uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod);
+uint64_t lease_spare_ms(const struct reconcile_context *scene, const struct control_pod *pod);
 /* Restores the lease of a pod that was found running. */
-void lease_adopt(const struct scene *scene, struct control_pod *pod,
+void lease_adopt(const struct reconcile_context *scene, struct control_pod *pod,
                  const struct wire_claim *claim);
 /* Sets whether the workload's new pods need a lease. `body` is its current version. */
-void leases_note_spec(const struct scene *scene, struct control_workload *workload,
+void leases_note_spec(const struct reconcile_context *scene, struct control_workload *workload,
                       struct bytes body);
 /* Detaches the leases of a pod that is no longer running. */
 void lease_leave(struct control *control, struct control_pod *pod);
 /* Acquires and renews leases for the workload's local pods, and stops pods whose leases are about
  * to expire. */
-void leases_tend(const struct scene *scene, struct control_workload *workload);
+void leases_tend(const struct reconcile_context *scene, struct control_workload *workload);
 /* Releases the leases of pods that are gone. O(leases). */
-void leases_give_back(const struct scene *scene);
+void leases_give_back(const struct reconcile_context *scene);
 void leases_free(struct control *control);
 
 /* ---- drain.c */
 /* Stops a terminating local pod once its clients have moved elsewhere. */
-void pod_drain(const struct scene *scene, struct control_pod *pod, struct wire_claim *claim);
+void pod_drain(const struct reconcile_context *scene, struct control_pod *pod,
+               struct wire_claim *claim);
 /* Stops the workload's pods whose drain time has expired. */
-void workload_end_drains(const struct scene *scene, struct control_workload *workload);
+void workload_end_drains(const struct reconcile_context *scene, struct control_workload *workload);
 
 /* ---- deaths.c */
 /* Returns how many nodes died in a row, each soon after starting the current template. */
@@ -559,18 +564,18 @@ uint32_t deaths_known(const struct control_workload *workload, boot_ms_t now_boo
 /* Returns the time until which no replacement pod of the current template is started. */
 boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t now_boot_ms);
 /* Checks whether a slot became vacant because its node died. O(assignments of the workload). */
-void deaths_note(const struct scene *scene, struct control_workload *workload);
+void deaths_note(const struct reconcile_context *scene, struct control_workload *workload);
 /* Records that a pod assigned to this node did not survive the node's restart. Returns true if the
  * workload is paused. */
-bool deaths_note_own(const struct scene *scene, struct control_workload *workload,
+bool deaths_note_own(const struct reconcile_context *scene, struct control_workload *workload,
                      const struct wire_claim *claim);
 
 /* ---- slots.c */
 /* Returns true if a recreated Pod must wait until the old pod is gone or its node is dead, so that
  * the two never run at once. */
-bool workload_awaits_predecessor(const struct scene *scene,
+bool workload_awaits_predecessor(const struct reconcile_context *scene,
                                  const struct control_workload *workload);
-void workload_evaluate(const struct scene *scene, struct control_workload *workload);
+void workload_evaluate(const struct reconcile_context *scene, struct control_workload *workload);
 
 /* ---- versions.c */
 /* Returns false if there is no valid current version. Free the result with `version_fini`. */

@@ -81,14 +81,14 @@ static bool note_dead(void *context, const struct store_claim_brief *claim)
     return true;
 }
 
-void deaths_note(const struct scene *scene, struct control_workload *workload)
+void deaths_note(const struct reconcile_context *scene, struct control_workload *workload)
 {
     struct search search = {.workload = workload, .now_wall_ms = scene->view->now.wall_ms};
     store_each_void_claim_brief_of(scene->view->store, workload->uid, note_dead, &search);
     raise(scene->view, workload, search.count);
 }
 
-bool deaths_note_own(const struct scene *scene, struct control_workload *workload,
+bool deaths_note_own(const struct reconcile_context *scene, struct control_workload *workload,
                      const struct wire_claim *claim)
 {
     const struct instant now = scene->view->now;

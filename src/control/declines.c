@@ -16,7 +16,7 @@ static struct control_decline *find(struct control *control, const uint8_t workl
     return NULL;
 }
 
-static void publish(const struct scene *scene, const struct control_workload *workload,
+static void publish(const struct reconcile_context *scene, const struct control_workload *workload,
                     uint32_t ordinal, const char *reason, uint32_t hold_ms)
 {
     struct wire_decline decline = {
@@ -48,8 +48,8 @@ bool decline_is_refusal(const struct wire_decline *decline)
     return decline->hold_ms > DECLINE_HOLD_MS;
 }
 
-void decline_make(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
-                  const char *reason, uint32_t hold_ms)
+void decline_make(const struct reconcile_context *scene, struct control_workload *workload,
+                  uint32_t ordinal, const char *reason, uint32_t hold_ms)
 {
     boot_ms_t until_boot_ms = scene->view->now.boot_ms + hold_ms;
     if (hold_ms == DECLINE_HOLD_MS)
@@ -59,7 +59,7 @@ void decline_make(const struct scene *scene, struct control_workload *workload, 
 }
 
 /* Retracts the decline if the pod now fits. Returns false if the decline must still be tracked. */
-static bool take_back(const struct scene *scene, const struct control_decline *decline)
+static bool take_back(const struct reconcile_context *scene, const struct control_decline *decline)
 {
     struct control *control = scene->control;
     struct control_workload *workload = workload_find(control, decline->workload_uid);
@@ -77,7 +77,7 @@ static bool take_back(const struct scene *scene, const struct control_decline *d
     return fits;
 }
 
-void declines_take_back(const struct scene *scene)
+void declines_take_back(const struct reconcile_context *scene)
 {
     struct control *control = scene->control;
     size_t kept_count = 0;

@@ -8,7 +8,8 @@
  * catch up and in-flight connections arrive, even under load. */
 #define DRAIN_MS 1000
 
-static void stop(const struct scene *scene, struct control_pod *pod, const struct wire_claim *claim)
+static void stop(const struct reconcile_context *scene, struct control_pod *pod,
+                 const struct wire_claim *claim)
 {
     struct buf reason = BUF_INIT;
     ASSERT(pod->stopping);
@@ -28,7 +29,7 @@ static bool has_clients(const struct control_view *view, const struct control_po
 
 /* Returns how long to wait if a node does not confirm. A short grace period means that the user is
  * in a hurry, and a pod whose lease may expire needs the remaining time to stop. */
-static uint64_t drain_ms_max(const struct scene *scene, const struct control_pod *pod)
+static uint64_t drain_ms_max(const struct reconcile_context *scene, const struct control_pod *pod)
 {
     uint64_t limit_ms = pod->grace_ms < CONTROL_DRAIN_MS_MAX ? pod->grace_ms : CONTROL_DRAIN_MS_MAX;
     uint64_t leased_ms = lease_spare_ms(scene, pod);
@@ -37,7 +38,8 @@ static uint64_t drain_ms_max(const struct scene *scene, const struct control_pod
     return limit_ms > DRAIN_MS ? limit_ms : DRAIN_MS;
 }
 
-void pod_drain(const struct scene *scene, struct control_pod *pod, struct wire_claim *claim)
+void pod_drain(const struct reconcile_context *scene, struct control_pod *pod,
+               struct wire_claim *claim)
 {
     ASSERT(claim->state == WIRE_CLAIM_STATE_STOPPING);
     if (has_clients(scene->view, pod, claim)) {
@@ -61,7 +63,7 @@ void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16]
     workload_due(control, pod->workload, pod->drained_boot_ms);
 }
 
-void workload_end_drains(const struct scene *scene, struct control_workload *workload)
+void workload_end_drains(const struct reconcile_context *scene, struct control_workload *workload)
 {
     struct control_pod *pod = workload_pods_first(workload);
     for (; pod != NULL; pod = workload_pods_after(workload, pod->uid)) {

@@ -41,7 +41,7 @@ void control_room_made(struct control *control, boot_ms_t now_boot_ms)
     workloads_unsettled_due(control, now_boot_ms);
 }
 
-bool disk_is_stuck(const struct scene *scene)
+bool disk_is_stuck(const struct reconcile_context *scene)
 {
     bool stuck = scene->view->disk_late_boot_ms <= scene->view->now.boot_ms;
     scene->control->disk_missed = scene->control->disk_missed || stuck;

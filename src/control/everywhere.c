@@ -36,7 +36,7 @@ uint32_t everywhere_slot(const struct workload_view *view, uint64_t node)
     return low < view->slots_count && view->nodes[low] == node ? low : view->slots_count;
 }
 
-void everywhere_withdraw(const struct scene *scene, const struct workload_view *view,
+void everywhere_withdraw(const struct reconcile_context *scene, const struct workload_view *view,
                          struct slot_wish *wish)
 {
     const struct control_member *self = member_of(scene->view, scene->control->config.node);
@@ -49,7 +49,7 @@ void everywhere_withdraw(const struct scene *scene, const struct workload_view *
         wish->stop = "the node no longer matches the workload";
 }
 
-void everywhere_fill(const struct scene *scene, struct control_workload *workload,
+void everywhere_fill(const struct reconcile_context *scene, struct control_workload *workload,
                      struct candidates *candidates, const struct slot_claims *slot,
                      const struct slot_wish *wish)
 {

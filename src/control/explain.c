@@ -31,7 +31,7 @@ static int compare_verdicts(const void *left, const void *right)
 }
 
 struct explanation {
-    const struct scene *scene;
+    const struct reconcile_context *scene;
     const struct control_workload *workload;
     const struct spec_workload *spec;
     struct wire_slot slot;
@@ -178,8 +178,9 @@ static void show_held(const struct control_view *view, const struct held *held, 
     buf_fini(&node);
 }
 
-static json_t *show_slot(const struct scene *scene, const struct control_workload *workload,
-                         const struct held *held, uint32_t ordinal)
+static json_t *show_slot(const struct reconcile_context *scene,
+                         const struct control_workload *workload, const struct held *held,
+                         uint32_t ordinal)
 {
     char why[512];
     json_t *slot = json_pack(
@@ -191,9 +192,9 @@ static json_t *show_slot(const struct scene *scene, const struct control_workloa
     return slot;
 }
 
-static void explain_slot(const struct scene *scene, const struct control_workload *workload,
-                         const struct spec_workload *spec, const struct held *held,
-                         uint32_t ordinal, json_t *slot)
+static void explain_slot(const struct reconcile_context *scene,
+                         const struct control_workload *workload, const struct spec_workload *spec,
+                         const struct held *held, uint32_t ordinal, json_t *slot)
 {
     struct explanation explanation = {
         .scene = scene, .workload = workload, .spec = spec, .slot.ordinal = ordinal, .held = *held};
@@ -218,8 +219,9 @@ static json_t *show_idle(uint32_t ordinal, const char *why)
 }
 
 /* Lists the slots, with those that are not ready first. */
-static json_t *list_slots(const struct scene *scene, const struct control_workload *workload,
-                          const struct spec_workload *spec, const struct workload_view *view)
+static json_t *list_slots(const struct reconcile_context *scene,
+                          const struct control_workload *workload, const struct spec_workload *spec,
+                          const struct workload_view *view)
 {
     json_t *slots = json_array();
     struct slot_wish *wishes = controller_wishes(workload->controller, view);
@@ -244,7 +246,7 @@ static json_t *list_slots(const struct scene *scene, const struct control_worklo
 json_t *control_explain(struct control *control, const struct control_view *view,
                         const uint8_t workload_uid[static 16], const struct wire_claim *pod)
 {
-    const struct scene scene = {.control = control, .view = view};
+    const struct reconcile_context scene = {.control = control, .view = view};
     const struct control_workload *workload = workload_find(control, workload_uid);
     struct version version = {.spec = NULL};
     struct workload_view workload_view;

@@ -23,7 +23,7 @@ static bool is_superseded(const struct control_workload *workload, const struct 
     return false;
 }
 
-void failed_retire(const struct scene *scene, struct control_workload *workload)
+void failed_retire(const struct reconcile_context *scene, struct control_workload *workload)
 {
     struct control_pod *pod = workload_pods_first(workload);
     while (pod != NULL) {

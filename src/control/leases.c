@@ -61,7 +61,7 @@ static char *cron_lease_of(struct bytes body)
     return text;
 }
 
-void leases_note_spec(const struct scene *scene, struct control_workload *workload,
+void leases_note_spec(const struct reconcile_context *scene, struct control_workload *workload,
                       struct bytes body)
 {
     if (workload->controller->ends && workload->cron_lease == NULL)
@@ -94,8 +94,9 @@ static char *name_of(const struct control_pod *pod, const struct wire_claim *cla
     return text;
 }
 
-static struct control_lease *lease_new(const struct scene *scene, struct control_pod *pod,
-                                       const struct wire_claim *claim, bool shared)
+static struct control_lease *lease_new(const struct reconcile_context *scene,
+                                       struct control_pod *pod, const struct wire_claim *claim,
+                                       bool shared)
 {
     struct control_lease *lease = MEM_NEW(struct control_lease);
     lease->pod = pod;
@@ -106,7 +107,7 @@ static struct control_lease *lease_new(const struct scene *scene, struct control
     return lease;
 }
 
-static void leases_new(const struct scene *scene, struct control_pod *pod,
+static void leases_new(const struct reconcile_context *scene, struct control_pod *pod,
                        const struct wire_claim *claim)
 {
     pod->lease = lease_new(scene, pod, claim, false);
@@ -130,7 +131,7 @@ void leases_free(struct control *control)
 /* Sends a lease request. The holder ID starts with the node, so that others can report where the
  * pod runs. It includes the pod UID, so that two pods of one name cannot run on the same node
  * either. */
-static void ask(const struct scene *scene, struct control_lease *lease,
+static void ask(const struct reconcile_context *scene, struct control_lease *lease,
                 enum control_lease_verb verb)
 {
     struct buf holder = BUF_INIT;
@@ -204,7 +205,7 @@ void lease_leave(struct control *control, struct control_pod *pod)
     control->leases_left = true;
 }
 
-void leases_give_back(const struct scene *scene)
+void leases_give_back(const struct reconcile_context *scene)
 {
     struct control_lease *lease = TAILQ_FIRST(&scene->control->leases);
     scene->control->leases_left = false;
@@ -229,7 +230,7 @@ static boot_ms_t until_of(const struct control_pod *pod)
                : pod->lease->until_boot_ms;
 }
 
-bool lease_allows(const struct scene *scene, const struct control_pod *pod)
+bool lease_allows(const struct reconcile_context *scene, const struct control_pod *pod)
 {
     boot_ms_t now_boot_ms = scene->view->now.boot_ms;
     if (pod->lease == NULL)
@@ -240,7 +241,7 @@ bool lease_allows(const struct scene *scene, const struct control_pod *pod)
     return !is_early && now_boot_ms + STOP_MS < until_of(pod);
 }
 
-uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod)
+uint64_t lease_spare_ms(const struct reconcile_context *scene, const struct control_pod *pod)
 {
     if (pod->lease == NULL)
         return UINT64_MAX;
@@ -250,7 +251,7 @@ uint64_t lease_spare_ms(const struct scene *scene, const struct control_pod *pod
 
 /* Returns true if the pod was started with a lease. Its version may have needed one even if new
  * pods, bound by their volumes, do not. */
-static bool was_leased(const struct scene *scene, const struct control_pod *pod,
+static bool was_leased(const struct reconcile_context *scene, const struct control_pod *pod,
                        const struct wire_claim *claim)
 {
     struct version version = {.spec = NULL};
@@ -264,7 +265,8 @@ static bool was_leased(const struct scene *scene, const struct control_pod *pod,
 }
 
 /* Until the lease is renewed, only the shim knows how long an adopted pod may run. */
-void lease_adopt(const struct scene *scene, struct control_pod *pod, const struct wire_claim *claim)
+void lease_adopt(const struct reconcile_context *scene, struct control_pod *pod,
+                 const struct wire_claim *claim)
 {
     if (pod->lease != NULL || !was_leased(scene, pod, claim))
         return;
@@ -303,7 +305,7 @@ static void put_reason(const struct control_lease *lease, const struct wire_clai
                chars, name, lease->holder, LEASE_MS / 1000);
 }
 
-static void explain(const struct scene *scene, const struct control_pod *pod,
+static void explain(const struct reconcile_context *scene, const struct control_pod *pod,
                     const struct wire_claim *now)
 {
     struct buf text = BUF_INIT;
@@ -323,7 +325,7 @@ static void explain(const struct scene *scene, const struct control_pod *pod,
 }
 
 /* Stops the pod gracefully before the shim would kill it. */
-static void stop_unleased(const struct scene *scene, struct control_pod *pod)
+static void stop_unleased(const struct reconcile_context *scene, struct control_pod *pod)
 {
     boot_ms_t kill_boot_ms = until_of(pod) - KILL_MS;
     boot_ms_t now_boot_ms = scene->view->now.boot_ms;
@@ -337,7 +339,8 @@ static void stop_unleased(const struct scene *scene, struct control_pod *pod)
 }
 
 /* Acquires or renews the lease when that is due. */
-static void keep_asking(const struct scene *scene, struct control_lease *lease, bool started)
+static void keep_asking(const struct reconcile_context *scene, struct control_lease *lease,
+                        bool started)
 {
     struct control_workload *workload = lease->pod->workload;
     boot_ms_t now_boot_ms = scene->view->now.boot_ms;
@@ -356,7 +359,7 @@ static void keep_asking(const struct scene *scene, struct control_lease *lease, 
         workload_due(scene->control, workload, lease->ask_boot_ms);
 }
 
-static void tend(const struct scene *scene, struct control_pod *pod)
+static void tend(const struct reconcile_context *scene, struct control_pod *pod)
 {
     const struct wire_claim *claim =
         store_claim(scene->view->store, scene->control->config.node, pod->uid);
@@ -388,7 +391,7 @@ static void tend(const struct scene *scene, struct control_pod *pod)
         stop_unleased(scene, pod);
 }
 
-void leases_tend(const struct scene *scene, struct control_workload *workload)
+void leases_tend(const struct reconcile_context *scene, struct control_workload *workload)
 {
     struct control_pod *pod = workload_pods_first(workload);
     while (pod != NULL) {

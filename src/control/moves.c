@@ -40,7 +40,7 @@ uint32_t moves_site(const struct wire_member *member)
 /* ---- detecting violations */
 
 struct judge {
-    const struct scene *scene;
+    const struct reconcile_context *scene;
     const struct control_workload *workload;
     const struct neighbour_rule *rule;
     const struct held *own;
@@ -153,7 +153,8 @@ static enum fault judge_rule(struct judge *judge, const struct workload_view *vi
 }
 
 /* Returns the pod's worst violation. */
-static enum fault judge_pod(const struct scene *scene, const struct control_workload *workload,
+static enum fault judge_pod(const struct reconcile_context *scene,
+                            const struct control_workload *workload,
                             const struct neighbours *neighbours, const struct workload_view *view,
                             const struct held *own, bool is_calm)
 {
@@ -176,8 +177,8 @@ static enum fault judge_pod(const struct scene *scene, const struct control_work
 
 /* ---- moving pods */
 
-void pod_mark_moves(const struct scene *scene, const struct control_pod *pod, bool moves,
-                    uint64_t node)
+void pod_mark_moves(const struct reconcile_context *scene, const struct control_pod *pod,
+                    bool moves, uint64_t node)
 {
     const struct wire_claim *now =
         store_claim(scene->view->store, scene->control->config.node, pod->uid);
@@ -190,7 +191,7 @@ void pod_mark_moves(const struct scene *scene, const struct control_pod *pod, bo
 
 /* Cancels a move. Also updates `own`, or the rest of this reconciliation would still offer the slot
  * to other nodes (advance.c). */
-static void keep_pod(const struct scene *scene, const struct control_workload *workload,
+static void keep_pod(const struct reconcile_context *scene, const struct control_workload *workload,
                      const struct control_pod *pod, struct held *own)
 {
     pod_mark_moves(scene, pod, false, 0);
@@ -208,7 +209,7 @@ static bool may_stand_beside(const struct control_workload *workload)
 }
 
 /* Returns 0 if another node can take the slot now, and otherwise when one might. */
-static boot_ms_t others_refuse_until(const struct scene *scene,
+static boot_ms_t others_refuse_until(const struct reconcile_context *scene,
                                      const struct control_workload *workload,
                                      struct candidates *candidates, uint32_t ordinal)
 {
@@ -221,7 +222,7 @@ static boot_ms_t others_refuse_until(const struct scene *scene,
     return until_boot_ms;
 }
 
-static void act(const struct scene *scene, struct control_workload *workload,
+static void act(const struct reconcile_context *scene, struct control_workload *workload,
                 struct candidates *candidates, struct control_pod *pod, struct held *own,
                 enum fault fault)
 {
@@ -261,7 +262,7 @@ static bool is_calm(const struct workload_view *view)
 
 /* Cancels the moves of pods that no node accepted for rebalancing, and of old-template pods, which
  * the rollout replaces in place. */
-static void settle_moves(const struct scene *scene, struct control_workload *workload,
+static void settle_moves(const struct reconcile_context *scene, struct control_workload *workload,
                          const struct workload_view *view)
 {
     for (uint32_t i = 0; i < workload->slots_count; i++) {
@@ -280,7 +281,7 @@ static void settle_moves(const struct scene *scene, struct control_workload *wor
     }
 }
 
-void pods_reconsider(const struct scene *scene, struct control_workload *workload,
+void pods_reconsider(const struct reconcile_context *scene, struct control_workload *workload,
                      const struct workload_view *view, struct candidates *candidates)
 {
     bool has_own = false;

@@ -352,7 +352,7 @@ bool neighbours_forbid(const struct control *control, const struct control_view 
 
 /* ---- notifying dependent workloads */
 
-void neighbours_tell(const struct scene *scene, const struct control_workload *workload)
+void neighbours_tell(const struct reconcile_context *scene, const struct control_workload *workload)
 {
     struct control *control = scene->control;
     boot_ms_t at_boot_ms = scene->view->now.boot_ms + TELL_MS;

@@ -11,7 +11,7 @@
 
 struct control_workload;
 struct held;
-struct scene;
+struct reconcile_context;
 
 struct neighbour_rule {
     const struct spec_pod_rule *rule;
@@ -71,7 +71,8 @@ void neighbours_each_claim(const struct control *control, const struct control_v
 
 /* Schedules the workloads whose placement depends on this workload's pods, after those have
  * changed. O(1) if no workload has a required rule. */
-void neighbours_tell(const struct scene *scene, const struct control_workload *workload);
+void neighbours_tell(const struct reconcile_context *scene,
+                     const struct control_workload *workload);
 
 /* Records the pod labels of a decoded spec and whether it has required rules. Pass NULL before
  * freeing the spec. */

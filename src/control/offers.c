@@ -33,8 +33,9 @@ struct avoided {
 
 /* Chooses the node for an offer. Nodes that last reported being full come last but are still tried,
  * because the report may be stale. A bin-packing workload takes the first node with capacity. */
-static uint64_t choose(const struct scene *scene, const struct control_workload *workload,
-                       uint32_t ordinal, struct plan *plan, struct avoided avoided, bool *ret_fits)
+static uint64_t choose(const struct reconcile_context *scene,
+                       const struct control_workload *workload, uint32_t ordinal, struct plan *plan,
+                       struct avoided avoided, bool *ret_fits)
 {
     struct chain chain = slot_chain(scene, workload, plan->candidates, ordinal);
     const struct place_candidate *first = NULL;
@@ -102,14 +103,15 @@ void offers_forget(struct control_workload *workload, const struct slot_claims *
     workload->offers = NULL;
 }
 
-static void plan_pod(const struct scene *scene, struct plan *plan, uint64_t node)
+static void plan_pod(const struct reconcile_context *scene, struct plan *plan, uint64_t node)
 {
     plan->tentative[index_of(scene->view, node)]++;
     candidates_add_replica(plan->candidates, node);
 }
 
 /* Counts each outstanding offer as load on its node until it is answered or expires. */
-static void count_outstanding(const struct scene *scene, const struct control_workload *workload,
+static void count_outstanding(const struct reconcile_context *scene,
+                              const struct control_workload *workload,
                               const struct slot_claims *claims, struct plan *plan)
 {
     candidates_find(scene, workload, workload->spec, plan->candidates);
@@ -123,7 +125,8 @@ static void count_outstanding(const struct scene *scene, const struct control_wo
     }
 }
 
-bool offer_is_out(const struct scene *scene, struct control_workload *workload, uint32_t ordinal)
+bool offer_is_out(const struct reconcile_context *scene, struct control_workload *workload,
+                  uint32_t ordinal)
 {
     const struct control_offer offer = offer_of(workload, ordinal);
     if (offer.offered_boot_ms == BOOT_MS_NEVER)
@@ -137,7 +140,7 @@ bool offer_is_out(const struct scene *scene, struct control_workload *workload, 
     return true;
 }
 
-static void send_to(const struct scene *scene, struct control_workload *workload,
+static void send_to(const struct reconcile_context *scene, struct control_workload *workload,
                     const struct plan *plan, uint64_t node)
 {
     struct wire_offer *offers = MEM_NEW_ARRAY(struct wire_offer, workload->slots_count);
@@ -166,7 +169,7 @@ static void send_to(const struct scene *scene, struct control_workload *workload
     mem_free(offers);
 }
 
-void offers_make(const struct scene *scene, struct control_workload *workload,
+void offers_make(const struct reconcile_context *scene, struct control_workload *workload,
                  struct candidates *candidates, const struct slot_claims *claims,
                  const struct slot_wish *wishes)
 {
@@ -215,7 +218,7 @@ void offers_make(const struct scene *scene, struct control_workload *workload,
     mem_free(plan.chosen);
 }
 
-void offer_elsewhere(const struct scene *scene, struct control_workload *workload,
+void offer_elsewhere(const struct reconcile_context *scene, struct control_workload *workload,
                      struct candidates *candidates, uint32_t ordinal)
 {
     uint64_t self = scene->control->config.node;
@@ -239,8 +242,8 @@ void offer_elsewhere(const struct scene *scene, struct control_workload *workloa
     mem_free(plan.chosen);
 }
 
-void offer_to(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
-              uint64_t node)
+void offer_to(const struct reconcile_context *scene, struct control_workload *workload,
+              uint32_t ordinal, uint64_t node)
 {
     struct wire_offer offer = {.slot.ordinal = ordinal,
                                .workload_key = text_bytes(workload->key),
@@ -252,7 +255,7 @@ void offer_to(const struct scene *scene, struct control_workload *workload, uint
     scene->output->send_offers(scene->output->context, node, workload->key, &offer, 1, false);
 }
 
-void offers_foresee(const struct scene *scene, struct control_workload *workload,
+void offers_foresee(const struct reconcile_context *scene, struct control_workload *workload,
                     struct candidates *candidates, const bool *vacant, uint64_t *ret_nodes)
 {
     struct plan plan = {.candidates = candidates,

@@ -42,7 +42,8 @@ void once_note_gone(const struct control_pod *pod)
         pod->workload->once.is_returned = true;
 }
 
-static void look_again(const struct scene *scene, struct control_workload *workload, uint64_t ms)
+static void look_again(const struct reconcile_context *scene, struct control_workload *workload,
+                       uint64_t ms)
 {
     workload_due(scene->control, workload, scene->view->now.boot_ms + ms);
 }
@@ -55,7 +56,8 @@ static bool has_verdict(const struct store *store, const struct control_workload
     return found;
 }
 
-static void explain_wait(const struct scene *scene, const struct control_pod *pod, uint64_t holder)
+static void explain_wait(const struct reconcile_context *scene, const struct control_pod *pod,
+                         uint64_t holder)
 {
     const struct wire_claim *now =
         store_claim(scene->view->store, scene->control->config.node, pod->uid);
@@ -73,7 +75,8 @@ static void explain_wait(const struct scene *scene, const struct control_pod *po
 }
 
 /* Records the start. The pod then waits until its assignment, which is written next, is durable. */
-static void use_permit(const struct scene *scene, struct control_pod *pod, struct permit *permit)
+static void use_permit(const struct reconcile_context *scene, struct control_pod *pod,
+                       struct permit *permit)
 {
     permit->is_used = true;
     memcpy(permit->pod_uid, pod->uid, sizeof(permit->pod_uid));
@@ -86,7 +89,7 @@ static void use_permit(const struct scene *scene, struct control_pod *pod, struc
     pod_await_disk(scene->control, pod, pod_publish(scene, &claim, NULL, 0));
 }
 
-bool once_may_start(const struct scene *scene, struct control_workload *workload,
+bool once_may_start(const struct reconcile_context *scene, struct control_workload *workload,
                     struct control_pod *pod)
 {
     if (!workload->once.applies || pod->once.is_permitted)
@@ -132,7 +135,8 @@ static bool takes_permits(const struct control_member *member)
 }
 
 /* Returns the node that should get the unused permit, or 0 to keep it. */
-static uint64_t choose_next(const struct scene *scene, const struct claimants *claimants)
+static uint64_t choose_next(const struct reconcile_context *scene,
+                            const struct claimants *claimants)
 {
     const struct control_view *view = scene->view;
     const struct control_member *self = member_of(view, claimants->self);
@@ -149,7 +153,7 @@ static uint64_t choose_next(const struct scene *scene, const struct claimants *c
 /* Completes a handover once the promise is durable. The next holder acts as soon as it learns of
  * the handover, which may be before that is on this node's disk. The promise prevents this node
  * from giving the permit to another node after a crash. */
-static void keep_promise(const struct scene *scene, struct control_workload *workload,
+static void keep_promise(const struct reconcile_context *scene, struct control_workload *workload,
                          struct permit *permit)
 {
     struct once_state *once = &workload->once;
@@ -169,7 +173,7 @@ static void keep_promise(const struct scene *scene, struct control_workload *wor
 
 /* Returns the final status of the pod that used the local permit, or NULL if it has not
  * finished. */
-static json_t *end_of(const struct scene *scene, const struct permit *permit)
+static json_t *end_of(const struct reconcile_context *scene, const struct permit *permit)
 {
     const struct control_pod *pod = pod_find(scene->control, permit->pod_uid);
     const struct wire_claim *claim =
@@ -183,7 +187,7 @@ static json_t *end_of(const struct scene *scene, const struct permit *permit)
 }
 
 /* Returns true if `permit` has changed. */
-static bool advance(const struct scene *scene, struct control_workload *workload,
+static bool advance(const struct reconcile_context *scene, struct control_workload *workload,
                     const struct claimants *claimants, struct permit *permit)
 {
     if (permit->status != NULL)
@@ -203,7 +207,7 @@ static bool advance(const struct scene *scene, struct control_workload *workload
     return permit->next != 0 || !permit->is_recorded;
 }
 
-static void hold(const struct scene *scene, struct control_workload *workload,
+static void hold(const struct reconcile_context *scene, struct control_workload *workload,
                  const struct claimants *claimants, struct permit *permit)
 {
     /* A node that lost its state first learns what it had recorded. */
@@ -220,7 +224,7 @@ static void hold(const struct scene *scene, struct control_workload *workload,
 }
 
 /* Records a pod that started without a permit, because some agent runs an older version. */
-static void adopt(const struct scene *scene, struct control_workload *workload,
+static void adopt(const struct reconcile_context *scene, struct control_workload *workload,
                   const struct held *started, struct permit *permit)
 {
     permit->holder = started->node;
@@ -250,7 +254,7 @@ static json_t *status_of_lost(const struct control_view *view, const struct held
 
 /* Fails the Pod if the permit's holder is gone. Only the coordinator writes the verdict, and only
  * if it is not in a minority. */
-static void watch_holder(const struct scene *scene, struct control_workload *workload,
+static void watch_holder(const struct reconcile_context *scene, struct control_workload *workload,
                          const struct held *started, const struct permit *permit)
 {
     const struct control_view *view = scene->view;
@@ -294,8 +298,8 @@ bool once_awaits(const struct control_view *view, const struct control_workload 
 /* ---- every node */
 
 /* Stops the local pods, except the one that used the permit (`kept_uid`, or NULL). */
-static void stop_others(const struct scene *scene, const struct control_workload *workload,
-                        const uint8_t *kept_uid)
+static void stop_others(const struct reconcile_context *scene,
+                        const struct control_workload *workload, const uint8_t *kept_uid)
 {
     struct control_pod *pod = workload_pods_first(workload);
     while (pod != NULL) {
@@ -308,14 +312,14 @@ static void stop_others(const struct scene *scene, const struct control_workload
 }
 
 /* Returns true if the pod with the permit may start or continue. */
-static bool is_live(const struct scene *scene, const struct permit *permit)
+static bool is_live(const struct reconcile_context *scene, const struct permit *permit)
 {
     const struct control_pod *pod = pod_find(scene->control, permit->pod_uid);
     return permit->status == NULL && pod != NULL &&
            (pod->once.is_permitted || pod->intent_until_boot_ms == BOOT_MS_NEVER);
 }
 
-bool once_tend(const struct scene *scene, struct control_workload *workload)
+bool once_tend(const struct reconcile_context *scene, struct control_workload *workload)
 {
     const struct store *store = scene->view->store;
     struct claimants claimants = {.self = scene->control->config.node};
@@ -347,8 +351,8 @@ bool once_tend(const struct scene *scene, struct control_workload *workload)
     return is_closed;
 }
 
-void once_restrain(const struct scene *scene, const struct slot_claims *slot, bool is_closed,
-                   struct slot_wish *wish)
+void once_restrain(const struct reconcile_context *scene, const struct slot_claims *slot,
+                   bool is_closed, struct slot_wish *wish)
 {
     const struct control_pod *pod =
         slot->own.present ? pod_find(scene->control, slot->own.pod_uid) : NULL;

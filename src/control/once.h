@@ -12,7 +12,7 @@
 #include "control/control.h"
 #include "controller.h"
 
-struct scene;
+struct reconcile_context;
 struct control_workload;
 struct control_pod;
 struct permit;
@@ -35,12 +35,12 @@ struct once_pod {
 
 /* Hands the permit over, records the pod's end, and gives up on an unreachable holder. Returns true
  * if no new pod may take the slot. */
-bool once_tend(const struct scene *scene, struct control_workload *workload);
+bool once_tend(const struct reconcile_context *scene, struct control_workload *workload);
 /* Removes from the slot's desired action anything that would start the Pod again. */
-void once_restrain(const struct scene *scene, const struct slot_claims *slot, bool is_closed,
-                   struct slot_wish *wish);
+void once_restrain(const struct reconcile_context *scene, const struct slot_claims *slot,
+                   bool is_closed, struct slot_wish *wish);
 /* Returns true if the pod may start now. Otherwise schedules the workload for a retry. */
-bool once_may_start(const struct scene *scene, struct control_workload *workload,
+bool once_may_start(const struct reconcile_context *scene, struct control_workload *workload,
                     struct control_pod *pod);
 /* Returns true if the slot waits for its pod on the unreachable `node`. */
 bool once_awaits(const struct control_view *view, const struct control_workload *workload,

@@ -61,7 +61,7 @@ void slot_set_past(struct control_workload *workload, uint32_t ordinal, struct c
     workload->slots[ordinal].past = (uint16_t)number;
 }
 
-void past_keep(const struct scene *scene, struct control_workload *workload,
+void past_keep(const struct reconcile_context *scene, struct control_workload *workload,
                const struct wire_claim *claim)
 {
     uint32_t ordinal = claim->slot.ordinal;
@@ -88,7 +88,7 @@ void past_keep(const struct scene *scene, struct control_workload *workload,
     scene->output->keep_past(scene->output->context, &past.slot, &past);
 }
 
-void pasts_forget(const struct scene *scene, const struct control_workload *workload)
+void pasts_forget(const struct reconcile_context *scene, const struct control_workload *workload)
 {
     struct wire_slot slot = {.ordinal = 0};
     memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));

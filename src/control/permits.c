@@ -27,8 +27,8 @@ static bool key_of(const struct control_workload *workload, uint32_t ordinal,
     return true;
 }
 
-static void write_record(const struct scene *scene, const struct control_workload *workload,
-                         uint32_t ordinal, json_t *fields)
+static void write_record(const struct reconcile_context *scene,
+                         const struct control_workload *workload, uint32_t ordinal, json_t *fields)
 {
     const struct store_object *owner = store_object_by_uid(scene->view->store, workload->uid);
     struct spec_key key;
@@ -52,7 +52,7 @@ json_t *verdict_read(const struct store *store, const struct control_workload *w
     return object != NULL ? spec_stored_parse(object->body.data, object->body.size_bytes) : NULL;
 }
 
-void verdict_write(const struct scene *scene, const struct control_workload *workload,
+void verdict_write(const struct reconcile_context *scene, const struct control_workload *workload,
                    uint32_t ordinal, json_t *fields)
 {
     write_record(scene, workload, ordinal, fields);
@@ -174,7 +174,7 @@ struct permit permit_read(const struct store *store, const struct control_worklo
     return permit;
 }
 
-bool permit_write(const struct scene *scene, const struct control_workload *workload,
+bool permit_write(const struct reconcile_context *scene, const struct control_workload *workload,
                   struct permit *permit)
 {
     char uid[SPEC_UID_TEXT_BYTES];

@@ -12,7 +12,7 @@
 #define PODS_SHOWN_MAX 1000
 
 struct planning {
-    const struct scene *scene;
+    const struct reconcile_context *scene;
     struct control_workload *workload; /* A temporary workload that is not registered. */
     json_t *pods;
 };
@@ -125,7 +125,7 @@ json_t *control_plan(struct control *control, const struct control_view *view, c
 {
     struct control_view foreseen = *view;
     foreseen.is_plan = true;
-    const struct scene scene = {.control = control, .view = &foreseen};
+    const struct reconcile_context scene = {.control = control, .view = &foreseen};
     struct spec_workload spec;
     struct error ignored = ERROR_INIT;
     json_t *pods = json_array();

@@ -113,7 +113,7 @@ static void unbook(struct control *control, const uint8_t pod_uid[static 16])
     control->room_made = true;
 }
 
-uint64_t pod_publish(const struct scene *scene, struct wire_claim *claim,
+uint64_t pod_publish(const struct reconcile_context *scene, struct wire_claim *claim,
                      const uint64_t *tell_first, size_t tell_first_count)
 {
     return scene->output->publish_claim(scene->output->context, claim, tell_first,
@@ -142,7 +142,7 @@ static struct wire_resources requests_of(const struct spec_workload *spec,
 }
 
 /* Reserves resources for a pod. Returns false, with a reason, if this node cannot accept it. */
-static bool book(const struct scene *scene, const struct spec_workload *spec,
+static bool book(const struct reconcile_context *scene, const struct spec_workload *spec,
                  const uint8_t pod_uid[static 16], bool force,
                  char ret_reason[static PLACE_REASON_BYTES])
 {
@@ -162,7 +162,7 @@ static bool book(const struct scene *scene, const struct spec_workload *spec,
 }
 
 /* Returns false if the data of the pod's PVCs is on another node. */
-static bool has_volumes(const struct scene *scene, const struct spec_workload *spec,
+static bool has_volumes(const struct reconcile_context *scene, const struct spec_workload *spec,
                         uint32_t ordinal, char ret_reason[static PLACE_REASON_BYTES])
 {
     const struct control_member *self = member_of(scene->view, scene->control->config.node);
@@ -174,7 +174,7 @@ static bool has_volumes(const struct scene *scene, const struct spec_workload *s
     return volumes_allow(&place, self->record, ret_reason);
 }
 
-bool pod_claim(const struct scene *scene, struct control_workload *workload,
+bool pod_claim(const struct reconcile_context *scene, struct control_workload *workload,
                const struct version *version, uint32_t ordinal, const struct claim_terms *terms)
 {
     struct control *control = scene->control;
@@ -222,7 +222,7 @@ bool pod_claim(const struct scene *scene, struct control_workload *workload,
     return true;
 }
 
-bool pod_claim_current(const struct scene *scene, struct control_workload *workload,
+bool pod_claim_current(const struct reconcile_context *scene, struct control_workload *workload,
                        uint32_t ordinal, const struct claim_terms *terms)
 {
     struct version version;
@@ -235,7 +235,7 @@ bool pod_claim_current(const struct scene *scene, struct control_workload *workl
 /* The cost of publishing and starting one pod; see RUN_BYTES_MAX. */
 #define START_BYTES 8192
 
-void pod_start(const struct scene *scene, struct control_workload *workload,
+void pod_start(const struct reconcile_context *scene, struct control_workload *workload,
                struct control_pod *pod)
 {
     const struct wire_claim *now =
@@ -284,7 +284,7 @@ void pod_start(const struct scene *scene, struct control_workload *workload,
 }
 
 /* Releases the slot and resources of a pod that has been removed. */
-static void pod_gone(const struct scene *scene, struct control_pod *pod)
+static void pod_gone(const struct reconcile_context *scene, struct control_pod *pod)
 {
     struct control *control = scene->control;
     const struct wire_claim *now = store_claim(scene->view->store, control->config.node, pod->uid);
@@ -309,7 +309,8 @@ static void pod_gone(const struct scene *scene, struct control_pod *pod)
                                 &(struct claim_terms){.decline_if_full = true, .instead = true});
 }
 
-void pod_stop(const struct scene *scene, struct control_pod *pod, const char *reason, bool replace)
+void pod_stop(const struct reconcile_context *scene, struct control_pod *pod, const char *reason,
+              bool replace)
 {
     if (pod->stopping)
         return;
@@ -329,14 +330,14 @@ void pod_stop(const struct scene *scene, struct control_pod *pod, const char *re
     pod_drain(scene, pod, &claim);
 }
 
-void pod_disrupt(const struct scene *scene, struct control_pod *pod, const char *reason)
+void pod_disrupt(const struct reconcile_context *scene, struct control_pod *pod, const char *reason)
 {
     pod->disrupted = !pod->finished;
     pod_stop(scene, pod, reason, false);
 }
 
-void pod_apply_status(const struct scene *scene, struct control_pod *pod, struct wire_claim *claim,
-                      const struct wire_claim *status)
+void pod_apply_status(const struct reconcile_context *scene, struct control_pod *pod,
+                      struct wire_claim *claim, const struct wire_claim *status)
 {
     claim->ready = status->ready && !pod->stopping;
     if (!pod->stopping)
@@ -354,7 +355,7 @@ void pod_apply_status(const struct scene *scene, struct control_pod *pod, struct
     claim->containers_count = status->containers_count;
 }
 
-void pod_finish(const struct scene *scene, struct control_pod *pod)
+void pod_finish(const struct reconcile_context *scene, struct control_pod *pod)
 {
     if (pod->finished)
         return;
@@ -373,7 +374,7 @@ static bool has_images(const struct wire_claim *claim)
 }
 
 /* Lets the revision history record the pod's image IDs (controllers/revisions.c). */
-static void tell_images(const struct scene *scene, const struct control_pod *pod)
+static void tell_images(const struct reconcile_context *scene, const struct control_pod *pod)
 {
     const struct store_object *object = store_object_by_uid(scene->view->store, pod->workload->uid);
     if (object != NULL)
@@ -391,7 +392,7 @@ void control_pod_status(struct control *control, const struct control_view *view
                         const struct wire_claim *status, bool refused,
                         const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     struct control_pod *pod = pod_find(control, status->pod_uid);
     if (pod == NULL) {
         if (status->state != WIRE_CLAIM_STATE_RELEASED)
@@ -424,7 +425,7 @@ void control_pod_status(struct control *control, const struct control_view *view
         tell_images(&scene, pod);
 }
 
-void pods_status_flush(const struct scene *scene)
+void pods_status_flush(const struct reconcile_context *scene)
 {
     if (!scene->control->ledger_changed)
         return;
@@ -452,7 +453,7 @@ size_t control_running(const struct control *control)
 void control_stop_all(struct control *control, const struct control_view *view,
                       const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     struct control_pod *pod = pods_first(control);
     while (pod != NULL) {
         uint8_t uid[16];

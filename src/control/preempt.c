@@ -154,10 +154,10 @@ static bool add_occupant(void *context, const struct wire_claim *claim)
 
 /* Chooses the pods to preempt on a node. Returns false if preemption would not help. The caller
  * frees `ret_occupants` in either case. */
-static bool choose_victims(const struct scene *scene, const struct control_workload *workload,
-                           const struct demand *demand, const struct control_member *member,
-                           const uint8_t *but, struct occupants *ret_occupants,
-                           struct place_price *ret_price)
+static bool choose_victims(const struct reconcile_context *scene,
+                           const struct control_workload *workload, const struct demand *demand,
+                           const struct control_member *member, const uint8_t *but,
+                           struct occupants *ret_occupants, struct place_price *ret_price)
 {
     uint64_t capacity[PLACE_AMOUNTS_MAX] = {0};
     *ret_occupants =
@@ -171,8 +171,9 @@ static bool choose_victims(const struct scene *scene, const struct control_workl
 /* ---- choosing the node */
 
 /* Returns true unless the node declined for a reason other than capacity. */
-static bool lacks_room_only(const struct scene *scene, const struct control_workload *workload,
-                            uint32_t ordinal, uint64_t node, bool *ret_declined)
+static bool lacks_room_only(const struct reconcile_context *scene,
+                            const struct control_workload *workload, uint32_t ordinal,
+                            uint64_t node, bool *ret_declined)
 {
     struct wire_slot slot = {.ordinal = ordinal};
     memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
@@ -185,7 +186,8 @@ static bool lacks_room_only(const struct scene *scene, const struct control_work
 }
 
 /* Returns the node that would lose the least; 0 if none can help or one needs no preemption. */
-static uint64_t cheapest_node(const struct scene *scene, const struct control_workload *workload,
+static uint64_t cheapest_node(const struct reconcile_context *scene,
+                              const struct control_workload *workload,
                               struct candidates *candidates, uint32_t ordinal)
 {
     const struct demand demand = demand_of(&workload->spec->requests);
@@ -224,8 +226,8 @@ static bool note_claim(void *context, const struct store_claim_brief *claim)
 }
 
 /* Checks the store, because the slot may have been assigned during this reconciliation. */
-static bool is_claimed(const struct scene *scene, const struct control_workload *workload,
-                       uint32_t ordinal)
+static bool is_claimed(const struct reconcile_context *scene,
+                       const struct control_workload *workload, uint32_t ordinal)
 {
     struct wire_slot slot = {.ordinal = ordinal};
     bool claimed = false;
@@ -234,7 +236,7 @@ static bool is_claimed(const struct scene *scene, const struct control_workload 
     return claimed;
 }
 
-void preempt_for(const struct scene *scene, struct control_workload *workload,
+void preempt_for(const struct reconcile_context *scene, struct control_workload *workload,
                  struct candidates *candidates, uint32_t ordinal, boot_ms_t since_boot_ms)
 {
     struct control *control = scene->control;
@@ -260,8 +262,8 @@ void preempt_for(const struct scene *scene, struct control_workload *workload,
 
 /* ---- preempting local pods */
 
-static void stop_victims(const struct scene *scene, const struct control_workload *workload,
-                         struct control_pod *pod)
+static void stop_victims(const struct reconcile_context *scene,
+                         const struct control_workload *workload, struct control_pod *pod)
 {
     const struct demand demand = demand_of(&workload->spec->requests);
     const struct control_member *self = member_of(scene->view, scene->control->config.node);
@@ -285,7 +287,7 @@ static void stop_victims(const struct scene *scene, const struct control_workloa
     buf_fini(&reason);
 }
 
-bool preempt_is_over(const struct scene *scene, struct control_workload *workload,
+bool preempt_is_over(const struct reconcile_context *scene, struct control_workload *workload,
                      struct control_pod *pod)
 {
     const boot_ms_t now_boot_ms = scene->view->now.boot_ms;

@@ -9,8 +9,8 @@
 #define MOVE_MS     30000
 #define MOVE_MS_MAX 600000
 
-void decline_because(const struct scene *scene, struct control_workload *workload, uint32_t ordinal,
-                     struct bytes message, uint32_t hold_ms)
+void decline_because(const struct reconcile_context *scene, struct control_workload *workload,
+                     uint32_t ordinal, struct bytes message, uint32_t hold_ms)
 {
     size_t size_bytes = message.size_bytes;
     if (size_bytes > WIRE_DECLINE_REASON_BYTES_MAX) {
@@ -25,7 +25,7 @@ void decline_because(const struct scene *scene, struct control_workload *workloa
     buf_fini(&reason);
 }
 
-void refusal_note(const struct scene *scene, struct control_pod *pod,
+void refusal_note(const struct reconcile_context *scene, struct control_pod *pod,
                   const struct wire_claim *status, bool refused)
 {
     if (refused && status->state == WIRE_CLAIM_STATE_RELEASED) {
@@ -46,7 +46,7 @@ static uint64_t pause_ms(uint32_t refusals_count)
     return ms < MOVE_MS_MAX ? ms : MOVE_MS_MAX;
 }
 
-static void move(const struct scene *scene, struct control_workload *workload,
+static void move(const struct reconcile_context *scene, struct control_workload *workload,
                  struct control_pod *pod)
 {
     const struct wire_claim *claim =
@@ -56,7 +56,7 @@ static void move(const struct scene *scene, struct control_workload *workload,
     pod_stop(scene, pod, "the pod cannot start here; trying another node", false);
 }
 
-void refusal_move(const struct scene *scene, struct control_workload *workload,
+void refusal_move(const struct reconcile_context *scene, struct control_workload *workload,
                   struct candidates *candidates, const struct slot_claims *slot)
 {
     struct control_pod *pod =

@@ -35,7 +35,7 @@ static bool is_finished(const struct wire_claim *claim)
     return claim->state == WIRE_CLAIM_STATE_SUCCEEDED || claim->state == WIRE_CLAIM_STATE_FAILED;
 }
 
-static struct control_workload *ensure_workload_of(const struct scene *scene,
+static struct control_workload *ensure_workload_of(const struct reconcile_context *scene,
                                                    const struct wire_claim *claim)
 {
     struct buf key = BUF_INIT;
@@ -51,8 +51,8 @@ static struct control_workload *ensure_workload_of(const struct scene *scene,
 
 /* Reserves resources for a pod from before the restart, using the version in its assignment.
  * Returns NULL if the pod no longer fits. */
-static struct control_pod *book_known(const struct scene *scene, const struct wire_claim *claim,
-                                      bool force)
+static struct control_pod *book_known(const struct reconcile_context *scene,
+                                      const struct wire_claim *claim, bool force)
 {
     struct control *control = scene->control;
     struct control_workload *workload = ensure_workload_of(scene, claim);
@@ -82,7 +82,7 @@ static struct control_pod *book_known(const struct scene *scene, const struct wi
 }
 
 /* Resumes a stop. The previous agent was draining the pod and had not yet told the runtime. */
-static void stop_again(const struct scene *scene, struct control_pod *pod,
+static void stop_again(const struct reconcile_context *scene, struct control_pod *pod,
                        const struct wire_claim *last)
 {
     struct buf reason = BUF_INIT;
@@ -99,7 +99,7 @@ void control_adopt(struct control *control, const struct control_view *view,
                    const struct wire_claim *claim, const struct wire_claim *last,
                    const struct wire_claim *status, const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     struct control_pod *pod = book_known(&scene, claim, true);
     ASSERT(pod != NULL);
     lease_adopt(&scene, pod, claim);
@@ -137,8 +137,8 @@ static bool is_superseded(const struct control_workload *workload, const struct 
 }
 
 /* Stops older pods of the slot that were resumed before `newer` was seen. */
-static void stop_superseded(const struct scene *scene, const struct control_workload *workload,
-                            const struct wire_claim *newer)
+static void stop_superseded(const struct reconcile_context *scene,
+                            const struct control_workload *workload, const struct wire_claim *newer)
 {
     struct control_pod *pod = workload_pods_first(workload);
     while (pod != NULL) {
@@ -158,7 +158,7 @@ void control_resume(struct control *control, const struct control_view *view,
                     const struct wire_claim *claim, uint64_t wait_ms,
                     const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     struct wire_claim resumed = *claim;
     struct control_workload *workload = ensure_workload_of(&scene, claim);
     if (workload->once.applies && !is_finished(claim) && claim->state != WIRE_CLAIM_STATE_INTENT) {
@@ -193,7 +193,7 @@ void control_resume(struct control *control, const struct control_view *view,
 void control_remember(struct control *control, const struct control_view *view,
                       const struct wire_claim *past, const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     uint64_t hidden_count = store_hidden_count(view->store);
     /* An object reaches the disk before its assignments, so a missing object was deleted. */
     if (past->slot.ordinal >= SLOTS_MAX ||

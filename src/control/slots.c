@@ -6,7 +6,8 @@
 #include "where.h"
 
 /* Stops local pods whose workload was deleted or scaled down. */
-static void stop_unwanted(const struct scene *scene, const struct control_workload *workload)
+static void stop_unwanted(const struct reconcile_context *scene,
+                          const struct control_workload *workload)
 {
     struct control_pod *pod = workload_pods_first(workload);
     while (pod != NULL) {
@@ -45,8 +46,9 @@ static bool same_pod(const struct held *a, const struct held *b)
  * It also yields if a newer local pod had replaced it: its stop was not durable when this node
  * restarted, and a slot never reverts. Where only one pod may run at a time, it yields to a started
  * pod of any template, which could otherwise never be replaced. */
-static void yield_surplus(const struct scene *scene, const struct control_workload *workload,
-                          const struct slot_claims *slot, const struct held *own)
+static void yield_surplus(const struct reconcile_context *scene,
+                          const struct control_workload *workload, const struct slot_claims *slot,
+                          const struct held *own)
 {
     bool intent = own->present && own->state == WIRE_CLAIM_STATE_INTENT;
     bool falls = intent && (own->object_generation < slot->own_newest ||
@@ -65,7 +67,7 @@ static void yield_surplus(const struct scene *scene, const struct control_worklo
         pod_stop(scene, pod, "another pod holds the slot", false);
 }
 
-static void start_matured(const struct scene *scene, struct control_workload *workload,
+static void start_matured(const struct reconcile_context *scene, struct control_workload *workload,
                           const struct workload_view *view, const struct slot_claims *slot,
                           size_t run_bytes_before)
 {
@@ -106,7 +108,7 @@ static boot_ms_t heirs_begin(const struct control_workload *workload, uint32_t o
     return since_boot_ms + (waits ? FIRST_PLACEMENT_WAIT_MS : 0);
 }
 
-static bool claim_vacancy(const struct scene *scene, struct control_workload *workload,
+static bool claim_vacancy(const struct reconcile_context *scene, struct control_workload *workload,
                           uint32_t ordinal, bool keeps_old, const struct claim_terms *terms)
 {
     const struct control_past past = slot_past(workload, ordinal);
@@ -119,7 +121,7 @@ static bool claim_vacancy(const struct scene *scene, struct control_workload *wo
     return claimed;
 }
 
-static void heal(const struct scene *scene, struct control_workload *workload,
+static void heal(const struct reconcile_context *scene, struct control_workload *workload,
                  struct candidates *candidates, uint32_t ordinal, bool keeps_old)
 {
     struct control *control = scene->control;
@@ -157,14 +159,15 @@ static void heal(const struct scene *scene, struct control_workload *workload,
     chain_fini(&chain);
 }
 
-bool workload_awaits_predecessor(const struct scene *scene, const struct control_workload *workload)
+bool workload_awaits_predecessor(const struct reconcile_context *scene,
+                                 const struct control_workload *workload)
 {
     return workload->controller->names_fixed &&
            workload_predecessor_holder(scene->control, scene->view, workload) != 0;
 }
 
-static struct slot_wish *decide(const struct scene *scene, struct control_workload *workload,
-                                const struct workload_view *view)
+static struct slot_wish *decide(const struct reconcile_context *scene,
+                                struct control_workload *workload, const struct workload_view *view)
 {
     struct slot_wish *wishes = MEM_NEW_ARRAY(struct slot_wish, view->slots_count + 1);
     workload_due(scene->control, workload, workload->controller->decide(view, wishes));
@@ -178,7 +181,7 @@ static struct slot_wish *decide(const struct scene *scene, struct control_worklo
 
 /* Records when slots became vacant, and which version each last ran, so that it never reverts.
  * Successor delays count from the moment a slot may be filled. */
-static void note_slots(const struct scene *scene, struct control_workload *workload,
+static void note_slots(const struct reconcile_context *scene, struct control_workload *workload,
                        const struct slot_claims *claims, const struct slot_wish *wishes)
 {
     bool lost = false;
@@ -211,7 +214,7 @@ static void note_slots(const struct scene *scene, struct control_workload *workl
 }
 
 /* Preempts for one slot at a time, because each preemption changes which node is cheapest. */
-static void preempt_first(const struct scene *scene, struct control_workload *workload,
+static void preempt_first(const struct reconcile_context *scene, struct control_workload *workload,
                           struct candidates *candidates, const struct slot_claims *claims,
                           const struct slot_wish *wishes)
 {
@@ -225,7 +228,7 @@ static void preempt_first(const struct scene *scene, struct control_workload *wo
     }
 }
 
-static void fill_vacancies(const struct scene *scene, struct control_workload *workload,
+static void fill_vacancies(const struct reconcile_context *scene, struct control_workload *workload,
                            struct candidates *candidates, const struct slot_claims *claims,
                            const struct slot_wish *wishes)
 {
@@ -254,7 +257,7 @@ static void fill_vacancies(const struct scene *scene, struct control_workload *w
     preempt_first(scene, workload, candidates, claims, wishes);
 }
 
-static void note_healing(const struct scene *scene, struct control_workload *workload)
+static void note_healing(const struct reconcile_context *scene, struct control_workload *workload)
 {
     if (!scene->view->may_heal)
         workload->heal_since_boot_ms = BOOT_MS_NEVER;
@@ -277,8 +280,8 @@ static bool is_settled(const struct control_workload *workload, const struct slo
 }
 
 /* Schedules the object controllers that record a Job's progress and a rollout's completion. */
-static void look_at_progress(const struct scene *scene, struct control_workload *workload,
-                             const struct workload_view *view)
+static void look_at_progress(const struct reconcile_context *scene,
+                             struct control_workload *workload, const struct workload_view *view)
 {
     boot_ms_t now_boot_ms = scene->view->now.boot_ms;
     bool complete = rollout_complete(view);
@@ -290,7 +293,7 @@ static void look_at_progress(const struct scene *scene, struct control_workload 
     workload->complete = complete;
 }
 
-static void evaluate_slots(const struct scene *scene, struct control_workload *workload)
+static void evaluate_slots(const struct reconcile_context *scene, struct control_workload *workload)
 {
     struct workload_view view;
     bool everywhere = workload->controller->everywhere;
@@ -344,7 +347,7 @@ static size_t evaluation_bytes(const struct control *control,
     return bytes;
 }
 
-void workload_evaluate(const struct scene *scene, struct control_workload *workload)
+void workload_evaluate(const struct reconcile_context *scene, struct control_workload *workload)
 {
     workload->settled = false;
     scene->control->looks_count++;

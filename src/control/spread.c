@@ -85,7 +85,7 @@ static bool count_replica(void *context, const struct store_claim_brief *claim)
     return true;
 }
 
-void candidates_find(const struct scene *scene, const struct control_workload *workload,
+void candidates_find(const struct reconcile_context *scene, const struct control_workload *workload,
                      const struct spec_workload *spec, struct candidates *candidates)
 {
     struct replicas replicas = {.candidates = candidates};
@@ -129,8 +129,9 @@ void candidates_add_replica(struct candidates *candidates, uint64_t node)
     neighbours_add(&candidates->neighbours, candidates->members[index]);
 }
 
-bool candidates_allow_self(const struct scene *scene, const struct control_workload *workload,
-                           struct candidates *candidates, uint32_t ordinal)
+bool candidates_allow_self(const struct reconcile_context *scene,
+                           const struct control_workload *workload, struct candidates *candidates,
+                           uint32_t ordinal)
 {
     const struct control *control = scene->control;
     bool allow = true;

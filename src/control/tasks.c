@@ -239,7 +239,7 @@ static uint64_t chain_seed(const struct store *store, const struct store_object 
 }
 
 /* Returns this node's position in the object's preference list. O(members). */
-static uint32_t rank_of(const struct scene *scene, const struct store_object *object)
+static uint32_t rank_of(const struct reconcile_context *scene, const struct store_object *object)
 {
     uint64_t seed = chain_seed(scene->view->store, object), self = scene->control->config.node;
     uint64_t own = hash64_pair(seed, self);
@@ -261,7 +261,7 @@ uint64_t task_first_node(const struct control_view *view, const struct store_obj
 /* ---- writing */
 
 struct object_writer {
-    const struct scene *scene;
+    const struct reconcile_context *scene;
     struct spec_key key; /* The object being reconciled. */
     uint8_t uid[16];
     size_t run_bytes_before; /* `control.run_bytes` when the controller was called. */
@@ -317,7 +317,7 @@ static bool is_left_over(const struct object_writer *writer, const struct store_
 static void put(const struct object_writer *writer, const char *key, struct bytes body,
                 bool never_again)
 {
-    const struct scene *scene = writer->scene;
+    const struct reconcile_context *scene = writer->scene;
     const struct store_object *current = store_object(scene->view->store, key);
     struct control_write write = {.key = key, .body = body};
     make_uid(writer, key, never_again ? 0 : store_last_deletion(scene->view->store, key),
@@ -388,7 +388,8 @@ void object_write_once(const struct object_writer *writer, json_t *document)
     mem_free(body);
 }
 
-void object_make(const struct scene *scene, const struct store_object *owner, json_t *document)
+void object_make(const struct reconcile_context *scene, const struct store_object *owner,
+                 json_t *document)
 {
     bool failed = false;
     struct object_writer writer = {
@@ -536,7 +537,7 @@ void control_disown(struct control *control, const struct control_view *view, co
 
 /* Returns a view to be freed with `workload_view_fini`, or NULL for per-node workloads and other
  * objects. */
-static const struct workload_view *view_workload(const struct scene *scene,
+static const struct workload_view *view_workload(const struct reconcile_context *scene,
                                                  const struct store_object *object,
                                                  struct workload_view *ret_view)
 {
@@ -553,14 +554,14 @@ static const struct workload_view *view_workload(const struct scene *scene,
 }
 
 /* Releases the spec that `view_workload` decoded. */
-static void let_rest(const struct scene *scene, const uint8_t uid[static 16])
+static void let_rest(const struct reconcile_context *scene, const uint8_t uid[static 16])
 {
     struct control_workload *workload = workload_find(scene->control, uid);
     if (workload != NULL)
         workload_rest(scene->control, workload);
 }
 
-static boot_ms_t reconcile(const struct scene *scene, const char *key)
+static boot_ms_t reconcile(const struct reconcile_context *scene, const char *key)
 {
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
     for (size_t i = 0; i < CONTROLLERS_COUNT; i++) {
@@ -601,7 +602,7 @@ void tasks_look(struct control *control, const char *key, boot_ms_t boot_ms)
     task_due(&control->tasks, key, boot_ms, false);
 }
 
-void tasks_run(const struct scene *scene)
+void tasks_run(const struct reconcile_context *scene)
 {
     struct object_tasks *tasks = &scene->control->tasks;
     boot_ms_t now_boot_ms = scene->view->now.boot_ms;

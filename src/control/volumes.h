@@ -10,7 +10,7 @@
 
 struct control_workload;
 struct control_pod;
-struct scene;
+struct reconcile_context;
 
 /* Returns PVC number `index` of the slot's pod, or NULL if it does not exist. */
 const struct store_object *volumes_claim(const struct control_view *view,
@@ -48,7 +48,7 @@ bool volumes_why(const struct control_view *view, const struct spec_workload *sp
 /* ---- bindings.c */
 /* Returns true if all of the pod's PVCs are bound and usable on this node. Otherwise starts binding
  * them and schedules a retry, or stops the pod if a PVC is bound to another node. */
-bool volumes_ready(const struct scene *scene, struct control_workload *workload,
+bool volumes_ready(const struct reconcile_context *scene, struct control_workload *workload,
                    struct control_pod *pod, const struct spec_workload *spec);
 void volumes_fini(struct control *control);
 

@@ -55,7 +55,7 @@ void workload_due(struct control *control, struct control_workload *workload, bo
     RB_INSERT(control_due, &control->due, workload);
 }
 
-bool workload_must_pause(const struct scene *scene, struct control_workload *workload,
+bool workload_must_pause(const struct reconcile_context *scene, struct control_workload *workload,
                          size_t run_bytes_before)
 {
     if (scene->control->run_bytes - run_bytes_before <= RUN_BYTES_MAX)
@@ -261,7 +261,7 @@ static bool note_ordinal(void *context, const struct store_claim_brief *claim)
     return true;
 }
 
-void workload_cover_claims(const struct scene *scene, struct control_workload *workload)
+void workload_cover_claims(const struct reconcile_context *scene, struct control_workload *workload)
 {
     bool ends = workload->spec->ends;
     uint32_t slots_count = ends ? 0 : workload->controller->slots(workload->spec);
@@ -294,7 +294,7 @@ void workloads_redecided(struct control *control, const char *key, boot_ms_t boo
     }
 }
 
-static void decode_spec(const struct scene *scene, struct control_workload *workload,
+static void decode_spec(const struct reconcile_context *scene, struct control_workload *workload,
                         struct bytes body)
 {
     struct error error = ERROR_INIT;
@@ -323,7 +323,7 @@ static bool is_known(const struct control_workload *workload, const struct wire_
     return version->hlc == workload->hlc && version->node == workload->writer;
 }
 
-static void take_version(const struct scene *scene, struct control_workload *workload,
+static void take_version(const struct reconcile_context *scene, struct control_workload *workload,
                          const struct store_object *object)
 {
     decode_spec(scene, workload, object->body);
@@ -361,7 +361,7 @@ static bool is_frozen(const struct store *store, const struct control_workload *
 
 /* If the name is known but this UID is not current, the workload was deleted or lost the name to
  * another. If the name is unknown too, because the disk was lost, its pods keep running. */
-void workload_refresh(const struct scene *scene, struct control_workload *workload)
+void workload_refresh(const struct reconcile_context *scene, struct control_workload *workload)
 {
     struct control *control = scene->control;
     const struct store *store = scene->view->store;

@@ -135,10 +135,13 @@ static void look(uv_timer_t *timer)
 
 /* ---- looking after its own only */
 
-void __real_workload_evaluate(const struct scene *scene, struct control_workload *workload);
-void __wrap_workload_evaluate(const struct scene *scene, struct control_workload *workload);
+void __real_workload_evaluate(const struct reconcile_context *scene,
+                              struct control_workload *workload);
+void __wrap_workload_evaluate(const struct reconcile_context *scene,
+                              struct control_workload *workload);
 
-void __wrap_workload_evaluate(const struct scene *scene, struct control_workload *workload)
+void __wrap_workload_evaluate(const struct reconcile_context *scene,
+                              struct control_workload *workload)
 {
     unsigned number = 0;
     if (load.count == 0 ||

@@ -55,7 +55,8 @@ int __wrap_spec_workload_decode(struct bytes body, struct spec_workload *ret, st
 }
 
 /* The node that took the write has decoded it during the request, and meets it again here. */
-void __wrap_workload_evaluate(const struct scene *scene, struct control_workload *workload)
+void __wrap_workload_evaluate(const struct reconcile_context *scene,
+                              struct control_workload *workload)
 {
     const struct store_object *object = store_object(scene->view->store, workload->key);
     if (object != NULL)

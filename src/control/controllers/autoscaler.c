@@ -55,13 +55,13 @@ referred(const struct store *store, const struct store_object *autoscaler, const
 /* ---- reporting usage and request rates */
 
 struct telling {
-    const struct scene *scene;
+    const struct reconcile_context *scene;
     const struct wire_usage *usage;
 };
 
 static void tell(const struct telling *telling, uint64_t node, const struct wire_usage *usage)
 {
-    const struct scene *scene = telling->scene;
+    const struct reconcile_context *scene = telling->scene;
     if (usage->uses_count + usage->rates_count == 0)
         return;
     if (node == scene->control->config.node)
@@ -112,7 +112,7 @@ static void tell_rates(const struct telling *telling, uint64_t node,
 static bool tell_autoscaler(void *context, const struct store_object *object)
 {
     const struct telling *telling = context;
-    const struct scene *scene = telling->scene;
+    const struct reconcile_context *scene = telling->scene;
     json_t *json = parse(object->body);
     const struct store_object *target =
         referred(scene->view->store, object, member(json, "spec", "scaleTargetRef"));
@@ -128,7 +128,7 @@ static bool tell_autoscaler(void *context, const struct store_object *object)
 void control_metered(struct control *control, const struct control_view *view,
                      const struct wire_usage *usage, const struct control_output *output)
 {
-    const struct scene scene = {.control = control, .view = view, .output = output};
+    const struct reconcile_context scene = {.control = control, .view = view, .output = output};
     struct telling telling = {.scene = &scene, .usage = usage};
     char prefix[SPEC_KEY_TEXT_BYTES_MAX];
     autoscalers_tidy(&control->autoscalers, view->now.boot_ms);
