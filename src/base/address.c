@@ -91,6 +91,6 @@ int address_parse(const char *text, uint16_t port_default, struct address *ret_a
         }
     }
     return error_set(error, ERROR_INVALID,
-                     "'%.100s' is not an address; expected IP or IP:PORT, such as 10.0.0.1:7600",
+                     "invalid address '%.100s': expected IP or IP:PORT, such as 10.0.0.1:7600",
                      text);
 }

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 
 #define BLOCK_BYTES_MIN ((size_t)4096)
-/* A larger block than this was for something rare, and is not kept for the next time. */
+/* Larger blocks are rarely needed, so they are not kept for reuse. */
 #define KEEP_BYTES ((size_t)64 << 10)
 
 struct arena_block {

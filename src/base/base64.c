@@ -7,8 +7,8 @@
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/* By ASCII code; -1: not a digit. Comparisons are several times slower on sealed data, which is
- * random, because the CPU cannot predict them. */
+/* Digit values by ASCII code, or -1. Comparisons would be several times slower on sealed data,
+ * which is random and defeats branch prediction. */
 /* clang-format off */
 static const int8_t values[128] = {
     -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,

@@ -25,7 +25,7 @@ void buf_clear(struct buf *buf)
         buf->data[0] = 0;
 }
 
-/* Makes room for `size_bytes` more and the NUL; false (and sticky) at the limit. */
+/* Reserves space for `size_bytes` and a NUL. At the limit, sets `overflowed` and returns false. */
 static bool reserve(struct buf *buf, size_t size_bytes)
 {
     size_t limit_bytes = buf->limit_bytes ? buf->limit_bytes : BUF_LIMIT_BYTES_DEFAULT;

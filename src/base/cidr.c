@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Returns a number above 128 if `text` is no prefix length. */
+/* Returns a number above 128 if `text` is not a prefix length. */
 static unsigned parse_bits(const char *text)
 {
     unsigned bits = 0;
@@ -26,7 +26,7 @@ int cidr_parse(const char *text, struct cidr *ret_cidr, struct error *error)
     if (ip_bytes >= sizeof(ip) || bits > 128 || address_parse(ip, 0, &address, &ignored) < 0 ||
         address.port != 0)
         return error_set(error, ERROR_INVALID,
-                         "'%.60s' is not an address or a range such as 10.0.0.0/24", text);
+                         "'%.60s' is not an IP address or a CIDR such as 10.0.0.0/24", text);
     memcpy(ret_cidr->ip, address.ip, sizeof(ret_cidr->ip));
     ret_cidr->bits = (uint8_t)bits;
     return 0;

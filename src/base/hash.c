@@ -8,7 +8,7 @@ uint64_t hash64(const void *data, size_t size_bytes, uint64_t seed)
     return XXH3_64bits_withSeed(data, size_bytes, seed);
 }
 
-/* The finaliser of MurmurHash3 over both words (Appleby, public domain constants). */
+/* Applies the MurmurHash3 finalizer to both words (Appleby, public domain constants). */
 uint64_t hash64_pair(uint64_t a, uint64_t b)
 {
     uint64_t x = a ^ (b * 0x9E3779B97F4A7C15u) ^ (b >> 29);

@@ -10,9 +10,9 @@
 
 #define CHAINS_MIN 64
 
-/* The key follows the block. */
+/* The key is stored after the block. */
 struct interned {
-    struct interned *next; /* of its chain */
+    struct interned *next; /* Next in the hash bucket. */
     uint32_t hash;
     uint32_t holders_count;
     uint32_t key_bytes;
@@ -20,7 +20,8 @@ struct interned {
     alignas(max_align_t) uint8_t block[];
 };
 
-/* Invariant: chains_count is a power of two and 0 or at least count / 2; holders_count > 0. */
+/* Invariant: `buckets_count` is 0 or a power of two of at least `count` / 2, and every
+ * `holders_count` is positive. */
 struct intern {
     struct interned **chains;
     size_t chains_count;
@@ -44,7 +45,7 @@ void intern_free(struct intern *intern)
 static struct interned *interned_of(const void *block)
 {
     uintptr_t at = (uintptr_t)block - offsetof(struct interned, block);
-    return (struct interned *)at; /* blocks are only ever const for their holders */
+    return (struct interned *)at; /* Blocks are const only for their holders. */
 }
 
 static bool is_key(const struct interned *interned, uint32_t hash, struct bytes key,

@@ -5,6 +5,6 @@
 
 _Noreturn void panic(const char *file, int line, const char *what)
 {
-    (void)fprintf(stderr, "shoal: %s:%d: invariant broken: %s\n", file, line, what);
+    (void)fprintf(stderr, "shoal: %s:%d: assertion failed: %s\n", file, line, what);
     abort();
 }

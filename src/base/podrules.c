@@ -3,7 +3,7 @@
 #include <string.h>
 
 #define LABEL_CHARS_MAX 63
-/* linux/limits.h: PATH_MAX, with its NUL, and NAME_MAX. */
+/* PATH_MAX, including the NUL, and NAME_MAX from linux/limits.h. */
 #define PATH_BYTES_MAX 4096
 #define PART_BYTES_MAX 255
 

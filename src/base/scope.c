@@ -15,13 +15,13 @@ struct network {
 
 static const struct network networks[] = {
     {IPV4(127, 0, 0, 0), 96 + 8, ADDRESS_SCOPE_LOOPBACK},
-    {IPV4(0, 0, 0, 0), 96 + 8, ADDRESS_SCOPE_LOOPBACK}, /* Linux connects to itself */
+    {IPV4(0, 0, 0, 0), 96 + 8, ADDRESS_SCOPE_LOOPBACK}, /* Linux treats 0.0.0.0 as local. */
     {{0}, 127, ADDRESS_SCOPE_LOOPBACK},                 /* :: and ::1 */
     {IPV4(169, 254, 0, 0), 96 + 16, ADDRESS_SCOPE_LINK_LOCAL},
     {{0xfe, 0x80}, 10, ADDRESS_SCOPE_LINK_LOCAL},
     /* 169.254.0.0/16 behind NAT64 (RFC 6052). */
     {{0, 0x64, 0xff, 0x9b, [12] = 169, 254}, 96 + 16, ADDRESS_SCOPE_LINK_LOCAL},
-    /* Metadata services that have other addresses: AWS (IPv6), Alibaba, Azure, Oracle. */
+    /* Metadata services outside the link-local ranges: AWS (IPv6), Alibaba, Azure and Oracle. */
     {{0xfd, 0x00, 0x0e, 0xc2}, 32, ADDRESS_SCOPE_LINK_LOCAL},
     {IPV4(100, 100, 100, 200), 128, ADDRESS_SCOPE_LINK_LOCAL},
     {IPV4(168, 63, 129, 16), 128, ADDRESS_SCOPE_LINK_LOCAL},

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-/* The length of the valid sequence at text[at], 0 if there is none. RFC 3629 4, "Syntax of UTF-8
- * Byte Sequences". */
+/* Returns the length of the valid sequence at `at`, or 0 (RFC 3629 4, "Syntax of UTF-8 Byte
+ * Sequences"). */
 static size_t sequence_bytes(struct bytes text, size_t at)
 {
     const uint8_t *data = text.data + at;

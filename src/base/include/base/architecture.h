@@ -1,11 +1,9 @@
-/* The processor that this program is built for. */
+/* The CPU architecture that this program is built for. */
 #ifndef SHOAL_BASE_ARCHITECTURE_H
 #define SHOAL_BASE_ARCHITECTURE_H
 
-/*
- * ARCHITECTURE: its name in container images and in Kubernetes.
- * ARCHITECTURE_LIBRARIES: where Debian and Ubuntu keep its libraries.
- */
+/* ARCHITECTURE is the name used by container images and Kubernetes. ARCHITECTURE_LIBRARIES is the
+ * library directory on Debian and Ubuntu. */
 #if defined(__x86_64__)
 #define ARCHITECTURE           "amd64"
 #define ARCHITECTURE_LIBRARIES "/usr/lib/x86_64-linux-gnu"
@@ -13,7 +11,7 @@
 #define ARCHITECTURE           "arm64"
 #define ARCHITECTURE_LIBRARIES "/usr/lib/aarch64-linux-gnu"
 #else
-#error "Shoal has been built for x86-64 and ARM64 only"
+#error "Shoal supports only x86-64 and ARM64"
 #endif
 
 #endif

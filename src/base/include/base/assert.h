@@ -1,8 +1,8 @@
-/* Invariants of our own code, checked in every build. Never for input from outside. */
+/* Assertions for internal invariants, enabled in every build. Never use them on external input. */
 #ifndef SHOAL_BASE_ASSERT_H
 #define SHOAL_BASE_ASSERT_H
 
-/* Prints where and what to stderr and aborts. */
+/* Prints the location and message to stderr and aborts. */
 _Noreturn void panic(const char *file, int line, const char *what);
 
 #define ASSERT(condition) ((condition) ? (void)0 : panic(__FILE__, __LINE__, #condition))

@@ -1,5 +1,5 @@
-/* Base64 with padding (RFC 4648 section 4). Line breaks in it are skipped, as Go does: people fold
- * certificates. */
+/* Padded base64 (RFC 4648 section 4). As in Go, line breaks are skipped, because certificates are
+ * often wrapped. */
 #ifndef SHOAL_BASE_BASE64_H
 #define SHOAL_BASE_BASE64_H
 
@@ -8,7 +8,8 @@
 #include "base/buf.h"
 
 bool base64_is_valid(const char *text);
-/* Both append. `text` must be valid; what follows the first other character is left out. */
+/* Both functions append. Decoding stops at the first invalid character, so validate `text`
+ * first. */
 void base64_decode(const char *text, struct buf *data);
 void base64_encode(struct bytes data, struct buf *text);
 

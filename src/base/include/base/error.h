@@ -1,12 +1,10 @@
-/*
- * A failure of the outside world, as plain data: the caller owns the struct, the callee fills it,
- * callers prefix context on the way up, the edge (a command, an HTTP reply, a pod's status) reports
- * it once. It holds no pointers, so that it can cross a pipe from a starting container.
+/* Errors as plain data. The caller owns the struct, the callee fills it, and intermediate callers
+ * add context. The outermost layer (a command, an HTTP response or a pod's status) reports it once.
+ * The struct has no pointers, so a starting container can send it over a pipe.
  *
- * Convention: functions that can fail return 0 or -1 and take `struct error *error` last; on -1 the
- * error is filled and `ret_` outputs are untouched. Late or hostile bytes from the network are
- * verdicts, not errors.
- */
+ * Functions that can fail return 0 or -1 and take `struct error *error` last. On -1, the error is
+ * filled and `ret_` outputs are unchanged. Stale or malicious network input yields a result code
+ * instead of an error. */
 #ifndef SHOAL_BASE_ERROR_H
 #define SHOAL_BASE_ERROR_H
 
@@ -14,24 +12,24 @@
 
 enum error_code {
     ERROR_NONE = 0,
-    ERROR_INVALID, /* the user's input is wrong; the message says what would be right */
+    ERROR_INVALID, /* Invalid user input; the message describes what is expected. */
     ERROR_NOT_FOUND,
     ERROR_EXISTS,
-    ERROR_CONFLICT, /* precondition (resourceVersion, UID) failed */
-    ERROR_LIMIT,    /* a documented limit was reached */
-    ERROR_IO,       /* a system call failed; errnum says which way */
-    ERROR_NO_SPACE, /* disk full */
-    ERROR_CORRUPT,  /* stored or received data does not verify */
-    ERROR_DENIED,   /* not allowed, or wrong key */
+    ERROR_CONFLICT, /* A precondition (resourceVersion, UID) failed. */
+    ERROR_LIMIT,    /* A documented limit was reached. */
+    ERROR_IO,       /* A system call failed; see `errnum`. */
+    ERROR_NO_SPACE, /* The disk is full. */
+    ERROR_CORRUPT,  /* Stored or received data failed verification. */
+    ERROR_DENIED,   /* Permission denied, or wrong key. */
     ERROR_TIMEOUT,
-    ERROR_UNAVAILABLE, /* try again later or elsewhere */
-    ERROR_UNSUPPORTED, /* understood, but not offered here */
+    ERROR_UNAVAILABLE, /* Retry later or on another node. */
+    ERROR_UNSUPPORTED, /* Valid, but not supported. */
     ERROR_INTERNAL,
 };
 
 struct error {
     enum error_code code;
-    int errnum; /* errno of the failed call, 0 when none */
+    int errnum; /* errno of the failed call, or 0. */
     char message[ERROR_MESSAGE_BYTES_MAX];
 };
 
@@ -41,21 +39,21 @@ struct error {
         .code = ERROR_NONE                                                                         \
     }
 
-/* Fills `error` and returns -1, so that `return error_set(...)` reads well. `error` must not be
- * NULL. */
+/* Fills `error`, which must not be NULL, and returns -1 for use in `return error_set(...)`. */
 int error_set(struct error *error, enum error_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Same, for a failed system call: appends ": " and the text of `errnum`; ENOSPC/EDQUOT become
- * ERROR_NO_SPACE, ENOENT becomes ERROR_NOT_FOUND, everything else ERROR_IO. Returns -1. */
+/* Like `error_set`, but appends ": " and the description of `errnum`. ENOSPC and EDQUOT become
+ * ERROR_NO_SPACE, ENOENT becomes ERROR_NOT_FOUND, and all others ERROR_IO. */
 int error_set_errno(struct error *error, int errnum, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Puts "text: " in front of the message (truncating its end). Returns -1. */
+/* Prepends the formatted string and ": " to the message, truncating its end if necessary. Returns
+ * -1. */
 int error_prefix(struct error *error, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* "invalid", "not found", ...: for logs and JSON. Never NULL. */
+/* Returns a name such as "not found" for logs and JSON. Never NULL. */
 const char *error_code_name(enum error_code code);
 
 #endif

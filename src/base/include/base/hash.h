@@ -1,8 +1,6 @@
-/*
- * The stable 64-bit hash (XXH3) of everything that peers must agree on: rendezvous scores, digests,
- * template hashes. Part of the protocol: changing it is a protocol version. Not for keyed or
- * hostile-input maps.
- */
+/* The stable 64-bit hash (XXH3) for values that peers must agree on: rendezvous scores, digests and
+ * template hashes. Changing it changes the protocol. It is not cryptographic, so do not use it for
+ * maps with untrusted keys. */
 #ifndef SHOAL_BASE_HASH_H
 #define SHOAL_BASE_HASH_H
 
@@ -10,7 +8,7 @@
 #include <stdint.h>
 
 uint64_t hash64(const void *data, size_t size_bytes, uint64_t seed);
-/* Mixes two words; not symmetric. */
+/* Hashes two words. The order matters. */
 uint64_t hash64_pair(uint64_t a, uint64_t b);
 
 #endif

@@ -1,11 +1,8 @@
-/*
- * Immutable blocks of which equal ones are kept once, however many hold them. What makes two equal
- * is their key; the block that stands for it is filled by whoever asked first. The members of a
- * simulated cluster share what they know of each other this way; an agent has no table (NULL), and
- * every block is its own.
+/* Interns immutable, reference-counted blocks by key, so that equal blocks are stored once. The
+ * first caller for a key fills the block. Simulated nodes use this to share what they know about
+ * each other. An agent passes a NULL table, so nothing is shared.
  *
- * Not for keys that a stranger chooses to collide (base/hash.h). One owner, no threads.
- */
+ * Not thread-safe, and not for untrusted keys (base/hash.h). */
 #ifndef SHOAL_BASE_INTERN_H
 #define SHOAL_BASE_INTERN_H
 
@@ -17,22 +14,21 @@
 struct intern;
 
 struct intern *intern_new(void);
-/* Asserts that nothing is held any more; NULL is fine. */
+/* Asserts that all blocks were released. Accepts NULL. */
 void intern_free(struct intern *intern);
 
-/* A block of block_bytes that stands for `key`, held once more by the caller. The key is copied
- * behind the block. *ret_is_new: nobody held it, it is zeroed, and the caller fills it before
- * anything else is asked of the table; later it must not change. Equal keys with another
- * block_bytes are another block. O(1) and a hash of the key. */
+/* Returns a reference to the block of `block_bytes` for `key`, which is copied. If `*ret_is_new` is
+ * set, the block is zeroed, and the caller must fill it before using the table again. It must not
+ * change afterward. The same key with a different size yields a different block. O(key size). */
 void *intern_hold(struct intern *intern, struct bytes key, size_t block_bytes, bool *ret_is_new);
-/* Held once more. Returns the block. */
+/* Adds a reference and returns the block. */
 const void *intern_hold_again(const void *block);
-/* The table's own copy of the key; lives as long as the block. */
+/* Returns the block's copy of the key, which lives as long as the block. */
 struct bytes intern_key(const void *block);
-/* Given back; freed with the last holder. `intern` is the table that it came from. NULL block is
- * fine. */
+/* Drops a reference, and frees the block after the last one. `intern` must be the block's table.
+ * Accepts a NULL block. */
 void intern_release(struct intern *intern, const void *block);
-/* Distinct blocks held. */
+/* Returns the number of distinct blocks. */
 size_t intern_count(const struct intern *intern);
 
 #endif

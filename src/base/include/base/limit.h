@@ -1,7 +1,5 @@
-/*
- * The limits that a cluster can fill over time (docs/limits.md). The module that enforces a limit
- * measures it. This one table then gives each a gauge and a warning.
- */
+/* The limits that a cluster can reach over time (docs/limits.md). The module that enforces a limit
+ * also measures it. This table defines the gauge and warning for each. */
 #ifndef SHOAL_BASE_LIMIT_H
 #define SHOAL_BASE_LIMIT_H
 
@@ -10,9 +8,8 @@
 #include "base/buf.h"
 
 #define LIMIT_WARNING_PERCENT 80
-/* Of a shared limit, a namespace may hold this many times what is still free. One namespace can
- * then take 80%, the next one 80% of the rest, and so on (Choudhury and Hahne's dynamic
- * thresholds). */
+/* A namespace may use this multiple of what remains free of a shared limit. One namespace can then
+ * take 80%, the next 80% of the rest, and so on (Choudhury and Hahne's dynamic thresholds). */
 #define LIMIT_SHARE_FACTOR 4
 
 /* LIMIT_NAMESPACE_* are measured for the namespace that is closest to the limit. */
@@ -47,25 +44,26 @@ enum limit {
 };
 
 struct limit_info {
-    const char *name;   /* the label of its gauges */
-    const char *reason; /* of the node's problem, and of its condition */
-    const char *what;   /* what is counted, in the plural */
+    const char *name;   /* The label on its gauges. */
+    const char *reason; /* The reason in the node's problem and condition. */
+    const char *what;   /* What is counted, in the plural. */
     const char *advice;
 };
 const struct limit_info *limit_info(enum limit limit);
 
 struct limit_usage {
     uint64_t used;
-    uint64_t max; /* 0: not measured */
+    uint64_t max; /* 0 if not measured. */
 };
 
 struct limits {
     struct limit_usage of[LIMITS_COUNT];
 };
 
-/* The usage of a namespace that holds `own` of a shared limit of `max`, of which `all` is taken. */
+/* Returns the usage of a namespace that uses `own` of the shared limit `max`, of which `all` is in
+ * use overall. */
 struct limit_usage limit_share(uint64_t own, uint64_t all, uint64_t max);
-/* Rounded down; 0 if the limit is not measured. */
+/* Returns the percentage used, rounded down, or 0 if the limit is not measured. */
 uint64_t limit_percent(struct limit_usage usage);
 /* Appends a warning if the usage has reached LIMIT_WARNING_PERCENT. The message changes only at
  * multiples of 10%. */

@@ -1,27 +1,24 @@
-/*
- * Heap memory that does not fail: every allocation a peer or user can cause is bounded by a limit
- * elsewhere, so running out is a machine in ruins and we stop at once (docs/adr/0003). Freed with
- * mem_free.
- */
+/* Heap allocation that never returns NULL. Every allocation that a peer or user can cause is
+ * bounded elsewhere, so running out of memory is fatal (docs/adr/0003). Free the results with
+ * `mem_free`. */
 #ifndef SHOAL_BASE_MEMORY_H
 #define SHOAL_BASE_MEMORY_H
 
 #include <stddef.h>
 
-/* Zeroed. count * size_bytes must not overflow (asserted). */
+/* Returns zeroed memory. Asserts that `count` * `size_bytes` does not overflow. */
 void *mem_alloc(size_t count, size_t size_bytes) __attribute__((malloc, returns_nonnull));
 void *mem_realloc(void *pointer, size_t count, size_t size_bytes) __attribute__((returns_nonnull));
 char *mem_strdup(const char *text) __attribute__((malloc, returns_nonnull));
 /* Copies `size_bytes` and appends a NUL. */
 char *mem_strndup(const char *text, size_t size_bytes) __attribute__((malloc, returns_nonnull));
 void *mem_dup(const void *data, size_t size_bytes) __attribute__((malloc, returns_nonnull));
-void mem_free(void *pointer); /* NULL is fine */
+void mem_free(void *pointer); /* Accepts NULL. */
 
 #define MEM_NEW(type)          ((type *)mem_alloc(1, sizeof(type)))
 #define MEM_NEW_ARRAY(type, n) ((type *)mem_alloc((n), sizeof(type)))
 
-/* Ensures room for one more element: `items` pointer, `count`, `capacity` are the caller's;
- * doubles. */
+/* Ensures that the array `items` can hold one more element, doubling `capacity` if necessary. */
 #define MEM_GROW(items, count, capacity)                                                           \
     do {                                                                                           \
         if ((count) == (capacity)) {                                                               \

@@ -1,19 +1,17 @@
-/*
- * Which addresses only the node itself may connect to. Services on its loopback and link-local
- * addresses, such as a cloud's metadata service, trust whoever reaches them. The agent checks an
- * address that a tenant or a remote server chose here, after name resolution. Pure.
- */
+/* Classifies addresses to prevent server-side request forgery. Services on loopback and link-local
+ * addresses, such as cloud metadata services, trust any client. After name resolution, the agent
+ * checks every address that a tenant or remote server chose. */
 #ifndef SHOAL_BASE_SCOPE_H
 #define SHOAL_BASE_SCOPE_H
 
 #include "base/address.h"
 
 enum address_scope {
-    ADDRESS_SCOPE_GLOBAL = 0,     /* any other host, also in private networks: always allowed */
-    ADDRESS_SCOPE_LOOPBACK = 1,   /* this node */
-    ADDRESS_SCOPE_LINK_LOCAL = 2, /* this link, and the metadata services of clouds */
+    ADDRESS_SCOPE_GLOBAL = 0,     /* Any other host, including private networks. Always allowed. */
+    ADDRESS_SCOPE_LOOPBACK = 1,   /* This node. */
+    ADDRESS_SCOPE_LINK_LOCAL = 2, /* The local link and cloud metadata services. */
 };
-/* For addresses that a tenant chose, and for those that an administrator chose. */
+/* The scopes allowed for addresses that a tenant or an administrator chose. */
 #define ADDRESS_SCOPES_TENANT 0U
 #define ADDRESS_SCOPES_ALL    3U
 

@@ -12,34 +12,34 @@
 
 /* Holds any object key with its NUL. */
 #define TRAIL_KEY_BYTES 384
-/* A controller scans objects and writes one, whose owners are read. Deeper levels are counted but
- * not named. */
+/* Enough for a controller that scans objects, writes one and reads its owners. Deeper levels are
+ * counted but not recorded. */
 #define TRAIL_DEPTH_MAX 6
 
-/* In place of the writer of a version: the subject is a client's request to write under the key.
- * What crashes the node that takes a write is never stored, so it has no version to blame. */
+/* Used as the `node` of a subject that is a client's write request. A write that crashes the node
+ * is never stored, so it has no version. */
 #define TRAIL_REQUEST 0
 
 /* One version of one object. */
 struct trail_subject {
-    uint64_t hlc, node;        /* the version */
-    char key[TRAIL_KEY_BYTES]; /* "": no object */
+    uint64_t hlc, node;        /* The object's version. */
+    char key[TRAIL_KEY_BYTES]; /* "" if there is no object. */
 };
 
-/* All zero is an empty trail. */
+/* A zeroed trail is empty. */
 struct trail {
     size_t depth;
-    uint64_t visits_count; /* rises whenever an outermost subject is entered */
+    uint64_t visits_count; /* Incremented whenever an outermost subject is entered. */
     struct trail_subject subjects[TRAIL_DEPTH_MAX];
 };
 
-/* Begins the processing of an object. Each call needs one trail_leave. A key that is NULL or too
- * long names no object. */
+/* Records that processing of an object starts. Each call needs a matching `trail_leave`. A NULL or
+ * overlong key records no object. */
 void trail_enter(struct trail *trail, const char *key, uint64_t hlc, uint64_t node);
 void trail_leave(struct trail *trail);
 
-/* Return the object that was entered last, the one that was entered first, and the request under
- * way; NULL if there is none. Async-signal-safe. */
+/* Return the most recently entered object, the first one, and the request in progress, or NULL if
+ * there is none. Async-signal-safe. */
 const struct trail_subject *trail_innermost(const struct trail *trail);
 const struct trail_subject *trail_outermost(const struct trail *trail);
 const struct trail_subject *trail_request(const struct trail *trail);

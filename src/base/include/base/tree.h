@@ -1,14 +1,12 @@
-/*
- * Ordered maps: the red-black trees of libbsd's <sys/tree.h> (macros only, nothing linked),
- * generated static. Iteration order is the comparator's order: never hashing, never pointers. All
- * operations O(log n), no allocation.
- */
+/* Ordered maps, using the red-black tree macros of libbsd's <sys/tree.h>. Iteration follows the
+ * comparator, so it never depends on hashes or pointers. Operations are O(log n) and do not
+ * allocate. */
 #ifndef SHOAL_BASE_TREE_H
 #define SHOAL_BASE_TREE_H
 
 #include <bsd/sys/tree.h>
 
-/* RB_GENERATE_STATIC with an attribute that strict C17 knows. */
+/* RB_GENERATE_STATIC with an attribute that strict C17 accepts. */
 #define TREE_GENERATE(name, type, field, compare)                                                  \
     RB_GENERATE_INTERNAL(name, type, field, compare, __attribute__((unused)) static)
 
