@@ -1,4 +1,4 @@
-/* Fields that are the container's own: what it runs, as whom, and how its health is seen. */
+/* Converts the container's fields: command, environment, user, privileges and health check. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,10 +8,11 @@
 #include "convert.h"
 #include "spec/field.h"
 
-#define HEALTH_INTERVAL_SECONDS 30 /* Docker's defaults */
+#define HEALTH_INTERVAL_SECONDS 30 /* Docker's defaults. */
 #define HEALTH_TIMEOUT_SECONDS  30
 #define HEALTH_RETRIES          3
-/* A server that takes a second to start shall not wait half a minute for its first request. */
+/* Caps the readiness period, so that a server that starts quickly does not wait 30 s for
+ * traffic. */
 #define READINESS_SECONDS_MAX 5
 
 static void set_text(struct service *service, const char *field, json_t *value,
@@ -39,7 +40,7 @@ static json_t *security_of(struct service *service)
     return security;
 }
 
-/* ---- what it runs */
+/* ---- image and command */
 
 void container_image(struct service *service, json_t *value, const struct spec_path *path)
 {
@@ -55,8 +56,7 @@ void container_pull_policy(struct service *service, json_t *value, const struct 
         (void)json_object_set_new(service->container, "imagePullPolicy", json_string("Never"));
 }
 
-/* Kubernetes replaces $(NAME) in commands and values if the container has such a variable; Compose
- * does not. */
+/* Escapes $(NAME) for defined variables, which Kubernetes would expand but Compose does not. */
 static json_t *escape(const struct service *service, const char *text)
 {
     struct buf escaped = BUF_INIT;
@@ -97,7 +97,7 @@ void container_entrypoint(struct service *service, json_t *value, const struct s
     set_words(service, "command", value, path);
 }
 
-/* ---- variables */
+/* ---- environment */
 
 static void set_variable(struct service *service, const char *name, const char *value)
 {
@@ -118,13 +118,13 @@ void container_environment(struct service *service, json_t *value, const struct 
     json_t *map = convert_map(service->conversion, value, path, '=');
     json_object_foreach(map, name, text)
     {
-        /* Without a value: that of whoever converts, or none at all. */
+        /* A variable without a value is taken from the caller's environment. */
         const char *given =
             json_is_null(text) ? world->variable(world->context, name) : json_string_value(text);
         if (given != NULL)
             set_variable(service, name, given);
         else
-            convert_note(service->conversion, path, "%s is not set, and left out", name);
+            convert_note(service->conversion, path, "variable %s is not set and is omitted", name);
     }
     json_decref(map);
 }
@@ -139,7 +139,8 @@ static void read_env_file(struct service *service, const char *file, bool requir
     bool folder = false;
     if (world->read(world->context, file, &folder, &files, &error) < 0 || folder) {
         if (required)
-            convert_refuse(service->conversion, path, "%s", folder ? "is a folder" : error.message);
+            convert_refuse(service->conversion, path, "%s",
+                           folder ? "is a directory" : error.message);
         json_decref(files);
         return;
     }
@@ -175,9 +176,9 @@ void container_env_file(struct service *service, json_t *value, const struct spe
     }
 }
 
-/* ---- as whom, and with which rights */
+/* ---- user and privileges */
 
-/* False: it is a name, which only the image knows. */
+/* Returns false if `text` is a name, which only the image can resolve. */
 static bool set_id(struct service *service, const char *field, const char *text)
 {
     char *end = NULL;
@@ -198,9 +199,8 @@ void container_user(struct service *service, json_t *value, const struct spec_pa
     if (!set_id(service, "runAsUser", user != NULL ? user : text) ||
         (group != NULL && !set_id(service, "runAsGroup", group)))
         convert_note(service->conversion, path,
-                     "'%.40s': a pod takes numbers. Without one the image's own user runs; `id "
-                     "%.40s` in the "
-                     "container shows it",
+                     "'%.40s': pods need numeric IDs, so the image's default is used; run `id "
+                     "%.40s` in the container to find them",
                      text, user != NULL ? user : text);
     mem_free(user);
 }
@@ -277,8 +277,7 @@ void container_security_options(struct service *service, json_t *value,
             (void)json_object_set_new(security_of(service), "seccompProfile",
                                       json_pack("{s:s}", "type", "Unconfined"));
         else
-            convert_note(service->conversion, SPEC_PATH_INDEX(path, i), "left out: '%.80s'",
-                         option);
+            convert_note(service->conversion, SPEC_PATH_INDEX(path, i), "ignored: '%.80s'", option);
     }
     json_decref(list);
 }
@@ -296,7 +295,8 @@ void container_stop_signal(struct service *service, json_t *value, const struct 
 
 /* ---- health */
 
-/* {"CMD", ...}, {"CMD-SHELL", text}, or a text for the shell; NULL: there is none. */
+/* Converts ["CMD", ...], ["CMD-SHELL", script] or a script string to a command. Returns NULL if
+ * there is none. */
 static json_t *health_command(struct conversion *conversion, json_t *test,
                               const struct spec_path *path)
 {
@@ -314,7 +314,7 @@ static json_t *health_command(struct conversion *conversion, json_t *test,
         (void)json_array_remove(words, 0);
         command = json_incref(words);
     } else if (first == NULL || strcmp(first, "NONE") != 0) {
-        convert_refuse(conversion, path, "begins with CMD, CMD-SHELL or NONE");
+        convert_refuse(conversion, path, "must start with CMD, CMD-SHELL or NONE");
     }
     json_decref(words);
     return command;
@@ -328,16 +328,17 @@ static int64_t health_seconds(struct service *service, json_t *health, const cha
                          : otherwise;
 }
 
-/* Docker marks a container as unhealthy, and Swarm replaces it then: here a probe of each kind does
- * both. */
+/* Converts a health check to a readiness and a liveness probe, because Docker marks a failing
+ * container as unhealthy and Swarm replaces it. */
 void container_health(struct service *service, json_t *value, const struct spec_path *path)
 {
     json_t *test = json_object_get(value, "test");
     if (test == NULL || convert_truth(service->conversion, json_object_get(value, "disable"),
                                       SPEC_PATH_KEY(path, "disable"))) {
         if (test == NULL && json_object_get(value, "disable") == NULL)
-            convert_note(service->conversion, path,
-                         "left out: write `test`, that of the image is not known here");
+            convert_note(
+                service->conversion, path,
+                "ignored: set `test`, because the image's health check cannot be read here");
         return;
     }
     json_t *command = health_command(service->conversion, test, SPEC_PATH_KEY(path, "test"));

@@ -25,7 +25,7 @@ json_t *convert_section(const struct conversion *conversion, const char *section
     return json_object_get(json_object_get(conversion->file, section), name);
 }
 
-/* ---- the file as a whole */
+/* ---- top-level sections */
 
 static bool is_wanted(const struct conversion *conversion, json_t *service)
 {
@@ -47,7 +47,7 @@ static void convert_services(struct conversion *conversion)
     json_t *service = NULL;
     if (!json_is_object(services) || json_object_size(services) == 0) {
         convert_refuse(conversion, json_is_object(services) ? path : SPEC_PATH_ROOT,
-                       "a Compose file has `services:`, a map with at least one");
+                       "a Compose file must have a `services:` map with at least one service");
         return;
     }
     json_object_foreach(services, name, service)
@@ -57,7 +57,7 @@ static void convert_services(struct conversion *conversion)
             service_convert(conversion, name, service, at);
         else
             convert_note(conversion, SPEC_PATH_KEY(at, "profiles"),
-                         "left out; --profile adds services with a profile");
+                         "skipped; use --profile to include services that have a profile");
     }
 }
 
@@ -72,8 +72,8 @@ static void check_sections(struct conversion *conversion)
         {.name = "secrets"},
         {.name = "networks"},
         {.name = "include",
-         .note = "`docker compose config` writes one file of all, which can be converted"},
-        {.name = "models", .note = "a model server is a service with an image of its own"},
+         .note = "run `docker compose config` to merge the files, then convert the result"},
+        {.name = "models", .note = "run the model server as a service with its own image"},
         {.name = NULL},
     };
     struct service none = {.conversion = conversion};
@@ -103,7 +103,8 @@ int composefile_convert(const void *text, size_t size_bytes,
         return -1;
     }
     if (documents.count != 1) {
-        world->say(world->context, false, nowhere, "", "a Compose file is one document");
+        world->say(world->context, false, nowhere, "",
+                   "a Compose file must contain exactly one document");
         spec_documents_fini(&documents);
         return -1;
     }

@@ -1,4 +1,4 @@
-/* Between the files of this module. */
+/* Private declarations of the Compose converter. */
 #ifndef SHOAL_COMPOSEFILE_CONVERT_H
 #define SHOAL_COMPOSEFILE_CONVERT_H
 
@@ -6,101 +6,104 @@
 
 #include "composefile/composefile.h"
 
-#define NAME_BYTES_MAX 64 /* a DNS label and its end */
+#define NAME_BYTES_MAX 64 /* A DNS label and a NUL. */
 
-/* One run of composefile_convert. */
+/* The state of one `composefile_convert` call. */
 struct conversion {
     const struct composefile_options *options;
     const struct composefile_world *world;
     const struct spec_documents *documents;
     const struct spec_document *document;
-    json_t *file; /* with the values of variables */
+    json_t *file; /* With variables expanded. */
     const char *project;
-    json_t *data;      /* ConfigMaps, Secrets and claims, which pods wait for */
-    json_t *workloads; /* and their Services */
-    json_t *claims;    /* the volume that each claim stands for, by the name of the claim */
+    json_t *data;      /* ConfigMaps, Secrets and PVCs, which are emitted first. */
+    json_t *workloads; /* Workloads and their Services. */
+    json_t *claims;    /* Maps each PVC name to its Compose volume. */
     size_t errors_count;
 };
 
 enum service_kind { SERVICE_DEPLOYMENT, SERVICE_DAEMON_SET, SERVICE_JOB };
 
-/* One service on its way. All JSON is owned by the service until service_convert hands it on. */
+/* A service being converted. It owns all of its JSON until `service_convert` emits it. */
 struct service {
     struct conversion *conversion;
-    const char *name; /* in the file */
+    const char *name; /* As written in the file. */
     char object_name[NAME_BYTES_MAX];
     enum service_kind kind;
-    bool is_built;    /* the project has its Dockerfile */
-    bool writes_data; /* to something that outlives its pod */
-    bool undoes;      /* an update that fails */
+    bool is_built;    /* Has a `build` section. */
+    bool writes_data; /* Writes to a volume that outlives its pod. */
+    bool undoes;      /* Rolls back a failed update. */
     int64_t replicas;
-    json_t *workload;     /* the spec of the Deployment, DaemonSet or Job */
-    json_t *annotations;  /* of the pods */
-    json_t *pod;          /* its spec */
-    json_t *container;    /* its only one */
-    json_t *names;        /* by which others reach it, besides its own */
-    json_t *inside_ports; /* Service ports for the other pods */
-    json_t *public_ports; /* Service ports of all machines */
+    json_t *workload;     /* The spec of the Deployment, DaemonSet or Job. */
+    json_t *annotations;  /* Pod annotations. */
+    json_t *pod;          /* The pod spec. */
+    json_t *container;    /* The pod's only container. */
+    json_t *names;        /* Network aliases. */
+    json_t *inside_ports; /* Service ports for other pods. */
+    json_t *public_ports; /* Service ports published on all nodes. */
 };
 
-/* A field of the file. Neither `read` nor `note`: it has no meaning in a cluster, and nobody misses
- * it. */
+/* A Compose field. A field with neither `read` nor `note` is handled elsewhere or silently
+ * ignored. */
 struct convert_field {
     const char *name;
     void (*read)(struct service *service, json_t *value, const struct spec_path *path);
-    const char *note; /* says why it is left out, and what there is instead */
-    bool is_list;     /* anything else is refused */
+    const char *note; /* Why it is ignored, and what to use instead. */
+    bool is_list;     /* Other types are rejected. */
 };
 
 /* --- scalars.c --- */
 
-/* The file is wrong: there will be no result. */
+/* Reports an error, which makes the conversion fail. */
 void convert_refuse(struct conversion *conversion, const struct spec_path *path, const char *format,
                     ...) __attribute__((format(printf, 3, 4)));
 void convert_note(struct conversion *conversion, const struct spec_path *path, const char *format,
                   ...) __attribute__((format(printf, 3, 4)));
-/* Reads the fields of a map; unknown ones are refused, but for "x-...". */
+/* Converts the fields of a map. Unknown fields are rejected unless they start with "x-". */
 void convert_fields(struct service *service, json_t *object, const struct spec_path *path,
                     const struct convert_field *fields);
-/* Text, or a number or truth value as the file has it; NULL after convert_refuse. */
+/* Returns a string, or a number or boolean as written. Returns NULL after reporting an error. */
 const char *convert_text(struct conversion *conversion, json_t *value,
                          const struct spec_path *path);
-/* `otherwise` after convert_refuse, and when there is no value. */
+/* Returns `otherwise` if the value is missing or invalid. */
 int64_t convert_number(struct conversion *conversion, json_t *value, const struct spec_path *path,
                        int64_t otherwise);
 bool convert_truth(struct conversion *conversion, json_t *value, const struct spec_path *path);
-/* "1m30s", "500ms": seconds, rounded up; 0 after convert_refuse. */
+/* Parses a duration such as "1m30s" into seconds, rounded up. Returns 0 after reporting an
+ * error. */
 int64_t convert_seconds(struct conversion *conversion, json_t *value, const struct spec_path *path);
-/* "512m", "1gb", 1024: a quantity of Kubernetes (new reference); NULL after convert_refuse. */
+/* Converts a size such as "512m", "1gb" or 1024 to a new Kubernetes quantity. Returns NULL after
+ * reporting an error. */
 json_t *convert_size(struct conversion *conversion, json_t *value, const struct spec_path *path);
-/* A text or a list of texts as a list (new reference). */
+/* Converts a string or a list of strings to a new list. */
 json_t *convert_list(struct conversion *conversion, json_t *value, const struct spec_path *path);
-/* A command: a list as it is, a text by the rules of a shell's quotes (new reference). */
+/* Converts a command to a new list. A string is split by shell quoting rules. */
 json_t *convert_words(struct conversion *conversion, json_t *value, const struct spec_path *path);
-/* A map, or a list of "NAME=VALUE", as a map of texts; null where there is no value (new
- * reference). */
+/* Converts a map or a list of "NAME=VALUE" to a new map of strings. Missing values are null. */
 json_t *convert_map(struct conversion *conversion, json_t *value, const struct spec_path *path,
                     char separator);
-/* What is between the text's beginning and the separator, as an owned copy; NULL: there is no
- * separator. `ret_rest` is what follows it. */
+/* Returns an owned copy of the part before `separator`, or NULL if there is no separator.
+ * `ret_rest` receives the part after it. */
 char *convert_cut(const char *text, char separator, const char **ret_rest);
-/* A name that Kubernetes takes: lower case, "-" for "_" and ".". */
+/* Converts a name to a valid Kubernetes name: lowercase, with "-" for "_" and ".". */
 void convert_name(const char *name, char ret_name[static NAME_BYTES_MAX]);
-/* Appends to the list `key` of the object, and makes it if there is none. Takes `value`. */
+/* Appends `value` to the list at `key`, creating the list if necessary. Takes ownership of
+ * `value`. */
 void convert_push(json_t *object, const char *key, json_t *value);
 
 /* --- variables.c --- */
 
-/* The same tree with ${VARIABLE} replaced in all texts (new reference). */
+/* Returns a new tree with ${VARIABLE} expanded in all strings. */
 json_t *variables_expand(struct conversion *conversion, json_t *value,
                          const struct spec_path *path);
 
 /* --- convert.c --- */
 
-/* A manifest with its labels (new reference). Takes `body`: the fields besides metadata. */
+/* Returns a new labeled manifest. Takes ownership of `body`, which has all fields except
+ * metadata. */
 json_t *convert_object(const struct conversion *conversion, const char *api_version,
                        const char *kind, const char *name, const char *app, json_t *body);
-/* Of a top-level section, such as volumes.data; NULL: there is none. */
+/* Returns an entry of a top-level section, such as volumes.data, or NULL. */
 json_t *convert_section(const struct conversion *conversion, const char *section, const char *name);
 
 /* --- service.c --- */
@@ -108,7 +111,7 @@ json_t *convert_section(const struct conversion *conversion, const char *section
 void service_convert(struct conversion *conversion, const char *name, json_t *source,
                      const struct spec_path *path);
 
-/* --- container.c, deploy.c, mounts.c, ports.c, volumes.c: the readers of fields --- */
+/* --- field converters in container.c, deploy.c, mounts.c, ports.c and volumes.c --- */
 
 typedef void service_reader(struct service *service, json_t *value, const struct spec_path *path);
 
@@ -119,25 +122,25 @@ service_reader container_command, container_entrypoint, container_environment, c
     container_pull_policy, container_image, container_stop_signal;
 service_reader deploy_read, deploy_replicas, deploy_processors, deploy_memory,
     deploy_memory_requested, deploy_gpus;
-/* What deploy.mode makes of the service. */
+/* Returns the workload kind for deploy.mode. */
 enum service_kind deploy_kind(struct conversion *conversion, json_t *mode,
                               const struct spec_path *path, enum service_kind otherwise);
 service_reader volumes_read, volumes_inherit, volumes_check_extends;
 service_reader mounts_tmpfs, mounts_configs, mounts_secrets, mounts_shared_memory;
 service_reader ports_published, ports_exposed, ports_links, ports_networks;
 
-/* Mounts a volume, and adds it to the pod unless it is there. Takes `source`, which is the value of
- * the volume's `field`. The volume is named after `volume`. */
+/* Mounts a volume named after `volume`, adding it to the pod if necessary. Takes ownership of
+ * `source`, the value of the volume's `field`. */
 void mounts_add(struct service *service, const char *volume, const char *field, json_t *source,
                 const char *target, const char *subpath, bool read_only);
-/* Takes `size`, which may be NULL. */
+/* Mounts a tmpfs. Takes ownership of `size`, which may be NULL. */
 void mounts_memory(struct service *service, const char *target, json_t *size);
-/* Mounts files of the project, such as ./nginx.conf, from a ConfigMap. */
+/* Mounts project files, such as ./nginx.conf, from a ConfigMap. */
 void mounts_files(struct service *service, const char *target, bool folder, json_t *files);
-/* Whether somebody else creates it. Older files say {external: {name: ...}}. */
+/* Returns true if the resource is declared external. Older files use {external: {name: ...}}. */
 bool convert_is_external(json_t *declared);
 
-/* Adds the Services of the service to the workloads. */
+/* Emits the Kubernetes Services for the service. */
 void ports_finish(struct service *service);
 
 #endif

@@ -1,5 +1,5 @@
-/* The section `deploy`, and its older forms in the service itself: how many, where, with how much.
- */
+/* Converts the `deploy` section and its legacy service-level equivalents: replicas, resources,
+ * placement and updates. */
 #include <string.h>
 
 #include "base/jsontext.h"
@@ -10,7 +10,7 @@
 
 #define GPU "nvidia.com/gpu"
 
-/* ---- how many */
+/* ---- replicas */
 
 void deploy_replicas(struct service *service, json_t *value, const struct spec_path *path)
 {
@@ -28,12 +28,13 @@ enum service_kind deploy_kind(struct conversion *conversion, json_t *mode,
     if (strcmp(text, "replicated-job") == 0)
         return SERVICE_JOB;
     if (strcmp(text, "replicated") != 0)
-        convert_refuse(conversion, path, "'%.40s': there are replicated, global and replicated-job",
+        convert_refuse(conversion, path,
+                       "unsupported mode '%.40s': must be replicated, global or replicated-job",
                        text);
     return SERVICE_DEPLOYMENT;
 }
 
-/* ---- with how much */
+/* ---- resources */
 
 static void set_resource(struct service *service, const char *when, const char *name,
                          json_t *quantity)
@@ -65,7 +66,7 @@ static void set_processors(struct service *service, json_t *value, const struct 
         set_resource(service, when, "cpu",
                      json_string(spec_quantity_format_milli(milli, quantity)));
     else
-        convert_refuse(service->conversion, path, "'%.40s' is no number of processors", text);
+        convert_refuse(service->conversion, path, "'%.40s' is not a number of CPUs", text);
 }
 
 void deploy_processors(struct service *service, json_t *value, const struct spec_path *path)
@@ -93,14 +94,13 @@ static void set_gpus(struct service *service, json_t *count, const struct spec_p
 {
     int64_t number = 1;
     if (count == NULL || (json_is_string(count) && strcmp(json_text(count), "all") == 0))
-        convert_note(service->conversion, path,
-                     "one GPU is asked for; write how many the container shall have");
+        convert_note(service->conversion, path, "requesting one GPU; set a count to request more");
     else
         number = convert_number(service->conversion, count, path, 1);
     set_resource(service, "limits", GPU, json_sprintf("%lld", (long long)number));
 }
 
-/* [{driver: nvidia, count: 1, capabilities: [gpu]}] */
+/* Converts a list such as [{driver: nvidia, count: 1, capabilities: [gpu]}]. */
 static void read_devices(struct service *service, json_t *value, const struct spec_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++) {
@@ -130,7 +130,7 @@ static void read_limits(struct service *service, json_t *value, const struct spe
     static const struct convert_field fields[] = {
         {.name = "cpus", .read = deploy_processors},
         {.name = "memory", .read = deploy_memory},
-        {.name = "pids", .note = "each machine limits the processes of its pods"},
+        {.name = "pids", .note = "each node sets the process limit for its pods"},
         {.name = NULL}};
     convert_fields(service, value, path, fields);
 }
@@ -141,7 +141,7 @@ static void read_reservations(struct service *service, json_t *value, const stru
         {.name = "cpus", .read = read_processors_requested},
         {.name = "memory", .read = deploy_memory_requested},
         {.name = "devices", .read = read_devices, .is_list = true},
-        {.name = "generic_resources", .note = "ask for devices under resources.limits"},
+        {.name = "generic_resources", .note = "request devices under resources.limits"},
         {.name = NULL}};
     convert_fields(service, value, path, fields);
 }
@@ -155,7 +155,7 @@ static void read_resources(struct service *service, json_t *value, const struct 
     convert_fields(service, value, path, fields);
 }
 
-/* ---- where */
+/* ---- placement */
 
 static json_t *child(json_t *object, const char *key)
 {
@@ -167,7 +167,8 @@ static json_t *child(json_t *object, const char *key)
     return found;
 }
 
-/* "node.labels.zone" is the label "zone"; NULL: it has no meaning here. */
+/* Maps a Swarm attribute such as "node.labels.zone" to a node label. Returns NULL if there is no
+ * equivalent. */
 static const char *label_of(const char *field)
 {
     static const char labels[] = "node.labels.";
@@ -180,7 +181,7 @@ static const char *label_of(const char *field)
     return NULL;
 }
 
-/* One term holds all: each of them must be fulfilled. */
+/* Returns the single node selector term, so that all constraints must match. */
 static json_t *expressions_of(struct service *service)
 {
     json_t *required = child(child(child(service->pod, "affinity"), "nodeAffinity"),
@@ -190,21 +191,22 @@ static json_t *expressions_of(struct service *service)
     return json_array_get(json_object_get(required, "nodeSelectorTerms"), 0);
 }
 
-/* "node.labels.disk == ssd" */
+/* Converts a constraint such as "node.labels.disk == ssd". */
 static void read_constraint(struct service *service, const char *text, const struct spec_path *path)
 {
     char field[128], verb[3], value[128];
     if (sscanf(text, " %127[^ =!] %2[=!] %127s", field, verb, value) != 3 ||
         (strcmp(verb, "==") != 0 && strcmp(verb, "!=") != 0)) {
         convert_refuse(service->conversion, path,
-                       "'%.80s': write it as node.labels.NAME == VALUE, or with !=", text);
+                       "invalid constraint '%.80s': must be node.labels.NAME == VALUE or != VALUE",
+                       text);
         return;
     }
     const char *label = label_of(field);
     if (strcmp(field, "node.role") == 0)
-        return; /* all machines are equal */
+        return; /* Nodes have no roles. */
     if (label == NULL)
-        convert_note(service->conversion, path, "left out: machines have no %s", field);
+        convert_note(service->conversion, path, "ignored: nodes have no %s", field);
     else
         convert_push(expressions_of(service), "matchExpressions",
                      json_pack("{s:s, s:s, s:[s]}", "key", label, "operator",
@@ -224,14 +226,14 @@ static json_t *own_pods(const struct service *service)
     return json_pack("{s:{s:s}}", "matchLabels", "app", service->object_name);
 }
 
-/* [{spread: node.labels.zone}] */
+/* Converts a list such as [{spread: node.labels.zone}]. */
 static void read_preferences(struct service *service, json_t *value, const struct spec_path *path)
 {
     for (size_t i = 0; i < json_array_size(value); i++) {
         const char *label = label_of(field_text(json_array_get(value, i), "spread"));
         if (label == NULL)
             convert_refuse(service->conversion, SPEC_PATH_INDEX(path, i),
-                           "write it as `spread: node.labels.NAME`");
+                           "must have the form `spread: node.labels.NAME`");
         else
             convert_push(service->pod, "topologySpreadConstraints",
                          json_pack("{s:i, s:s, s:s, s:o}", "maxSkew", 1, "topologyKey", label,
@@ -245,10 +247,9 @@ static void read_replicas_per_node(struct service *service, json_t *value,
 {
     int64_t count = convert_number(service->conversion, value, path, 0);
     if (count > 1)
-        convert_note(
-            service->conversion, path,
-            "left out: replicas go to different machines as far as there are some; 1 forbids "
-            "two on one machine");
+        convert_note(service->conversion, path,
+                     "ignored: replicas are spread over nodes where possible; only a limit of 1 "
+                     "can be enforced");
     if (count == 1)
         convert_push(child(child(service->pod, "affinity"), "podAntiAffinity"),
                      "requiredDuringSchedulingIgnoredDuringExecution",
@@ -298,15 +299,15 @@ static void read_update(struct service *service, json_t *value, const struct spe
 void deploy_read(struct service *service, json_t *value, const struct spec_path *path)
 {
     static const struct convert_field fields[] = {
-        {.name = "mode"}, /* see deploy_kind */
+        {.name = "mode"}, /* See `deploy_kind`. */
         {.name = "replicas", .read = deploy_replicas},
         {.name = "resources", .read = read_resources},
         {.name = "placement", .read = read_placement},
         {.name = "update_config", .read = read_update},
-        {.name = "rollback_config"}, /* an undo goes the way of an update */
-        {.name = "restart_policy"},  /* containers are always started again */
+        {.name = "rollback_config"}, /* Rollbacks use the update strategy. */
+        {.name = "restart_policy"},  /* Containers are always restarted. */
         {.name = "endpoint_mode"},
-        {.name = "labels"}, /* of the service, not of its containers */
+        {.name = "labels"}, /* These label the service, not its containers. */
         {.name = NULL}};
     convert_fields(service, value, path, fields);
 }

@@ -1,4 +1,4 @@
-/* Mounts that hold no data: files of the project, memory, configs and secrets. */
+/* Converts mounts without persistent data: project files, tmpfs, configs and secrets. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,9 +17,10 @@ bool convert_is_external(json_t *declared)
     return json_is_true(external) || json_is_object(external);
 }
 
-/* ---- a pod's volumes */
+/* ---- pod volumes */
 
-/* Two different volumes may want one name, such as a volume "data" and a tmpfs at /data. */
+/* Adds a volume under a unique name. Names can collide, as with a volume "data" and a tmpfs at
+ * /data. */
 static void add_volume(struct service *service, const char *wanted, const char *field,
                        json_t *source, char ret_name[static NAME_BYTES_MAX])
 {
@@ -60,9 +61,9 @@ void mounts_memory(struct service *service, const char *target, json_t *size)
     mounts_add(service, target, "emptyDir", source, target, NULL, false);
 }
 
-/* ---- files that travel as ConfigMaps and Secrets */
+/* ---- files stored in ConfigMaps and Secrets */
 
-/* Text stands there as it is, everything else in base64. */
+/* Stores a text file in data, and any other file in binaryData. */
 static void add_file(json_t *body, const char *name, const char *encoded)
 {
     struct buf data = BUF_INIT;
@@ -80,14 +81,14 @@ static void add_file(json_t *body, const char *name, const char *encoded)
     buf_fini(&data);
 }
 
-/* A script that is started by its name must be executable. */
+/* Returns true if any file is a script, which must be executable. */
 static bool has_script(json_t *files)
 {
     const char *name = NULL;
     json_t *encoded = NULL;
     json_object_foreach(files, name, encoded)
     {
-        if (strncmp(json_text(encoded), "IyEv", 4) == 0) /* "#!/" */
+        if (strncmp(json_text(encoded), "IyEv", 4) == 0) /* "#!/" in base64. */
             return true;
     }
     return false;
@@ -123,9 +124,9 @@ void mounts_files(struct service *service, const char *target, bool folder, json
                folder ? NULL : json_object_iter_key(json_object_iter(files)), true);
 }
 
-/* ---- memory */
+/* ---- tmpfs */
 
-/* "/run" or "/run:size=64m,mode=1777" */
+/* Converts entries such as "/run" or "/run:size=64m,mode=1777". */
 void mounts_tmpfs(struct service *service, json_t *value, const struct spec_path *path)
 {
     json_t *list = convert_list(service->conversion, value, path);
@@ -159,7 +160,7 @@ static const struct shared_kind configs = {"configs", "ConfigMap", "configMap", 
 static const struct shared_kind secrets = {"secrets", "Secret", "secret", "secretName",
                                            "/run/secrets/"};
 
-/* The content in base64 (new reference); NULL: refused. */
+/* Returns the base64 content as a new reference, or NULL after reporting an error. */
 static json_t *read_content(struct conversion *conversion, json_t *declared,
                             const struct spec_path *path)
 {
@@ -178,8 +179,8 @@ static json_t *read_content(struct conversion *conversion, json_t *declared,
         content = json_string(buf_text(&encoded));
         buf_fini(&encoded);
     } else if (file == NULL) {
-        convert_refuse(conversion, path, variable[0] != '\0' ? "%s is not set" : "needs a `file`%s",
-                       variable);
+        convert_refuse(conversion, path,
+                       variable[0] != '\0' ? "%s is not set" : "must have a `file`%s", variable);
     } else if (world->read(world->context, json_text(file), &folder, &files, &error) < 0) {
         convert_refuse(conversion, SPEC_PATH_KEY(path, "file"), "%s", error.message);
     } else {
@@ -189,7 +190,7 @@ static json_t *read_content(struct conversion *conversion, json_t *declared,
     return content;
 }
 
-/* Once, whoever uses it. */
+/* Emits the ConfigMap or Secret once, even if several services use it. */
 static void add_shared(struct service *service, const struct shared_kind *kind, const char *source,
                        const char *name, json_t *declared)
 {
@@ -224,8 +225,9 @@ static void mount_shared(struct service *service, const struct shared_kind *kind
     char name[NAME_BYTES_MAX];
     struct buf target = BUF_INIT;
     if (declared == NULL) {
-        convert_refuse(service->conversion, path, "'%.80s' must stand under `%s:` of the file",
-                       source, kind->section);
+        convert_refuse(service->conversion, path,
+                       "'%.80s' is not declared in the top-level `%s:` section", source,
+                       kind->section);
         return;
     }
     const char *given = field_text(declared, "name");

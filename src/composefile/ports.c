@@ -1,9 +1,7 @@
-/*
- * How others reach a service. In Compose every port of it is open to the other services, under the
- * service's name; `ports` opens some to the world, perhaps under another number. So one Service
- * leads pods to the ports of the container, and a second one (type LoadBalancer: at every machine)
- * the world to the published ones.
- */
+/* Converts ports and network aliases. In Compose, other services can reach every port by the
+ * service's name, and `ports` publishes some, possibly under another number. One Service therefore
+ * exposes the container ports to pods, and a second one of type LoadBalancer exposes the published
+ * ports on every node. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,7 +16,7 @@ struct port_range {
     long first, last;
 };
 
-/* "80", "3000-3005" */
+/* Parses "80" or "3000-3005". */
 static bool parse_range(const char *text, struct port_range *ret_range)
 {
     char *end = NULL;
@@ -31,7 +29,7 @@ static bool parse_range(const char *text, struct port_range *ret_range)
            ret_range->last - ret_range->first < PORTS_IN_RANGE_MAX;
 }
 
-/* Once each; Services name their ports. */
+/* Adds a named Service port unless it already exists. */
 static void add_port(json_t *ports, long port, long target, const char *protocol)
 {
     char name[32];
@@ -46,7 +44,7 @@ static void add_port(json_t *ports, long port, long target, const char *protocol
     (void)json_array_append_new(ports, made);
 }
 
-/* ---- what the file says */
+/* ---- parsing */
 
 struct port_mapping {
     const char *host, *published, *target, *protocol, *mode;
@@ -67,19 +65,19 @@ static void publish(struct service *service, const struct port_mapping *mapping,
         (open && (!parse_range(mapping->published, &published) ||
                   published.last - published.first != target.last - target.first))) {
         convert_refuse(service->conversion, path,
-                       "write it as PUBLISHED:CONTAINER, such as 8080:80");
+                       "must have the form PUBLISHED:CONTAINER, such as 8080:80");
         return;
     }
     /* A Service listens on all addresses of all nodes, which is more than the file allows. */
     bool local = !is_every_address(mapping->host);
     if (local)
         convert_note(service->conversion, path,
-                     "a port bound to one address (%.50s) is not published; only pods reach it. "
-                     "From a machine: shoal port-forward service/%s %ld",
+                     "a port bound to one address (%.50s) is not published; only pods can reach "
+                     "it. For local access, run: shoal port-forward service/%s %ld",
                      mapping->host, service->object_name, target.first);
     else if (!open)
         convert_note(service->conversion, path,
-                     "without a published port only pods reach it. From a machine: shoal "
+                     "no published port, so only pods can reach it. For local access, run: shoal "
                      "port-forward service/%s %ld",
                      service->object_name, target.first);
     for (long i = 0; i <= target.last - target.first; i++) {
@@ -96,7 +94,7 @@ static void publish(struct service *service, const struct port_mapping *mapping,
     }
 }
 
-/* "HOST:PUBLISHED:CONTAINER/PROTOCOL", with fewer parts from the left */
+/* Parses the short syntax "[[HOST:]PUBLISHED:]CONTAINER[/PROTOCOL]". */
 static void read_short(struct service *service, const char *text, const struct spec_path *path)
 {
     const char *protocol = "tcp";
@@ -143,7 +141,7 @@ static void read_long(struct service *service, json_t *item, const struct spec_p
             known = known || strcmp(field, fields[i]) == 0;
         if (!known)
             convert_refuse(service->conversion, SPEC_PATH_KEY(path, field),
-                           "is not a field of a port; the address is host_ip");
+                           "unknown port field; to set the address, use host_ip");
     }
     publish(service,
             &(struct port_mapping){.host = text_or(service, item, "host_ip", path, ""),
@@ -180,14 +178,14 @@ void ports_exposed(struct service *service, json_t *value, const struct spec_pat
             for (long port = range.first; port <= range.last; port++)
                 add_port(service->inside_ports, port, port, protocol);
         else
-            convert_refuse(service->conversion, SPEC_PATH_INDEX(path, i), "'%.40s' is no port",
+            convert_refuse(service->conversion, SPEC_PATH_INDEX(path, i), "invalid port '%.40s'",
                            text);
         mem_free(number);
     }
     json_decref(list);
 }
 
-/* ---- other names */
+/* ---- aliases */
 
 static void add_name(json_t *names, const char *name)
 {
@@ -199,7 +197,7 @@ static void add_name(json_t *names, const char *name)
     (void)json_array_append_new(names, json_string(plain));
 }
 
-/* {backend: {aliases: [database]}}: others know the service by these, too. */
+/* Collects network aliases, as in {backend: {aliases: [database]}}. */
 void ports_networks(struct service *service, json_t *value, const struct spec_path *path)
 {
     const char *name = NULL;
@@ -214,7 +212,7 @@ void ports_networks(struct service *service, json_t *value, const struct spec_pa
     }
 }
 
-/* "SERVICE:ALIAS": this service knows another one by a name of its own. */
+/* Warns about "SERVICE:ALIAS" links, because aliases cannot be private to one service. */
 void ports_links(struct service *service, json_t *value, const struct spec_path *path)
 {
     json_t *list = convert_list(service->conversion, value, path);
@@ -239,7 +237,7 @@ static void add_service(const struct service *service, const char *name, const c
         (void)json_object_set_new(spec, "type", json_string(type));
     if (json_array_size(ports) > 0)
         (void)json_object_set(spec, "ports", ports);
-    else /* all ports, by the addresses of the pods */
+    else /* A headless Service exposes all ports of the pods. */
         (void)json_object_set_new(spec, "clusterIP", json_string("None"));
     (void)json_array_append_new(service->conversion->workloads,
                                 convert_object(service->conversion, "v1", "Service", name,
@@ -247,7 +245,7 @@ static void add_service(const struct service *service, const char *name, const c
                                                json_pack("{s:o}", "spec", spec)));
 }
 
-/* Whether the world may use the very Service of the pods. */
+/* Returns true if every port is published under its own number, so that one Service suffices. */
 static bool all_public(const struct service *service)
 {
     size_t index = 0;
@@ -266,7 +264,7 @@ void ports_finish(struct service *service)
     bool published = json_array_size(service->public_ports) > 0;
     bool one = published && all_public(service);
     if (service->kind == SERVICE_JOB && !published)
-        return; /* nobody asks a task */
+        return; /* A Job needs no Service. */
     add_service(service, service->object_name, one ? "LoadBalancer" : NULL, service->inside_ports);
     if (published && !one) {
         char name[NAME_BYTES_MAX];

@@ -90,11 +90,11 @@ void convert_fields(struct service *service, json_t *object, const struct spec_p
         else if (field->read != NULL)
             field->read(service, value, at);
         else if (field->note != NULL)
-            convert_note(service->conversion, at, "left out: %s", field->note);
+            convert_note(service->conversion, at, "ignored: %s", field->note);
     }
 }
 
-/* ---- texts and numbers */
+/* ---- strings and numbers */
 
 const char *convert_text(struct conversion *conversion, json_t *value, const struct spec_path *path)
 {
@@ -102,7 +102,7 @@ const char *convert_text(struct conversion *conversion, json_t *value, const str
         return json_string_value(value);
     const char *source = spec_documents_source(conversion->documents, conversion->document, path);
     if (source == NULL || json_is_object(value) || json_is_array(value)) {
-        convert_refuse(conversion, path, "must be text");
+        convert_refuse(conversion, path, "must be a string");
         return NULL;
     }
     return source;
@@ -120,7 +120,7 @@ int64_t convert_number(struct conversion *conversion, json_t *value, const struc
     errno = 0;
     long long number = strtoll(text, &end, 10);
     if (text[0] == '\0' || *end != '\0' || errno != 0 || number < 0 || number > INT32_MAX) {
-        convert_refuse(conversion, path, "'%.40s' is no whole number from 0 on", text);
+        convert_refuse(conversion, path, "'%.40s' is not a nonnegative integer", text);
         return otherwise;
     }
     return number;
@@ -132,7 +132,7 @@ bool convert_truth(struct conversion *conversion, json_t *value, const struct sp
         return json_is_true(value);
     const char *text = convert_text(conversion, value, path);
     if (text != NULL && strcmp(text, "true") != 0 && strcmp(text, "false") != 0)
-        convert_refuse(conversion, path, "'%.40s' is neither true nor false", text);
+        convert_refuse(conversion, path, "must be true or false, not '%.40s'", text);
     return text != NULL && strcmp(text, "true") == 0;
 }
 
@@ -153,7 +153,8 @@ int64_t convert_seconds(struct conversion *conversion, json_t *value, const stru
                (strlen(units[unit].name) != length || strncmp(units[unit].name, end, length) != 0))
             unit++;
         if (number < 0 || unit == sizeof(units) / sizeof(units[0]) || number > INT32_MAX) {
-            convert_refuse(conversion, path, "'%.40s' is no duration such as 1m30s", text);
+            convert_refuse(conversion, path, "invalid duration '%.40s': use a form such as 1m30s",
+                           text);
             return 0;
         }
         sum_seconds += number * units[unit].seconds;
@@ -180,7 +181,7 @@ json_t *convert_size(struct conversion *conversion, json_t *value, const struct 
     for (; fits && unit > units; unit--)
         number *= 1024;
     if (number < 0 || !fits || number > 1e18) {
-        convert_refuse(conversion, path, "'%.40s' is no size such as 512m", text);
+        convert_refuse(conversion, path, "invalid size '%.40s': use a form such as 512m", text);
         return NULL;
     }
     return json_string(spec_quantity_format_whole((uint64_t)number, quantity));
@@ -206,7 +207,7 @@ json_t *convert_list(struct conversion *conversion, json_t *value, const struct 
     return list;
 }
 
-/* Appends the next word; returns what follows it, or NULL if a quote has no end. */
+/* Appends the next word and returns the rest, or NULL if a quote is unterminated. */
 static const char *read_word(const char *text, struct buf *word)
 {
     char quote = '\0';
@@ -238,7 +239,7 @@ json_t *convert_words(struct conversion *conversion, json_t *value, const struct
         struct buf word = BUF_INIT;
         text = read_word(text, &word);
         if (text == NULL)
-            convert_refuse(conversion, path, "a quote has no end");
+            convert_refuse(conversion, path, "unterminated quote");
         else
             (void)json_array_append_new(words, json_string(buf_text(&word)));
         buf_fini(&word);
@@ -308,7 +309,7 @@ void convert_name(const char *name, char ret_name[static NAME_BYTES_MAX])
     for (; *name != '\0' && length < NAME_BYTES_MAX - 1; name++) {
         char c = (char)tolower((unsigned char)*name);
         bool plain = isalnum((unsigned char)c) != 0;
-        if (plain || length > 0) /* no "-" at the beginning */
+        if (plain || length > 0) /* Drop leading dashes. */
             ret_name[length++] = plain ? c : '-';
     }
     while (length > 0 && ret_name[length - 1] == '-')

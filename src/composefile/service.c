@@ -7,7 +7,7 @@
 #include "spec/field.h"
 #include "spec/revision.h"
 
-/* ---- fields that are one value of the pod */
+/* ---- pod fields */
 
 static void read_host_name(struct service *service, json_t *value, const struct spec_path *path)
 {
@@ -25,7 +25,7 @@ static void read_stop_grace(struct service *service, json_t *value, const struct
                               json_integer(convert_seconds(service->conversion, value, path)));
 }
 
-/* Of pid, ipc and network_mode: what the pod shares with its machine. */
+/* Converts pid, ipc or network_mode, which share a namespace with the host. */
 static void read_host_share(struct service *service, json_t *value, const struct spec_path *path,
                             const char *field)
 {
@@ -34,11 +34,10 @@ static void read_host_share(struct service *service, json_t *value, const struct
         (void)json_object_set_new(service->pod, field, json_true());
     else if (text != NULL &&
              (strncmp(text, "service:", 8) == 0 || strncmp(text, "container:", 10) == 0))
-        convert_refuse(
-            service->conversion, path,
-            "%s: containers that share this belong into one pod; convert them apart, and "
-            "write them as two `containers` of one Deployment",
-            text);
+        convert_refuse(service->conversion, path,
+                       "%s: containers that share a namespace must be in one pod; convert them "
+                       "separately, then list both under `containers` of one Deployment",
+                       text);
 }
 
 static void read_pid(struct service *service, json_t *value, const struct spec_path *path)
@@ -46,7 +45,7 @@ static void read_pid(struct service *service, json_t *value, const struct spec_p
     read_host_share(service, value, path, "hostPID");
 }
 
-/* Process 1, which reaps what others leave behind, is the pod's then. */
+/* With a shared PID namespace, the pod's own PID 1 reaps orphaned processes. */
 static void read_init(struct service *service, json_t *value, const struct spec_path *path)
 {
     if (convert_truth(service->conversion, value, path))
@@ -63,7 +62,7 @@ static void read_network_mode(struct service *service, json_t *value, const stru
     read_host_share(service, value, path, "hostNetwork");
 }
 
-/* "name:address" or "name=address" */
+/* Converts entries of the form "name:address" or "name=address". */
 static void read_extra_hosts(struct service *service, json_t *value, const struct spec_path *path)
 {
     json_t *list = convert_list(service->conversion, value, path);
@@ -72,7 +71,7 @@ static void read_extra_hosts(struct service *service, json_t *value, const struc
         size_t length = strcspn(text, "=:");
         if (text[length] == '\0' || strcmp(text + length + 1, "host-gateway") == 0) {
             convert_note(service->conversion, SPEC_PATH_INDEX(path, i),
-                         "left out: write the machine's address, as NAME:ADDRESS");
+                         "ignored: give the host's address explicitly, as NAME:ADDRESS");
             continue;
         }
         convert_push(
@@ -134,7 +133,7 @@ static void read_groups(struct service *service, json_t *value, const struct spe
                                                  SPEC_PATH_INDEX(path, i), 0)));
 }
 
-/* "linux/arm64/v8" */
+/* Converts a platform such as "linux/arm64/v8" to a nodeSelector. */
 static void read_platform(struct service *service, json_t *value, const struct spec_path *path)
 {
     const char *text = convert_text(service->conversion, value, path);
@@ -145,7 +144,7 @@ static void read_platform(struct service *service, json_t *value, const struct s
                                             (int)strcspn(processor + 1, "/")));
 }
 
-/* Whether Kubernetes takes it as an annotation; labels of Compose may be any text. */
+/* Returns true if `name` is a valid annotation key. Compose labels can be any string. */
 static bool fits_annotation(const char *name)
 {
     const char *last = strrchr(name, '/');
@@ -171,17 +170,18 @@ static void read_labels(struct service *service, json_t *value, const struct spe
                                       json_is_null(text) ? json_string("") : json_incref(text));
         else
             convert_note(service->conversion, path,
-                         "'%.80s' is left out: no annotation can be called so", name);
+                         "ignored: '%.80s' is not a valid annotation key", name);
     }
     if (traefik)
         convert_note(service->conversion, path,
-                     "traefik's are left out: write an Ingress, which every machine serves");
+                     "Traefik labels are ignored; use an Ingress, which every node serves");
     json_decref(map);
 }
 
-/* ---- what kind of workload it is */
+/* ---- workload kind */
 
-/* Somebody waits for its end, or it says itself that it is to run once. */
+/* Returns true if the service has restart: no and no ports, or if another service waits for it to
+ * complete. */
 static bool runs_once(const struct conversion *conversion, const char *name, json_t *source)
 {
     json_t *services = json_object_get(conversion->file, "services");
@@ -215,15 +215,14 @@ static void read_depends(struct service *service, json_t *value, const struct sp
     json_object_foreach(value, name, waits)
     {
         if (strcmp(field_text(waits, "condition"), "service_completed_successfully") == 0)
-            convert_note(
-                service->conversion, SPEC_PATH_KEY(path, name),
-                "starts beside %s, not behind it: containers that end are started again until "
-                "what they need is there",
-                name);
+            convert_note(service->conversion, SPEC_PATH_KEY(path, name),
+                         "does not wait for %s to complete; containers that exit are restarted "
+                         "until their dependencies are ready",
+                         name);
     }
 }
 
-/* Says the command that builds it. */
+/* Prints the command that builds the image. */
 static void read_build(struct service *service, json_t *value, const struct spec_path *path)
 {
     static const char *const options[][2] = {{"dockerfile", "--file"}, {"target", "--target"}};
@@ -245,10 +244,10 @@ static void read_build(struct service *service, json_t *value, const struct spec
 
 /* ---- all fields of a service (github.com/compose-spec/compose-spec, 05-services.md) */
 
-#define NO_SUCH_LIMIT "a pod has no such limit; memory, processor time and processes are limited"
+#define NO_SUCH_LIMIT "pods have no equivalent limit; only memory, CPU and processes are limited"
 
 static const struct convert_field fields[] = {
-    {.name = "image"}, /* this and the next two: see read_first */
+    {.name = "image"}, /* `read_first` handles this field and the next two. */
     {.name = "env_file"},
     {.name = "environment"},
     {.name = "build", .read = read_build},
@@ -309,37 +308,35 @@ static const struct convert_field fields[] = {
     {.name = "isolation"},
     {.name = "mac_address"},
     {.name = "uts"},
-    {.name = "domainname", .note = "pods are called by the names of their Services"},
-    {.name = "dns_opt", .note = "write it as dnsConfig.options of the pod"},
+    {.name = "domainname", .note = "pods are addressed by their Service names"},
+    {.name = "dns_opt", .note = "set dnsConfig.options on the pod"},
     {.name = "devices",
-     .note = "describe the device on its machine (docs/train.md, GPUs) and "
-             "ask for it "
-             "under resources.limits"},
-    {.name = "device_cgroup_rules", .note = "a container opens the devices that it asks for"},
+     .note = "declare the device on its node and request it under resources.limits"},
+    {.name = "device_cgroup_rules", .note = "a container can open the devices that it requests"},
     {.name = "ulimits", .note = NO_SUCH_LIMIT},
     {.name = "pids_limit", .note = NO_SUCH_LIMIT},
     {.name = "blkio_config", .note = NO_SUCH_LIMIT},
     {.name = "cpuset", .note = NO_SUCH_LIMIT},
-    {.name = "cpu_quota", .note = "write `cpus`"},
-    {.name = "cpu_period", .note = "write `cpus`"},
-    {.name = "cpu_count", .note = "write `cpus`"},
-    {.name = "cpu_percent", .note = "write `cpus`"},
+    {.name = "cpu_quota", .note = "use `cpus`"},
+    {.name = "cpu_period", .note = "use `cpus`"},
+    {.name = "cpu_count", .note = "use `cpus`"},
+    {.name = "cpu_percent", .note = "use `cpus`"},
     {.name = "memswap_limit", .note = NO_SUCH_LIMIT},
     {.name = "mem_swappiness", .note = NO_SUCH_LIMIT},
-    {.name = "storage_opt", .note = "write a limit of ephemeral-storage under resources"},
-    {.name = "oom_kill_disable", .note = "nothing a pod does may hurt its machine"},
-    {.name = "cgroup_parent", .note = "pods have cgroups of their own"},
-    {.name = "userns_mode", .note = "hostUsers: false gives the pod users of its own"},
-    {.name = "credential_spec", .note = "it is for Windows"},
-    {.name = "volumes_from", .is_list = true}, /* after its own: see service_convert */
-    {.name = "external_links", .note = "the names of other Services are known everywhere"},
+    {.name = "storage_opt", .note = "set an ephemeral-storage limit under resources"},
+    {.name = "oom_kill_disable", .note = "the OOM killer protects the node and cannot be disabled"},
+    {.name = "cgroup_parent", .note = "each pod has its own cgroup"},
+    {.name = "userns_mode", .note = "set hostUsers: false to run the pod in a user namespace"},
+    {.name = "credential_spec", .note = "it applies only to Windows"},
+    {.name = "volumes_from", .is_list = true}, /* `service_convert` handles it after `volumes`. */
+    {.name = "external_links", .note = "all Services are reachable by name"},
     {.name = "extends", .read = volumes_check_extends},
-    {.name = "label_file", .note = "write the labels under `labels`"},
-    {.name = "post_start", .note = "write it as lifecycle.postStart of the container"},
-    {.name = "pre_stop", .note = "write it as lifecycle.preStop of the container"},
-    {.name = "provider", .note = "only Docker knows what it provides"},
-    {.name = "models", .note = "a model server is a service with an image of its own"},
-    {.name = "use_api_socket", .note = "there is no Docker here"},
+    {.name = "label_file", .note = "list the labels under `labels`"},
+    {.name = "post_start", .note = "set lifecycle.postStart on the container"},
+    {.name = "pre_stop", .note = "set lifecycle.preStop on the container"},
+    {.name = "provider", .note = "providers require Docker"},
+    {.name = "models", .note = "run the model server as a service with its own image"},
+    {.name = "use_api_socket", .note = "nodes have no Docker API socket"},
     {.name = NULL},
 };
 
@@ -380,8 +377,8 @@ static void add_workload(struct service *service)
     (void)json_array_append_new(service->conversion->workloads, object);
 }
 
-/* Compose stops a container before it starts the next one. Two database servers on one directory
- * destroy it. */
+/* Uses the Recreate strategy for services that write to a volume. Compose stops the old container
+ * first, and two database servers on one directory would corrupt it. */
 static void keep_one_writer(struct service *service, json_t *source, const struct spec_path *path)
 {
     if (!service->writes_data || service->kind != SERVICE_DEPLOYMENT)
@@ -389,7 +386,7 @@ static void keep_one_writer(struct service *service, json_t *source, const struc
     if (field_at(source, "deploy.update_config") != NULL)
         convert_note(service->conversion,
                      SPEC_PATH_KEY(SPEC_PATH_KEY(path, "deploy"), "update_config"),
-                     "order and parallelism are not used: the service writes to a volume, so all "
+                     "order and parallelism are ignored: the service writes to a volume, so all "
                      "old pods stop before new ones start");
     (void)json_object_set_new(service->workload, "strategy",
                               json_pack("{s:s}", "type", "Recreate"));
@@ -399,14 +396,15 @@ static void name_service(struct service *service, const struct spec_path *path)
 {
     convert_name(service->name, service->object_name);
     if (service->object_name[0] == '\0')
-        convert_refuse(service->conversion, path, "a service needs a name with a letter or digit");
+        convert_refuse(service->conversion, path, "a service name must contain a letter or digit");
     else if (strcmp(service->object_name, service->name) != 0)
         convert_note(service->conversion, path,
-                     "other pods reach it as %s: names have small letters, digits and \"-\"",
+                     "renamed to %s: names may contain only lowercase letters, digits and \"-\"",
                      service->object_name);
 }
 
-/* What other fields go by: `build` names the image, and commands may name variables. */
+/* Converts the fields that others depend on: `build` needs the image, and commands may refer to
+ * variables. */
 static void read_first(struct service *service, json_t *source, const struct spec_path *path)
 {
     static const struct convert_field first[] = {
@@ -445,7 +443,7 @@ void service_convert(struct conversion *conversion, const char *name, json_t *so
     read_first(&service, source, path);
     convert_fields(&service, source, path, fields);
     if (json_object_get(source, "image") == NULL && json_object_get(source, "build") == NULL)
-        convert_refuse(conversion, path, "needs an `image` or a `build`");
+        convert_refuse(conversion, path, "must have `image` or `build`");
     volumes_inherit(&service, json_object_get(source, "volumes_from"),
                     SPEC_PATH_KEY(path, "volumes_from"));
     keep_one_writer(&service, source, path);

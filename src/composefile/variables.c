@@ -1,5 +1,5 @@
-/* Lines NAME=VALUE, and texts with ${NAME}, ${NAME:-default}, ${NAME:?message}, ${NAME:+other}, the
- * same without ":", $NAME, and $$ for "$". */
+/* Parses NAME=VALUE files and expands variables: $NAME, ${NAME}, ${NAME:-default},
+ * ${NAME:?message}, ${NAME:+other}, the same forms without ":", and $$ for "$". */
 #include <ctype.h>
 #include <string.h>
 
@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "convert.h"
 
-#define DEPTH_MAX 16 /* defaults in defaults */
+#define DEPTH_MAX 16 /* Nested defaults. */
 
 static size_t name_length(const char *text)
 {
@@ -19,7 +19,7 @@ static size_t name_length(const char *text)
     return length;
 }
 
-/* Of what follows "${", up to its "}"; 0 when there is none. */
+/* Returns the length from after "${" to its matching "}", or 0 if there is none. */
 static size_t braces_length(const char *text)
 {
     size_t open = 1;
@@ -35,7 +35,7 @@ static size_t braces_length(const char *text)
 static void expand_text(struct conversion *conversion, const char *text, size_t length,
                         unsigned depth, const struct spec_path *path, struct buf *ret_text);
 
-/* `rest` is what follows the name: "", ":-default", ... */
+/* `rest` is the part after the name, such as "" or ":-default". */
 static void expand_one(struct conversion *conversion, const char *name, const char *rest,
                        size_t rest_length, unsigned depth, const struct spec_path *path,
                        struct buf *ret_text)
@@ -47,8 +47,9 @@ static void expand_one(struct conversion *conversion, const char *name, const ch
     const char *other = rest + colon + 1;
     size_t other_length = verb != '\0' ? rest_length - colon - 1 : 0;
     if (verb != '\0' && strchr("-?+", verb) == NULL)
-        convert_refuse(conversion, path, "${%.40s%.*s}: write ${NAME:-default}", name,
-                       (int)rest_length, rest);
+        convert_refuse(conversion, path,
+                       "invalid substitution ${%.40s%.*s}: use a form such as ${NAME:-default}",
+                       name, (int)rest_length, rest);
     else if (verb == '+' ? given : (verb == '-' && !given))
         expand_text(conversion, other, other_length, depth + 1, path, ret_text);
     else if (verb == '?' && !given)
@@ -57,10 +58,10 @@ static void expand_one(struct conversion *conversion, const char *name, const ch
     else if (verb != '+' && value != NULL)
         buf_append_text(ret_text, value);
     else if (verb != '+')
-        convert_note(conversion, path, "%s is not set, and empty therefore", name);
+        convert_note(conversion, path, "variable %s is not set; using an empty string", name);
 }
 
-/* Reads what begins with "$"; returns its length. */
+/* Expands the expression that starts with "$" and returns its length. */
 static size_t expand_dollar(struct conversion *conversion, const char *text, size_t length,
                             unsigned depth, const struct spec_path *path, struct buf *ret_text)
 {
@@ -73,7 +74,8 @@ static size_t expand_dollar(struct conversion *conversion, const char *text, siz
     size_t name = name_length(begin);
     size_t whole = braces ? braces_length(begin) : name;
     if (name == 0 || whole < name || 1 + braces + whole + braces > length) {
-        convert_refuse(conversion, path, "'%.*s': write ${NAME}, or $$ for a plain $",
+        convert_refuse(conversion, path,
+                       "invalid substitution '%.*s': use ${NAME}, or $$ for a literal $",
                        (int)(length < 20 ? length : 20), text);
         return length;
     }
@@ -88,7 +90,7 @@ static void expand_text(struct conversion *conversion, const char *text, size_t 
                         unsigned depth, const struct spec_path *path, struct buf *ret_text)
 {
     if (depth > DEPTH_MAX) {
-        convert_refuse(conversion, path, "more than %d defaults in each other", DEPTH_MAX);
+        convert_refuse(conversion, path, "defaults are nested more than %d levels deep", DEPTH_MAX);
         return;
     }
     for (size_t i = 0; i < length;) {
@@ -127,7 +129,7 @@ json_t *variables_expand(struct conversion *conversion, json_t *value, const str
     return made != NULL ? made : json_incref(value);
 }
 
-/* ---- files of variables */
+/* ---- environment files */
 
 static void add_line(json_t *variables, char *line)
 {

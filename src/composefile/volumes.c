@@ -1,7 +1,5 @@
-/*
- * The section `volumes` of a service. What a container may write to outlives its pod: a mount is
- * kept, or the file is rejected.
- */
+/* Converts a service's `volumes`. Data that a container can write must outlive its pod, so each
+ * mount is either preserved or rejected. */
 #include <string.h>
 
 #include "base/base64.h"
@@ -10,14 +8,14 @@
 #include "convert.h"
 #include "spec/field.h"
 
-#define CLAIM_SIZE     "1Gi" /* a claim needs one, and nothing is limited by it */
+#define CLAIM_SIZE     "1Gi" /* A PVC requires a size, but it is not enforced. */
 #define MACHINE_FOLDER "/var/lib/compose"
-/* Limits how far `extends` is followed, and so ends cycles. */
+/* Limits how far `extends` is followed, which also breaks cycles. */
 #define INHERITANCE_DEPTH_MAX 8
 
-/* One entry of the section, in either syntax. */
+/* One `volumes` entry, in short or long syntax. */
 struct mount {
-    char *source; /* "": an anonymous volume */
+    char *source; /* "" for an anonymous volume. */
     char *target;
     const char *subpath;
     bool is_bind, read_only;
@@ -25,7 +23,7 @@ struct mount {
 
 /* ---- parsing */
 
-/* Of "z,ro". */
+/* Returns true if a list such as "z,ro" contains `wanted`. */
 static bool has_option(const char *options, const char *wanted)
 {
     size_t length = strlen(wanted);
@@ -35,7 +33,7 @@ static bool has_option(const char *options, const char *wanted)
     return false;
 }
 
-/* "SOURCE:TARGET:ro,z", "SOURCE:TARGET", "TARGET" */
+/* Parses "TARGET", "SOURCE:TARGET" or "SOURCE:TARGET:ro,z". */
 static struct mount parse_short(const char *text)
 {
     const char *rest = text, *options = "";
@@ -50,7 +48,7 @@ static struct mount parse_short(const char *text)
     return mount;
 }
 
-/* Reports nothing: mount_entry checks the entries that it converts. */
+/* Reports no errors, because `mount_entry` validates the entries that it converts. */
 static struct mount parse(json_t *entry)
 {
     if (!json_is_object(entry))
@@ -69,7 +67,7 @@ static void mount_fini(struct mount *mount)
     mem_free(mount->target);
 }
 
-/* ---- files and directories of the host */
+/* ---- bind mounts */
 
 static bool is_within(const char *path, const char *directory)
 {
@@ -77,7 +75,7 @@ static bool is_within(const char *path, const char *directory)
     return strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
 }
 
-/* What each Linux has, and what is the host's own. */
+/* Returns true for system paths that every Linux host has. */
 static bool is_everywhere(const char *path)
 {
     static const char *const directories[] = {"/dev", "/proc",    "/sys",
@@ -101,14 +99,16 @@ static void mount_host(struct service *service, const char *source, const struct
     if (!is_everywhere(source))
         convert_note(
             conversion, path,
-            "%s must be on each machine that runs the service, and each has its own. %s", source,
+            "%s must exist on every node that runs the service, and is not shared between nodes. "
+            "%s",
+            source,
             service->is_built
                 ? "Use a named volume for data; remove the mount if the image has these files"
                 : "Use a named volume for data, and :ro for a few small files, which become a "
                   "ConfigMap");
 }
 
-/* Whether some service may write to the path, or to a part of it. */
+/* Returns true if any service can write to the path or below it. */
 static bool is_written(const struct conversion *conversion, const char *source)
 {
     const struct composefile_world *world = conversion->world;
@@ -135,8 +135,9 @@ static bool is_written(const struct conversion *conversion, const char *source)
     return written;
 }
 
-/* People mount configuration files without ":ro". A file that is empty or binary, or that has the
- * name or the place of data, is there to be written. */
+/* Returns true if a file is probably written to: it is empty or binary, or its name or location
+ * suggests data. A missing ":ro" proves nothing, because users often omit it for configuration
+ * files. */
 static bool looks_like_data(const struct mount *mount, json_t *files)
 {
     static const char *const endings[] = {".db",  ".sqlite", ".sqlite3", ".log", ".csv",
@@ -152,16 +153,16 @@ static bool looks_like_data(const struct mount *mount, json_t *files)
     return data;
 }
 
-/* Small files that nobody writes become a ConfigMap. */
+/* Converts a bind mount. Small files that are never written become a ConfigMap. */
 static void mount_bind(struct service *service, const struct mount *mount,
                        const struct spec_path *path)
 {
     struct conversion *conversion = service->conversion;
-    struct error error = ERROR_INIT; /* too large, or not there */
+    struct error error = ERROR_INIT; /* Ignored; large or missing files become a hostPath. */
     json_t *files = NULL;
     bool folder = false;
     if (strstr(mount->source, "docker.sock") != NULL) {
-        convert_note(conversion, path, "left out: there is no Docker on the machines");
+        convert_note(conversion, path, "ignored: nodes do not run Docker");
         return;
     }
     bool small = !is_everywhere(mount->source) &&
@@ -184,7 +185,7 @@ static void mount_bind(struct service *service, const struct mount *mount,
 
 /* ---- named and anonymous volumes */
 
-/* `origin` is the volume's name before it was made fit for Kubernetes. */
+/* `origin` is the volume's name before it was converted to a Kubernetes name. */
 static void add_claim(struct service *service, const char *name, const char *origin,
                       const struct spec_path *path)
 {
@@ -192,7 +193,7 @@ static void add_claim(struct service *service, const char *name, const char *ori
     const char *taken_by = json_string_value(json_object_get(conversion->claims, name));
     if (taken_by != NULL && strcmp(taken_by, origin) != 0)
         convert_refuse(conversion, path,
-                       "'%.80s' and '%.80s' would both be the claim %s; rename one", taken_by,
+                       "'%.80s' and '%.80s' would both become the claim %s; rename one", taken_by,
                        origin, name);
     if (taken_by != NULL)
         return;
@@ -223,7 +224,8 @@ static void mount_storage(struct service *service, const char *origin, bool exte
     service->writes_data = service->writes_data || !mount->read_only;
 }
 
-/* The options of Docker's driver "local" are those of mount(8), and say where the data is. */
+/* Converts the options of Docker's "local" driver, which are mount(8) options that locate the
+ * data. */
 static void mount_device(struct service *service, json_t *options, const struct mount *mount,
                          const struct spec_path *path)
 {
@@ -243,7 +245,7 @@ static void mount_device(struct service *service, json_t *options, const struct 
     } else {
         convert_refuse(service->conversion, path,
                        "the driver_opts of '%.80s' are not supported: use type nfs with addr=, or "
-                       "mount it on the machines and name the directory",
+                       "mount it on the nodes and bind that directory",
                        mount->source);
     }
 }
@@ -258,11 +260,13 @@ static void mount_named(struct service *service, const struct mount *mount,
     if (name[0] == '\0')
         name = field_text(declared, "name");
     if (driver[0] != '\0' && strcmp(driver, "local") != 0)
-        convert_note(service->conversion, path,
-                     "the driver %.40s is not used: '%.80s' is a new volume; copy its data there",
-                     driver, mount->source);
+        convert_note(
+            service->conversion, path,
+            "the driver %.40s is ignored: '%.80s' becomes a new volume; copy its data there",
+            driver, mount->source);
     if (declared == NULL)
-        convert_refuse(service->conversion, path, "'%.80s' must stand under `volumes:` of the file",
+        convert_refuse(service->conversion, path,
+                       "'%.80s' is not declared in the top-level `volumes:` section",
                        mount->source);
     else if (field_at(declared, "driver_opts.device") != NULL)
         mount_device(service, json_object_get(declared, "driver_opts"), mount, path);
@@ -282,8 +286,8 @@ static bool has_replicas(const struct conversion *conversion, const char *name)
     return json_integer_value(count) > 1;
 }
 
-/* Compose keeps an anonymous volume when it creates the container again. Each replica has its own,
- * so replicas must not share a claim. */
+/* Compose keeps an anonymous volume when it recreates the container. Each replica has its own, so
+ * replicas must not share a PVC. */
 static void mount_anonymous(struct service *service, const char *owner, const struct mount *mount,
                             const struct spec_path *path)
 {
@@ -301,7 +305,7 @@ static void mount_anonymous(struct service *service, const char *owner, const st
     buf_fini(&origin);
 }
 
-/* ---- the section */
+/* ---- entries */
 
 static bool is_mounted(const struct service *service, const char *target)
 {
@@ -309,7 +313,7 @@ static bool is_mounted(const struct service *service, const char *target)
            NULL;
 }
 
-/* `owner`: the service whose section has the entry. */
+/* `owner` is the service that declares the entry. */
 static void mount_entry(struct service *service, const char *owner, json_t *entry, bool read_only,
                         const struct spec_path *path)
 {
@@ -323,9 +327,9 @@ static void mount_entry(struct service *service, const char *owner, json_t *entr
                                     SPEC_PATH_KEY(path, "read_only")) ||
                       mount.read_only || read_only;
     if (mount.target[0] == '\0')
-        convert_refuse(conversion, path, "needs a `target`");
+        convert_refuse(conversion, path, "must have a `target`");
     else if (owner != service->name && is_mounted(service, mount.target))
-        convert_note(conversion, path, "%s of %s is not used: the service has its own",
+        convert_note(conversion, path, "%s from %s is ignored: the service has its own mount there",
                      mount.target, owner);
     else if (strcmp(type, "tmpfs") == 0)
         mounts_memory(service, mount.target,
@@ -337,7 +341,7 @@ static void mount_entry(struct service *service, const char *owner, json_t *entr
         mount_bind(service, &mount, path);
     else if (strcmp(type, "volume") != 0)
         convert_refuse(conversion, SPEC_PATH_KEY(path, "type"),
-                       "'%.40s': there are volume, bind and tmpfs", type);
+                       "unsupported type '%.40s': must be volume, bind or tmpfs", type);
     else if (mount.source[0] == '\0')
         mount_anonymous(service, owner, &mount, path);
     else
@@ -352,7 +356,7 @@ void volumes_read(struct service *service, json_t *value, const struct spec_path
                     SPEC_PATH_INDEX(path, i));
 }
 
-/* "SERVICE", "SERVICE:ro" */
+/* Converts a volumes_from entry: "SERVICE" or "SERVICE:ro". */
 static void inherit_from(struct service *service, const char *text, const struct spec_path *path)
 {
     const char *mode = "";
@@ -363,7 +367,7 @@ static void inherit_from(struct service *service, const char *text, const struct
     if (other == NULL || json_object_get(other, "volumes_from") != NULL ||
         json_array_size(entries) == 0)
         convert_refuse(service->conversion, path,
-                       "the volumes of '%.80s' are not all listed under its `volumes`; name them "
+                       "the volumes of '%.80s' are not all listed under its `volumes`; list them "
                        "in both services",
                        text);
     for (size_t i = 0; i < json_array_size(entries); i++)
@@ -378,11 +382,11 @@ void volumes_inherit(struct service *service, json_t *value, const struct spec_p
         inherit_from(service, json_text(json_array_get(value, i)), SPEC_PATH_INDEX(path, i));
 }
 
-/* What a service inherits is left out, which must not happen to a volume. */
+/* `extends` is not converted, so reject it if that would drop a volume. */
 void volumes_check_extends(struct service *service, json_t *value, const struct spec_path *path)
 {
     static const char advice[] =
-        "`docker compose config` writes the file with all that is inherited, and can be converted";
+        "run `docker compose config` to resolve `extends`, then convert the result";
     for (int depth = 0; value != NULL && depth < INHERITANCE_DEPTH_MAX; depth++) {
         const char *name = json_is_string(value) ? json_text(value) : field_text(value, "service");
         json_t *base = convert_section(service->conversion, "services", name);
@@ -395,5 +399,5 @@ void volumes_check_extends(struct service *service, json_t *value, const struct 
     if (value != NULL)
         convert_refuse(service->conversion, path, "inherited volumes would be lost: %s", advice);
     else
-        convert_note(service->conversion, path, "left out: %s", advice);
+        convert_note(service->conversion, path, "ignored: %s", advice);
 }
